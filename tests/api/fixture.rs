@@ -1,67 +1,119 @@
-//! Test fixture: a complete gateway with gRPC and REST in front of an embedded broker.
+//! The fixture of all tests: a gateway with its frontends, usually in front of an embedded broker.
+//!
+//! Dropping it stops everything. [`Fixture::end`] first checks that nothing has leaked.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use beegate::actors::gateway::{Gateway, Shutdown};
+use beegate::api::admin::{serve_admin, serve_monitoring};
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::broker::{self, BrokerHandle};
+use beegate::broker::BrokerHandle;
 use beegate::config::Config;
+use beegate::metrics::Exposition;
+use beegate::model::ClusterView;
 use bytes::Bytes;
+pub use harness::models::one_task as task_process;
+use harness::models::{self, end, flows, start};
 use harness::{Retry, eventually};
 use serde_json::Value;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use crate::http::{Request, Response};
-use crate::setup::{self, Frontends};
+use crate::setup::{self, Frontends, StopOnDrop, with_unused_ports};
 
 /// Engine counts that never return to zero, because definitions are retained.
 const RETAINED: [&str; 1] = ["process_definitions"];
 
+/// The counts of outstanding work, by the kind of actor that publishes them. A connection's entries
+/// for abandoned requests are not counted: they are bounded in number and age and hold no resources.
+const WORK: [(&str, &[&str]); 4] = [
+    ("session", &["in_flight"]),
+    ("dispatcher", &["waiting_for_retry"]),
+    ("leader-connection", &["in_flight", "waiting_for_connection"]),
+    ("job-activation", &["open", "questions_under_way"]),
+];
+
+/// The fields are dropped in this order, so the gateway stops before its broker.
 pub struct Fixture {
     pub config: Config,
-    pub broker: Option<BrokerHandle>,
     pub gateway: Gateway,
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
-    frontends: Frontends,
-    shutdown: Option<Shutdown>,
+    pub frontends: Frontends,
+    shutdown: StopOnDrop,
+    pub broker: Option<BrokerHandle>,
 }
 
 impl Fixture {
+    /// A gateway with its own embedded broker.
     pub async fn start(change: impl FnOnce(&mut Config)) -> Self {
-        Self::open(change, false).await
+        Self::embedded(change, false).await
     }
 
     /// Like [`Self::start`], with searches forwarded to the embedded broker.
     pub async fn with_searches(change: impl FnOnce(&mut Config)) -> Self {
-        Self::open(change, true).await
+        Self::embedded(change, true).await
     }
 
-    async fn open(change: impl FnOnce(&mut Config), has_searches: bool) -> Self {
+    /// A gateway that joins a running broker.
+    pub async fn joining(config: Config, broker: &BrokerHandle) -> Self {
+        let started = setup::start_gateway(&config, broker).await;
+        Self::open(config, started)
+    }
+
+    /// A gateway that has this view of its cluster, and no gossip.
+    pub fn detached(config: Config, view: ClusterView) -> Self {
+        let started = setup::detached_gateway(&config, view);
+        Self::open(config, started)
+    }
+
+    /// A gateway that has never seen a broker.
+    pub fn without_brokers(config: Config) -> Self {
+        Self::detached(config, ClusterView::default())
+    }
+
+    async fn embedded(change: impl FnOnce(&mut Config), has_searches: bool) -> Self {
         let mut config = setup::config();
         config.drain.timeout = Duration::from_secs(2);
         change(&mut config);
-        let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
+        let broker = setup::start_broker(&config);
         if has_searches {
             config.use_embedded_broker(broker.reads().expect("a search API"));
         }
         // A restarted broker reuses these ports.
         config.broker.command_port = broker.command_address().port;
         config.broker.internal_port = broker.internal_address().port;
-        let (gateway, shutdown) = setup::start_gateway(&config, &broker).await;
+        let fixture = Self::joining(config, &broker).await;
+        Self { broker: Some(broker), ..fixture }
+    }
+
+    fn open(config: Config, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
+        let shutdown = shutdown.into();
+        gateway.request_log().open_logs(&config).expect("the logs open");
         let frontends = Frontends::open(&config, &gateway);
-        Self {
-            config,
-            broker: Some(broker),
-            gateway,
-            grpc: frontends.grpc,
-            rest: frontends.rest,
-            frontends,
-            shutdown: Some(shutdown),
-        }
+        let (grpc, rest) = (frontends.grpc, frontends.rest);
+        Self { config, gateway, grpc, rest, frontends, shutdown, broker: None }
+    }
+
+    /// Opens the admin port, which closes with the gateway.
+    pub fn open_admin(&self) -> SocketAddr {
+        let (gateway, lifecycle) = (self.gateway.clone(), self.frontends.lifecycle.clone());
+        let admin = serve_admin(&with_unused_ports(&self.config), gateway, lifecycle, Vec::new());
+        admin.expect("the admin port listens").addresses[0]
+    }
+
+    /// Opens the monitoring port, which closes with the gateway.
+    pub fn open_monitoring(&self) -> SocketAddr {
+        let (gateway, lifecycle) = (self.gateway.clone(), self.frontends.lifecycle.clone());
+        let monitoring = serve_monitoring(&with_unused_ports(&self.config), gateway, lifecycle);
+        monitoring.expect("the monitoring port listens").addresses[0]
+    }
+
+    pub fn broker(&self) -> &BrokerHandle {
+        self.broker.as_ref().expect("a broker")
     }
 
     pub async fn channel(&self) -> Channel {
@@ -73,9 +125,7 @@ impl Fixture {
     }
 
     pub async fn post(&self, path: &str, body: &[u8]) -> Response {
-        let mut request = Request::new("POST", path).json("");
-        request.body = Some(body.to_vec());
-        request.send(self.rest).await
+        Request::new("POST", path).body("application/json", body).send(self.rest).await
     }
 
     /// Deploys over gRPC and waits until every partition has the deployment.
@@ -96,7 +146,7 @@ impl Fixture {
 
     /// The state counts of each engine.
     pub fn engines(&self) -> Vec<Value> {
-        let observed = self.broker.as_ref().expect("a broker").observe();
+        let observed = self.broker().observe();
         let partitions = observed["partitions"].as_array().expect("partitions");
         partitions.iter().map(|partition| partition["stats"]["engine"].clone()).collect()
     }
@@ -128,23 +178,39 @@ impl Fixture {
         }
     }
 
-    /// Lists the gateway's outstanding work, by actor.
+    /// What the first actor of a kind publishes.
+    pub fn observed(&self, kind: &str) -> Value {
+        let actors = self.gateway.actors_of(|other| other == kind);
+        actors.into_iter().next().expect(kind).observed
+    }
+
+    /// All metrics, as they are scraped.
+    pub fn metrics(&self) -> String {
+        let mut out = Exposition::default();
+        self.gateway.metrics().expose(&mut out);
+        out.finish()
+    }
+
+    /// The value of a series, which is a metric's name with its labels.
+    pub fn metric(&self, series: &str) -> Option<u64> {
+        let metrics = self.metrics();
+        let value = metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+        value.map(|value| value.parse().expect("a whole number"))
+    }
+
+    /// Lists the gateway's outstanding work, by actor. Fails if a kind or a count was renamed.
     pub fn work(&self) -> Vec<String> {
-        // A connection's entries for abandoned requests are not counted: they are bounded in number
-        // and age and hold no resources.
-        const COUNTS: [&str; 5] = [
-            "in_flight",
-            "waiting_for_connection",
-            "waiting_for_retry",
-            "open",
-            "questions_under_way",
-        ];
-        let actors = self.gateway.actors();
         let mut work = Vec::new();
-        for actor in &actors {
-            for count in COUNTS {
-                if actor.observed[count].as_u64().is_some_and(|count| count > 0) {
-                    work.push(format!("{} {count}={}", actor.name, actor.observed[count]));
+        for (kind, counts) in WORK {
+            let actors = self.gateway.actors_of(|other| other == kind);
+            assert!(!actors.is_empty() || kind == "session", "no actor is a {kind}");
+            for actor in actors {
+                for name in counts {
+                    match actor.observed[name].as_u64() {
+                        None => panic!("{} has no count {name}: {}", actor.name, actor.observed),
+                        Some(0) => {}
+                        Some(count) => work.push(format!("{} {name}={count}", actor.name)),
+                    }
                 }
             }
         }
@@ -168,25 +234,23 @@ impl Fixture {
     }
 
     /// Asserts that nothing leaked or panicked, then stops everything.
-    pub async fn end(mut self) {
+    pub async fn end(self) {
         self.wait_until_idle().await;
         for actor in self.gateway.actors() {
             assert_eq!((actor.restarts.panic, actor.restarts.error), (0, 0), "{}", actor.name);
         }
-        if let Some(broker) = self.broker.take() {
+        if let Some(broker) = &self.broker {
             for partition in broker.observe()["partitions"].as_array().expect("partitions") {
                 assert_eq!(partition["healthy"], true, "{partition}");
             }
-            self.finish().await;
-            broker.stop();
-        } else {
-            self.finish().await;
         }
+        self.stop_with_clients_connected().await;
     }
 
     /// Stops the gateway while clients are connected, then the broker.
     pub async fn stop_with_clients_connected(mut self) {
-        self.finish().await;
+        self.frontends.close().await;
+        self.stop_actors().await;
         if let Some(broker) = self.broker.take() {
             broker.stop();
         }
@@ -195,51 +259,33 @@ impl Fixture {
     /// Shuts down in the same order as the binary: threads exit after the last connection closes.
     pub async fn drain(self) {
         self.frontends.close().await;
-        self.shutdown.as_ref().expect("it runs").retire();
+        self.shutdown.0.as_ref().expect("it runs").retire();
         self.frontends.grpc_ended.cancelled().await;
         self.stop_with_clients_connected().await;
     }
 
-    async fn finish(&mut self) {
-        self.frontends.close().await;
-        let shutdown = self.shutdown.take().expect("stopped once");
+    /// Stops the gateway without closing its frontends first.
+    pub async fn stop_actors(&mut self) {
+        let shutdown = self.shutdown.0.take().expect("stopped once");
         // Cancelled requests are pruned once a second, so some may remain.
         let left = shutdown.stop(Duration::from_secs(5)).await;
         assert_eq!(left, 0, "permits are still held");
     }
 }
 
-/// A process with one service task of this type.
-pub fn task_process(id: &str, job_type: &str) -> String {
-    process(
-        id,
-        &format!(
-            r#"<startEvent id="start"/><sequenceFlow id="f1" sourceRef="start" targetRef="task"/>
-            <serviceTask id="task"><extensionElements><zeebe:taskDefinition type="{job_type}"/>
-            </extensionElements></serviceTask>
-            <sequenceFlow id="f2" sourceRef="task" targetRef="end"/><endEvent id="end"/>"#
-        ),
-    )
-}
-
 /// A process that completes immediately.
 pub fn empty_process(id: &str) -> String {
-    process(
-        id,
-        r#"<startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="e"/><endEvent id="e"/>"#,
-    )
+    models::process(id, &[start("s"), end("e"), flows("s>e")].concat())
 }
 
-/// A process that contains these elements.
-pub fn process(id: &str, inner: &str) -> String {
-    format!(
-        r#"<?xml version="1.0" encoding="UTF-8"?>
-<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"
-    xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" targetNamespace="t">
-  <process id="{id}" isExecutable="true">{inner}</process>
-</definitions>"#
-    )
+/// A process of elements that are written without the prefix `bpmn:`.
+pub fn process(id: &str, elements: &str) -> String {
+    process_with(id, elements, "")
+}
+
+/// Like [`process`], with the messages and signals that it refers to.
+pub fn process_with(id: &str, elements: &str, roots: &str) -> String {
+    models::process_with(id, elements, roots).replace("xmlns:bpmn", "xmlns").replace("bpmn:", "")
 }
 
 /// A request to create an instance with these variables.

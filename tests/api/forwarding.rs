@@ -8,16 +8,15 @@ mod streaming;
 use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::time::Duration;
 
-use beegate::api::lifecycle::Lifecycle;
 use beegate::config::{AuthenticationMode, Config};
 use harness::soon;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::fixture::Fixture;
 use crate::http::{Request, Response};
-use crate::rest::config;
+use crate::setup::config;
 
 const SEARCH: &str = "/v2/process-instances/search";
 const FOUND: &str = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nSet-Cookie: a=b\r\n\
@@ -114,36 +113,15 @@ fn prefixes<const N: usize>(paths: [&str; N]) -> Vec<beegate::config::BasePath> 
     paths.map(|path| path.to_owned().try_into().expect("a path")).into()
 }
 
-/// Runs a test on a runtime that the mocks and the gateway share.
-fn run(test: impl Future<Output = ()>) {
-    actix_rt::System::new().block_on(test);
+fn gateway(config: Config) -> Fixture {
+    config.validate().expect("a valid configuration");
+    Fixture::without_brokers(config)
 }
 
 /// Sends one request to a new gateway.
 async fn send(config: Config, request: Request) -> Response {
-    with_gateway(config, async |to| request.send(to).await).await
-}
-
-async fn with_gateway<T>(config: Config, test: impl AsyncFnOnce(SocketAddr) -> T) -> T {
-    with_lifecycle(config, Lifecycle::default(), test).await
-}
-
-async fn with_lifecycle<T>(
-    config: Config,
-    lifecycle: Lifecycle,
-    test: impl AsyncFnOnce(SocketAddr) -> T,
-) -> T {
-    config.validate().expect("a valid configuration");
-    let authenticator = beegate::auth::Authenticator::start(&config).expect("starts");
-    let (gateway, shutdown) = crate::rest::gateway(&config, beegate::model::ClusterView::default());
-    let listening = beegate::api::http::serve_guarded(&config, gateway, authenticator, lifecycle);
-    let listening = listening.expect("listens");
-    let (address, handle) = (listening.addresses[0], listening.server.handle());
-    actix_rt::spawn(listening.server);
-    let result = test(address).await;
-    handle.stop(false).await;
-    shutdown.stop(Duration::ZERO).await;
-    result
+    let fixture = gateway(config);
+    request.send(fixture.rest).await
 }
 
 fn search() -> Request {

@@ -4,17 +4,13 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::api::admin::{Lifecycle, serve_monitoring};
-use beegate::api::server::ServerHandle;
-use beegate::config::Config;
 use harness::eventually;
 use serde_json::Value;
 
 use crate::fixture::Fixture;
 use crate::http::Request;
 use crate::management::fits;
-use crate::rest::{config, without_brokers};
+use crate::setup::config;
 use crate::vectors::{request, steps};
 
 /// Recorded steps whose responses differ, with the reason. Where they are errors here too,
@@ -30,14 +26,10 @@ const DEVIATIONS: &[(&str, &str)] = &[
 /// Omitted from the recorded responses, because the gateway stores nothing on disk.
 const OMITTED_COMPONENT: &str = "diskSpace";
 
-/// Starts the monitoring port on the current actix system.
-fn monitoring(config: &Config, gateway: &Gateway) -> (SocketAddr, ServerHandle) {
-    let lifecycle = Lifecycle::default();
-    lifecycle.started();
-    let monitoring = serve_monitoring(config, gateway.clone(), lifecycle).expect("listens");
-    let (to, handle) = (monitoring.addresses[0], monitoring.server.handle());
-    actix_rt::spawn(monitoring.server);
-    (to, handle)
+/// Opens the monitoring port of a gateway that has finished starting.
+fn monitoring(fixture: &Fixture) -> SocketAddr {
+    fixture.frontends.lifecycle.started();
+    fixture.open_monitoring()
 }
 
 /// Compares every step and returns the number of steps.
@@ -74,36 +66,31 @@ async fn replay(file: &str, to: SocketAddr) -> usize {
     checked
 }
 
-#[test]
-fn health_is_as_recorded_while_brokers_come_and_go() {
-    actix_rt::System::new().block_on(async {
-        let mut fixture = Fixture::start(|config| {
-            config.broker.partitions = 3;
-            // Shorten only the time until a silent member is removed.
-            config.cluster.membership.failure_timeout = Duration::from_secs(1);
-            config.cluster.membership.probe_interval = Duration::from_millis(100);
-            config.monitoring.management = true;
-        })
-        .await;
-        let (to, handle) = monitoring(&fixture.config, &fixture.gateway);
-        assert_eq!(replay("01-health.json", to).await, 19);
+#[tokio::test]
+async fn health_is_as_recorded_while_brokers_come_and_go() {
+    let mut fixture = Fixture::start(|config| {
+        config.broker.partitions = 3;
+        // Shorten only the time until a silent member is removed.
+        config.cluster.membership.failure_timeout = Duration::from_secs(1);
+        config.cluster.membership.probe_interval = Duration::from_millis(100);
+        config.monitoring.management = true;
+    })
+    .await;
+    let to = monitoring(&fixture);
+    assert_eq!(replay("01-health.json", to).await, 19);
 
-        fixture.broker.take().expect("a broker").stop();
-        let gateway = fixture.gateway.clone();
-        eventually("the broker is gone", || gateway.view().brokers.is_empty()).await;
-        assert_eq!(replay("09-health-brokers-lost.json", to).await, 6);
-        handle.stop(false).await;
-        fixture.end().await;
-    });
+    fixture.broker.take().expect("a broker").stop();
+    let gateway = fixture.gateway.clone();
+    eventually("the broker is gone", || gateway.view().brokers.is_empty()).await;
+    assert_eq!(replay("09-health-brokers-lost.json", to).await, 6);
+    fixture.end().await;
 }
 
-#[test]
-fn health_without_brokers_is_as_recorded() {
-    without_brokers(config(), |_, gateway| async move {
-        let (to, handle) = monitoring(&config(), &gateway);
-        assert_eq!(replay("08-health-no-brokers.json", to).await, 10);
-        handle.stop(false).await;
-    });
+#[tokio::test]
+async fn health_without_brokers_is_as_recorded() {
+    let fixture = Fixture::without_brokers(config());
+    let to = monitoring(&fixture);
+    assert_eq!(replay("08-health-no-brokers.json", to).await, 10);
 }
 
 /// Fields of the recorded options that are not reported, with the reason.
@@ -123,8 +110,8 @@ fn names(tree: &Value, at: &str, found: &mut Vec<String>) {
     }
 }
 
-#[test]
-fn options_have_the_recorded_names_and_the_same_defaults() {
+#[tokio::test]
+async fn options_have_the_recorded_names_and_the_same_defaults() {
     /// Options that were set explicitly on the recorded gateway.
     const OVERRIDDEN: [&str; 9] = [
         "/cluster/initialContactPoints",
@@ -138,53 +125,51 @@ fn options_have_the_recorded_names_and_the_same_defaults() {
         // Empty by default, and irrelevant while authentication is off.
         "/security/authentication/identity/audience",
     ];
-    without_brokers(config(), |_, gateway| async move {
-        let (to, handle) = monitoring(&Config { ..config() }, &gateway);
-        let steps = steps("monitoring", "07-jobstreams-loggers-configprops.json");
-        let step = steps.iter().find(|step| step["name"] == "configprops prefix").expect("a step");
-        let response = request(step).send(to).await;
-        assert_eq!(step["expect"]["status"], response.status);
-        for name in ["content-type", "content-disposition"] {
-            let recorded = step["expect"]["headers"][name].as_str();
-            assert_eq!(response.header(name), recorded, "{name}");
+    let fixture = Fixture::without_brokers(config());
+    let to = monitoring(&fixture);
+    let steps = steps("monitoring", "07-jobstreams-loggers-configprops.json");
+    let step = steps.iter().find(|step| step["name"] == "configprops prefix").expect("a step");
+    let response = request(step).send(to).await;
+    assert_eq!(step["expect"]["status"], response.status);
+    for name in ["content-type", "content-disposition"] {
+        let recorded = step["expect"]["headers"][name].as_str();
+        assert_eq!(response.header(name), recorded, "{name}");
+    }
+    let bean = |body: &Value| {
+        let beans = body["contexts"]["application"]["beans"].as_object().expect("beans");
+        beans.iter().next().map(|(name, bean)| (name.clone(), bean.clone())).expect("a bean")
+    };
+    let (recorded, ours) = (bean(&step["expect"]["body_json"]), bean(&response.json()));
+    assert_eq!((&ours.0, &ours.1["prefix"]), (&recorded.0, &recorded.1["prefix"]));
+    let mut recorded_names = Vec::new();
+    names(&recorded.1["properties"], "", &mut recorded_names);
+    let mut checked = 0;
+    for name in recorded_names {
+        if NOT_REPORTED.iter().any(|(start, _)| name.starts_with(start))
+            || OVERRIDDEN.contains(&&*name)
+        {
+            continue;
         }
-        let bean = |body: &Value| {
-            let beans = body["contexts"]["application"]["beans"].as_object().expect("beans");
-            beans.iter().next().map(|(name, bean)| (name.clone(), bean.clone())).expect("a bean")
-        };
-        let (recorded, ours) = (bean(&step["expect"]["body_json"]), bean(&response.json()));
-        assert_eq!((&ours.0, &ours.1["prefix"]), (&recorded.0, &recorded.1["prefix"]));
-        let mut recorded_names = Vec::new();
-        names(&recorded.1["properties"], "", &mut recorded_names);
-        let mut checked = 0;
-        for name in recorded_names {
-            if NOT_REPORTED.iter().any(|(start, _)| name.starts_with(start))
-                || OVERRIDDEN.contains(&&*name)
-            {
-                continue;
-            }
-            let (ours, theirs) = (&ours.1["properties"], &recorded.1["properties"]);
-            let reported = ours.pointer(&name).unwrap_or_else(|| panic!("{name} in {ours}"));
-            let theirs = theirs.pointer(&name).expect("just found");
-            if !theirs.is_object() || theirs.as_object().is_some_and(serde_json::Map::is_empty) {
-                assert_eq!(reported, theirs, "{name}");
-                checked += 1;
-            }
+        let (ours, theirs) = (&ours.1["properties"], &recorded.1["properties"]);
+        let reported = ours.pointer(&name).unwrap_or_else(|| panic!("{name} in {ours}"));
+        let theirs = theirs.pointer(&name).expect("just found");
+        if !theirs.is_object() || theirs.as_object().is_some_and(serde_json::Map::is_empty) {
+            assert_eq!(reported, theirs, "{name}");
+            checked += 1;
         }
-        assert!(checked > 20, "{checked}");
-        let mut options = Vec::new();
-        names(&ours.1["properties"], "", &mut options);
-        let mut recorded_names = Vec::new();
-        names(&recorded.1["properties"], "", &mut recorded_names);
-        let more: Vec<_> = options.iter().filter(|name| !recorded_names.contains(name)).collect();
-        assert!(more.is_empty(), "options that a JVM gateway lacks: {more:?}");
-        let all = Request::new("GET", "/actuator/configprops").send(to).await;
-        assert_eq!((all.status, all.header("content-disposition")), (200, None));
-        for missing in ["/actuator/configprops/nope", "/actuator/configprops/a/b"] {
-            assert_eq!(Request::new("GET", missing).send(to).await.status, 404, "{missing}");
-        }
-        let post = Request::new("POST", "/actuator/configprops").json("{}").send(to).await;
-        assert_eq!(post.status, 405);
-        handle.stop(false).await;
-    });
+    }
+    assert!(checked > 20, "{checked}");
+    let mut options = Vec::new();
+    names(&ours.1["properties"], "", &mut options);
+    let mut recorded_names = Vec::new();
+    names(&recorded.1["properties"], "", &mut recorded_names);
+    let more: Vec<_> = options.iter().filter(|name| !recorded_names.contains(name)).collect();
+    assert!(more.is_empty(), "options that a JVM gateway lacks: {more:?}");
+    let all = Request::new("GET", "/actuator/configprops").send(to).await;
+    assert_eq!((all.status, all.header("content-disposition")), (200, None));
+    for missing in ["/actuator/configprops/nope", "/actuator/configprops/a/b"] {
+        assert_eq!(Request::new("GET", missing).send(to).await.status, 404, "{missing}");
+    }
+    let post = Request::new("POST", "/actuator/configprops").json("{}").send(to).await;
+    assert_eq!(post.status, 405);
 }

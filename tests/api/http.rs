@@ -34,9 +34,13 @@ impl Request {
         self
     }
 
-    pub fn json(mut self, body: &str) -> Self {
-        self.body = Some(body.as_bytes().to_vec());
-        self.header("Content-Type", "application/json")
+    pub fn body(mut self, content_type: &str, body: impl Into<Vec<u8>>) -> Self {
+        self.body = Some(body.into());
+        self.header("Content-Type", content_type)
+    }
+
+    pub fn json(self, body: &str) -> Self {
+        self.body("application/json", body)
     }
 
     /// The request's bytes. It closes the connection.
@@ -65,6 +69,36 @@ impl Request {
 /// Sends a GET request.
 pub async fn get(to: SocketAddr, path: &str) -> Response {
     Request::new("GET", path).send(to).await
+}
+
+/// Sends a POST request with JSON.
+pub async fn post(to: SocketAddr, path: &str, body: impl ToString) -> Response {
+    Request::new("POST", path).json(&body.to_string()).send(to).await
+}
+
+/// The content type of [`form`].
+pub const FORM: &str = "multipart/form-data; boundary=b";
+
+/// A form of parts, each with its field name, its file name if any, and its content.
+pub fn form(parts: &[(&str, &str, &str)]) -> String {
+    let part = |(field, file, content): &(&str, &str, &str)| {
+        let file = if file.is_empty() { String::new() } else { format!("; filename=\"{file}\"") };
+        format!(
+            "--b\r\nContent-Disposition: form-data; name=\"{field}\"{file}\r\n\r\n{content}\r\n"
+        )
+    };
+    parts.iter().map(part).collect::<String>() + "--b--\r\n"
+}
+
+/// A request that uploads one file.
+pub fn upload(path: &str, field: &str, file: &str, content: &str) -> Request {
+    Request::new("POST", path).body(FORM, form(&[(field, file, content)]))
+}
+
+/// Deploys a model, which must be valid.
+pub async fn deploy(to: SocketAddr, model: &str) {
+    let response = upload("/v2/deployments", "resources", "a.bpmn", model).send(to).await;
+    assert_eq!(response.status, 200, "{response:?}");
 }
 
 /// Sends these bytes and reads until the server closes the connection.

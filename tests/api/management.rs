@@ -1,46 +1,25 @@
 //! Replays a JVM gateway's recorded management operations against the gateway and the embedded
 //! broker. The embedded broker rejects operations that it does not support.
 
-use std::net::SocketAddr;
-use std::time::Duration;
-
-use beegate::actors::Gateway;
-use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
-use beegate::broker;
-use beegate::model::{ClusterView, MemberId};
+use beegate::model::MemberId;
 use serde_json::Value;
 
+use crate::fixture::Fixture;
 use crate::http::{Request, Response};
-use crate::rest::{config, gateway, without_brokers};
 use crate::rest_broker::view;
+use crate::setup::{config, start_broker};
 use crate::vectors::{request, steps};
 
-/// Runs `test` against the admin port of a gateway with this cluster view.
-fn served<F: Future<Output = ()>>(view: ClusterView, test: impl FnOnce(SocketAddr, Gateway) -> F) {
-    actix_rt::System::new().block_on(async {
-        let config = config();
-        let (gateway, shutdown) = gateway(&config, view);
-        let admin = serve_admin(&config, gateway.clone(), Lifecycle::default(), Vec::new())
-            .expect("admin listens");
-        let (to, handle) = (admin.addresses[0], admin.server.handle());
-        actix_rt::spawn(admin.server);
-        test(to, gateway).await;
-        handle.stop(false).await;
-        shutdown.stop(Duration::ZERO).await;
-    });
-}
-
-/// Runs `test` against the admin port of a gateway in front of an embedded broker.
-fn with_broker<F: Future<Output = ()>>(test: impl FnOnce(SocketAddr) -> F) {
-    let mut config = config();
-    config.broker.command_port = harness::ports::next();
-    config.broker.internal_port = harness::ports::next();
-    let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
+/// A gateway without gossip in front of an embedded broker.
+fn with_broker() -> Fixture {
+    let config = config();
+    let broker = start_broker(&config);
     let mut view = view(config.broker.partitions, &broker.command_address().to_string());
     view.brokers[0].internal_address = broker.internal_address().to_string();
     view.configured_members = vec![MemberId::new("0")];
-    served(view, |to, _| test(to));
-    broker.stop();
+    let mut fixture = Fixture::detached(config, view);
+    fixture.broker = Some(broker);
+    fixture
 }
 
 /// Whether `found` matches `expected`, where `{{any…}}` is a wildcard.
@@ -113,140 +92,133 @@ const DEVIATIONS: &[(&str, &str, u16, &str)] = &[
     ("06-flow-control", "get after", 200, "requestLimiter"),
 ];
 
-#[test]
-fn operations_match_the_recording_or_are_rejected_with_a_reason() {
-    with_broker(|to| async move {
-        let mut deviations = 0;
-        for file in
-            ["03-cluster", "04-backups", "05-exporting-rebalance-banning", "06-flow-control"]
-        {
-            for step in steps("monitoring", &format!("{file}.json")) {
-                let name = step["name"].as_str().expect("a name");
-                let response = request(&step).send(to).await;
-                let exception = DEVIATIONS.iter().find(|(f, n, ..)| (*f, *n) == (file, name));
-                match exception {
-                    Some((_, _, status, fragment)) => {
-                        assert_eq!(response.status, *status, "{file} {name}: {response:?}");
-                        assert!(response.body.contains(fragment), "{file} {name}: {response:?}");
-                        deviations += 1;
-                    }
-                    None => {
-                        assert!(as_recorded(&step, &response), "{file} {name}: {response:?}")
-                    }
+#[tokio::test]
+async fn operations_match_the_recording_or_are_rejected_with_a_reason() {
+    let fixture = with_broker();
+    let to = fixture.open_admin();
+    let mut deviations = 0;
+    for file in ["03-cluster", "04-backups", "05-exporting-rebalance-banning", "06-flow-control"] {
+        for step in steps("monitoring", &format!("{file}.json")) {
+            let name = step["name"].as_str().expect("a name");
+            let response = request(&step).send(to).await;
+            let exception = DEVIATIONS.iter().find(|(f, n, ..)| (*f, *n) == (file, name));
+            match exception {
+                Some((_, _, status, fragment)) => {
+                    assert_eq!(response.status, *status, "{file} {name}: {response:?}");
+                    assert!(response.body.contains(fragment), "{file} {name}: {response:?}");
+                    deviations += 1;
+                }
+                None => {
+                    assert!(as_recorded(&step, &response), "{file} {name}: {response:?}")
                 }
             }
         }
-        assert_eq!(deviations, DEVIATIONS.len());
+    }
+    assert_eq!(deviations, DEVIATIONS.len());
 
-        let actors = Request::new("GET", "/actors/management").send(to).await.json();
-        assert_eq!(actors["observed"]["running"], 0, "{actors}");
-        assert!(actors["observed"]["succeeded"].as_u64() >= Some(5), "{actors}");
-        assert_eq!(actors["observed"]["last"]["operation"], "flow_control", "{actors}");
-    });
+    let actors = Request::new("GET", "/actors/management").send(to).await.json();
+    assert_eq!(actors["observed"]["running"], 0, "{actors}");
+    assert!(actors["observed"]["succeeded"].as_u64() >= Some(5), "{actors}");
+    assert_eq!(actors["observed"]["last"]["operation"], "flow_control", "{actors}");
 }
 
-#[test]
-fn pausing_reaches_every_partition_of_the_broker() {
-    with_broker(|to| async move {
-        for path in ["/actuator/exporting/pause?soft=true", "/actuator/exporting/resume"] {
-            let done = Request::new("POST", path).send(to).await;
-            assert_eq!((done.status, &done.json()["status"]), (200, &204.into()), "{done:?}");
-        }
-    });
+#[tokio::test]
+async fn pausing_reaches_every_partition_of_the_broker() {
+    let fixture = with_broker();
+    let to = fixture.open_admin();
+    for path in ["/actuator/exporting/pause?soft=true", "/actuator/exporting/resume"] {
+        let done = Request::new("POST", path).send(to).await;
+        assert_eq!((done.status, &done.json()["status"]), (200, &204.into()), "{done:?}");
+    }
 }
 
-#[test]
-fn an_unreachable_broker_is_a_bad_gateway() {
+#[tokio::test]
+async fn an_unreachable_broker_is_a_bad_gateway() {
     // Nothing listens on port 1.
-    served(view(2, "127.0.0.1:1"), |to, _| async move {
-        for (method, path) in [
-            ("GET", "/actuator/cluster"),
-            ("GET", "/actuator/flowControl"),
-            ("POST", "/actuator/exporting/pause"),
-            ("POST", "/actuator/rebalance"),
-        ] {
-            let response = Request::new(method, path).send(to).await;
-            assert_eq!(response.status, 502, "{path}: {response:?}");
-            let message = response.json()["message"].as_str().expect("a message").to_owned();
-            assert!(message.contains("127.0.0.1:1"), "{message}");
-        }
-    });
+    let fixture = Fixture::detached(config(), view(2, "127.0.0.1:1"));
+    let to = fixture.open_admin();
+    for (method, path) in [
+        ("GET", "/actuator/cluster"),
+        ("GET", "/actuator/flowControl"),
+        ("POST", "/actuator/exporting/pause"),
+        ("POST", "/actuator/rebalance"),
+    ] {
+        let response = Request::new(method, path).send(to).await;
+        assert_eq!(response.status, 502, "{path}: {response:?}");
+        let message = response.json()["message"].as_str().expect("a message").to_owned();
+        assert!(message.contains("127.0.0.1:1"), "{message}");
+    }
 }
 
-#[test]
-fn operations_respond_without_brokers() {
-    served(ClusterView::default(), |to, _| async move {
-        let backups = Request::new("GET", "/actuator/backups").send(to).await;
-        assert_eq!((backups.status, backups.body.as_str()), (200, "[]"));
-        let limits = Request::new("GET", "/actuator/flowControl").send(to).await;
-        assert_eq!((limits.status, limits.body.as_str()), (200, "{}"));
-        for path in ["/actuator/exporting/pause", "/actuator/cluster/brokers/1"] {
-            let response = Request::new("POST", path).send(to).await;
-            assert_eq!(response.status, 502, "{path}: {response:?}");
-        }
-    });
+#[tokio::test]
+async fn operations_respond_without_brokers() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.open_admin();
+    let backups = Request::new("GET", "/actuator/backups").send(to).await;
+    assert_eq!((backups.status, backups.body.as_str()), (200, "[]"));
+    let limits = Request::new("GET", "/actuator/flowControl").send(to).await;
+    assert_eq!((limits.status, limits.body.as_str()), (200, "{}"));
+    for path in ["/actuator/exporting/pause", "/actuator/cluster/brokers/1"] {
+        let response = Request::new("POST", path).send(to).await;
+        assert_eq!(response.status, 502, "{path}: {response:?}");
+    }
 }
 
-#[test]
-fn invalid_requests_are_rejected_with_the_cause() {
-    served(ClusterView::default(), |to, _| async move {
-        let long = format!("[{}1]", "1,".repeat(40_000));
-        let cases = [
-            (Request::new("PATCH", "/actuator/cluster").json("{"), 400, "EOF"),
-            (Request::new("POST", "/actuator/cluster/brokers").json(r#"["x"]"#), 400, "i32"),
-            (Request::new("POST", "/actuator/cluster/brokers").json(&long), 413, "larger"),
-            (Request::new("POST", "/actuator/cluster/brokers/1?dryRun=maybe"), 400, "maybe"),
-            (
-                Request::new("POST", "/actuator/cluster/brokers?replicationFactor=-1").json("[1]"),
-                400,
-                "replicationFactor",
-            ),
-            (
-                Request::new("POST", "/actuator/cluster/brokers/1/partitions/2").json("{}"),
-                400,
-                "priority",
-            ),
-            (Request::new("POST", "/actuator/backups"), 415, "Unsupported"),
-            (Request::new("PUT", "/actuator/cluster"), 405, "Not Allowed"),
-            (Request::new("POST", "/actuator/exporters/a/restart"), 404, "Not Found"),
-        ];
-        for (request, status, fragment) in cases {
-            let response = request.send(to).await;
-            assert_eq!(response.status, status, "{request:?}: {response:?}");
-            assert!(response.body.contains(fragment), "{request:?}: {response:?}");
-        }
-    });
+#[tokio::test]
+async fn invalid_requests_are_rejected_with_the_cause() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.open_admin();
+    let long = format!("[{}1]", "1,".repeat(40_000));
+    let cases = [
+        (Request::new("PATCH", "/actuator/cluster").json("{"), 400, "EOF"),
+        (Request::new("POST", "/actuator/cluster/brokers").json(r#"["x"]"#), 400, "i32"),
+        (Request::new("POST", "/actuator/cluster/brokers").json(&long), 413, "larger"),
+        (Request::new("POST", "/actuator/cluster/brokers/1?dryRun=maybe"), 400, "maybe"),
+        (
+            Request::new("POST", "/actuator/cluster/brokers?replicationFactor=-1").json("[1]"),
+            400,
+            "replicationFactor",
+        ),
+        (
+            Request::new("POST", "/actuator/cluster/brokers/1/partitions/2").json("{}"),
+            400,
+            "priority",
+        ),
+        (Request::new("POST", "/actuator/backups"), 415, "Unsupported"),
+        (Request::new("PUT", "/actuator/cluster"), 405, "Not Allowed"),
+        (Request::new("POST", "/actuator/exporters/a/restart"), 404, "Not Found"),
+    ];
+    for (request, status, fragment) in cases {
+        let response = request.send(to).await;
+        assert_eq!(response.status, status, "{request:?}: {response:?}");
+        assert!(response.body.contains(fragment), "{request:?}: {response:?}");
+    }
 }
 
-#[test]
-fn cross_origin_requests_are_rejected() {
-    served(ClusterView::default(), |to, _| async move {
-        let pause = Request::new("POST", "/actuator/exporting/pause");
-        let from = |origin: &str| pause.clone().header("Origin", origin);
-        for origin in ["https://elsewhere.example", "null"] {
-            assert_eq!(from(origin).send(to).await.status, 403, "{origin}");
-        }
-        assert_eq!(from("http://localhost").send(to).await.status, 502);
-    });
+#[tokio::test]
+async fn cross_origin_requests_are_rejected() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.open_admin();
+    let pause = Request::new("POST", "/actuator/exporting/pause");
+    let from = |origin: &str| pause.clone().header("Origin", origin);
+    for origin in ["https://elsewhere.example", "null"] {
+        assert_eq!(from(origin).send(to).await.status, 403, "{origin}");
+    }
+    assert_eq!(from("http://localhost").send(to).await.status, 502);
 }
 
-#[test]
-fn the_monitoring_port_serves_operations_only_when_enabled() {
+#[tokio::test]
+async fn the_monitoring_port_serves_operations_only_when_enabled() {
     for allowed in [false, true] {
-        without_brokers(config(), |_, gateway| async move {
-            let mut config = config();
-            config.monitoring.management = allowed;
-            let monitoring = serve_monitoring(&config, gateway, Lifecycle::default());
-            let monitoring = monitoring.expect("monitoring listens");
-            let (to, handle) = (monitoring.addresses[0], monitoring.server.handle());
-            actix_rt::spawn(monitoring.server);
-            let expected = if allowed { 200 } else { 404 };
-            let backups = Request::new("GET", "/actuator/backups").send(to).await;
-            assert_eq!(backups.status, expected, "{backups:?}");
-            let links = Request::new("GET", "/actuator").send(to).await.json();
-            assert_eq!(links["_links"]["cluster"].is_object(), allowed, "{links}");
-            assert!(links["_links"]["health"].is_object());
-            handle.stop(false).await;
-        });
+        let mut config = config();
+        config.monitoring.management = allowed;
+        let fixture = Fixture::without_brokers(config);
+        let to = fixture.open_monitoring();
+        let expected = if allowed { 200 } else { 404 };
+        let backups = Request::new("GET", "/actuator/backups").send(to).await;
+        assert_eq!(backups.status, expected, "{backups:?}");
+        let links = Request::new("GET", "/actuator").send(to).await.json();
+        assert_eq!(links["_links"]["cluster"].is_object(), allowed, "{links}");
+        assert!(links["_links"]["health"].is_object());
     }
 }

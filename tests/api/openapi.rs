@@ -11,10 +11,8 @@ use crate::http::get;
 pub async fn document() -> &'static Value {
     static DOCUMENT: OnceCell<Value> = OnceCell::const_new();
     let fetch = async || {
-        let mut document = Value::Null;
-        Box::pin(embedded(|_| (), async |to| document = get(to, "/v2/openapi.json").await.json()))
-            .await;
-        document
+        let fixture = Box::pin(embedded(|_| ())).await;
+        get(fixture.rest, "/v2/openapi.json").await.json()
     };
     DOCUMENT.get_or_init(fetch).await
 }

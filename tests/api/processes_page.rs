@@ -2,10 +2,11 @@
 
 use std::net::SocketAddr;
 
-use beegate::config::{AuthenticationMode, BasePath, User};
+use beegate::config::{AuthenticationMode, BasePath};
 
+use crate::fixture::Fixture;
 use crate::http::{Request, Response};
-use crate::rest::{config, without_brokers};
+use crate::setup::config;
 
 async fn page(to: SocketAddr, path: &str) -> Response {
     Request::new("GET", path).header("Accept", "text/html,*/*;q=0.8").send(to).await
@@ -45,69 +46,66 @@ async fn fetch_with_assets(to: SocketAddr, base: &str) -> usize {
     seen.len()
 }
 
-#[test]
-fn only_browsers_get_the_page() {
-    without_brokers(config(), |to, _| async move {
-        assert!(fetch_with_assets(to, "").await > 10);
-        let other = Request::new("GET", "/").send(to).await;
-        assert_eq!((other.status, &other.json()["path"]), (404, &"/".into()));
-        for path in ["/page/other.js", "/page/../page.rs", "/page/"] {
-            assert_eq!(page(to, path).await.status, 404, "{path}");
-        }
-        assert_eq!(Request::new("POST", "/page/main.js").send(to).await.status, 404);
-    });
+#[tokio::test]
+async fn only_browsers_get_the_page() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.rest;
+    assert!(fetch_with_assets(to, "").await > 10);
+    let other = Request::new("GET", "/").send(to).await;
+    assert_eq!((other.status, &other.json()["path"]), (404, &"/".into()));
+    for path in ["/page/other.js", "/page/../page.rs", "/page/"] {
+        assert_eq!(page(to, path).await.status, 404, "{path}");
+    }
+    assert_eq!(Request::new("POST", "/page/main.js").send(to).await.status, 404);
 }
 
-#[test]
-fn the_page_is_served_under_the_base_path() {
+#[tokio::test]
+async fn the_page_is_served_under_the_base_path() {
     let mut config = config();
     config.rest.base_path = BasePath::try_from("/zeebe".to_owned()).expect("a path");
-    without_brokers(config, |to, _| async move {
-        assert!(fetch_with_assets(to, "/zeebe").await > 10);
-        assert_eq!(page(to, "/").await.status, 404);
-    });
+    let fixture = Fixture::without_brokers(config);
+    let to = fixture.rest;
+    assert!(fetch_with_assets(to, "/zeebe").await > 10);
+    assert_eq!(page(to, "/").await.status, 404);
 }
 
-#[test]
-fn exact_compatibility_disables_the_page() {
+#[tokio::test]
+async fn exact_compatibility_disables_the_page() {
     let mut config = config();
     config.compatibility.exact = true;
-    without_brokers(config, |to, _| async move {
-        for path in ["/", "/page/main.js"] {
-            assert_eq!(page(to, path).await.status, 404, "{path}");
-        }
-    });
+    let fixture = Fixture::without_brokers(config);
+    for path in ["/", "/page/main.js"] {
+        assert_eq!(page(fixture.rest, path).await.status, 404, "{path}");
+    }
 }
 
-#[test]
-fn without_credentials_only_the_page_is_public() {
+#[tokio::test]
+async fn without_credentials_only_the_page_is_public() {
     let mut config = config();
     config.authentication.mode = AuthenticationMode::Basic;
-    let password_hash = beegate::auth::hash_password(b"demo").expect("a hash");
-    let name = "demo".to_owned();
-    config.authentication.users = vec![User { name, password_hash, tenants: Vec::new() }];
-    without_brokers(config, |to, _| async move {
-        assert!(fetch_with_assets(to, "").await > 10);
-        assert_eq!(page(to, "/v2/topology").await.status, 401);
-    });
+    config.authentication.users = vec![crate::setup::demo_user(&[])];
+    let fixture = Fixture::without_brokers(config);
+    let to = fixture.rest;
+    assert!(fetch_with_assets(to, "").await > 10);
+    assert_eq!(page(to, "/v2/topology").await.status, 401);
 }
 
-#[test]
-fn links_to_operate_and_tasklist_lead_to_the_page() {
+#[tokio::test]
+async fn links_to_operate_and_tasklist_lead_to_the_page() {
     let mut config = config();
     config.rest.base_path = BasePath::try_from("/zeebe".to_owned()).expect("a path");
-    without_brokers(config, |to, _| async move {
-        for (path, view) in [
-            ("/operate", "processes"),
-            ("/operate/processes?active=true", "processes"),
-            ("/operate/processes/2251799813685249", "instances/2251799813685249"),
-            ("/tasklist/", "tasks"),
-            ("/tasklist/2251799813685250", "tasks/2251799813685250"),
-        ] {
-            let response = page(to, &format!("/zeebe{path}")).await;
-            let location = format!("/zeebe/#{view}");
-            assert_eq!((response.status, response.header("location")), (302, Some(&*location)));
-        }
-        assert_eq!(page(to, "/zeebe/operate/v1/incidents/1").await.status, 404);
-    });
+    let fixture = Fixture::without_brokers(config);
+    let to = fixture.rest;
+    for (path, view) in [
+        ("/operate", "processes"),
+        ("/operate/processes?active=true", "processes"),
+        ("/operate/processes/2251799813685249", "instances/2251799813685249"),
+        ("/tasklist/", "tasks"),
+        ("/tasklist/2251799813685250", "tasks/2251799813685250"),
+    ] {
+        let response = page(to, &format!("/zeebe{path}")).await;
+        let location = format!("/zeebe/#{view}");
+        assert_eq!((response.status, response.header("location")), (302, Some(&*location)));
+    }
+    assert_eq!(page(to, "/zeebe/operate/v1/incidents/1").await.status, 404);
 }

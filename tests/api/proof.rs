@@ -9,13 +9,13 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::broker::{self, BrokerHandle};
+use beegate::broker::BrokerHandle;
 use beegate::config::Keys;
 use beegate::model::{CommandKind, Release};
 use harness::process::{beegate, run};
 use serde_json::{Value, json};
 
-use crate::setup::{Frontends, StopOnDrop};
+use crate::fixture::Fixture;
 use relay::{Change, Fault, State};
 
 const CALLS: &str = include_str!("../../src/tools/commands/verify/table/calls.toml");
@@ -26,15 +26,14 @@ const WHOLE_RUN: &str = "";
 
 /// A gateway with tenants, whose commands pass a relay.
 struct Relayed {
-    frontends: Frontends,
+    fixture: Fixture,
     state: Arc<Mutex<State>>,
-    _stop: StopOnDrop,
 }
 
 fn start_broker() -> BrokerHandle {
     let mut config = crate::setup::config();
     config.broker.partitions = 1;
-    broker::start(&config.broker, &config.cluster).expect("a broker")
+    crate::setup::start_broker(&config)
 }
 
 impl Relayed {
@@ -47,8 +46,7 @@ impl Relayed {
         let relay = relay::start(broker.command_address().to_string(), Arc::clone(&state)).await;
         let mut view = crate::rest_broker::view(1, &relay);
         Release::SUPPORTED_VERSION.clone_into(&mut view.brokers[0].version);
-        let (gateway, shutdown) = crate::rest::gateway(&config, view);
-        Self { frontends: Frontends::open(&config, &gateway), state, _stop: shutdown.into() }
+        Self { fixture: Fixture::detached(config, view), state }
     }
 
     /// Runs one scenario. Returns the report, and what the relay has seen.
@@ -56,7 +54,7 @@ impl Relayed {
         // Many faults show as a job that never comes.
         let (wait, timeout) = if fault.is_some() { ("1s", "10s") } else { ("60s", "60s") };
         self.state.lock().unwrap().fault = fault;
-        let Frontends { grpc, rest, .. } = &self.frontends;
+        let Fixture { grpc, rest, .. } = &self.fixture;
         let selection = match scenario {
             WHOLE_RUN => "--run-process".to_owned(),
             _ => format!("--only {scenario}"),
@@ -91,7 +89,7 @@ impl Relayed {
     }
 
     async fn post(&self, path: &str, body: Value) -> reqwest::Response {
-        let url = format!("http://{}/v2/{path}", self.frontends.rest);
+        let url = format!("http://{}/v2/{path}", self.fixture.rest);
         harness::web::client().post(url).json(&body).send().await.unwrap()
     }
 

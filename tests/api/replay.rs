@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
+use crate::fixture::Fixture;
 use crate::http::{Request, Response};
-use crate::rest::{config, without_brokers};
+use crate::setup::config;
 use crate::vectors::{request, steps};
 
 const FILES: &[&str] = &[
@@ -128,83 +129,80 @@ fn check(name: &str, sent: &Request, response: &Response, expected: &Value) {
     }
 }
 
-fn replay(config: beegate::config::Config, deviations: &'static [&'static [(&str, &str)]]) {
-    without_brokers(config, move |to, _| async move {
-        let mut checked = 0;
-        for file in FILES {
-            for step in steps("rest", file) {
-                let name = step["name"].as_str().expect("a name");
-                let skipped = deviations.iter().copied().flatten().any(|(other, _)| {
-                    let start = other.strip_suffix('*');
-                    start.map_or(*other == name, |start| name.starts_with(start))
-                });
-                if skipped || !is_from_the_gateway(&step["expect"]) {
-                    continue;
-                }
-                let sent = request(&step);
-                let response = sent.send(to).await;
-                check(&format!("{file}: {name}"), &sent, &response, &step["expect"]);
-                checked += 1;
-            }
-        }
-        assert!(checked >= 100, "only {checked} steps");
-    });
-}
-
-#[test]
-fn validation_and_routing_match_the_recording() {
-    replay(config(), &[DEVIATIONS, EXACT_MODE_DEVIATIONS]);
-}
-
-#[test]
-fn exact_mode_reproduces_the_bugs_of_8_6() {
-    let mut config = config();
-    config.compatibility.exact = true;
-    replay(config, &[EXACT_MODE_DEVIATIONS]);
-}
-
-#[test]
-fn multi_tenancy_without_identity_is_as_recorded() {
-    let mut config = config();
-    config.multi_tenancy.enabled = true;
-    without_brokers(config, |to, _| async move {
-        let mut checked = 0;
-        for step in steps("rest", "20-multitenancy-without-identity.json") {
+async fn replay(config: beegate::config::Config, deviations: &'static [&'static [(&str, &str)]]) {
+    let fixture = Fixture::without_brokers(config);
+    let mut checked = 0;
+    for file in FILES {
+        for step in steps("rest", file) {
             let name = step["name"].as_str().expect("a name");
-            let needs_database = name.starts_with("query ");
-            if needs_database || !is_from_the_gateway(&step["expect"]) {
+            let skipped = deviations.iter().copied().flatten().any(|(other, _)| {
+                let start = other.strip_suffix('*');
+                start.map_or(*other == name, |start| name.starts_with(start))
+            });
+            if skipped || !is_from_the_gateway(&step["expect"]) {
                 continue;
             }
             let sent = request(&step);
-            check(name, &sent, &sent.send(to).await, &step["expect"]);
+            let response = sent.send(fixture.rest).await;
+            check(&format!("{file}: {name}"), &sent, &response, &step["expect"]);
             checked += 1;
         }
-        assert!(checked >= 9, "only {checked} steps");
-    });
+    }
+    assert!(checked >= 100, "only {checked} steps");
 }
 
-#[test]
-fn without_brokers_commands_fail_as_recorded() {
-    without_brokers(config(), |to, _| async move {
-        for step in steps("rest", "22-no-brokers-known.json") {
-            let name = step["name"].as_str().expect("a name");
-            // Polling needs job activation, which is not running in this gateway.
-            if name == "activate" {
-                continue;
-            }
-            let sent = request(&step);
-            let response = sent.send(to).await;
-            if name == "topology" {
-                let mut ours = response.json();
-                ours["gatewayVersion"] = "{{any:string}}".into();
-                let fields = ours.as_object_mut().expect("an object");
-                for newer in ["clusterId", "lastCompletedChangeId"] {
-                    assert!(fields.remove(newer).is_some(), "{newer}");
-                }
-                assert_eq!(ours, step["expect"]["body_json"]);
-                continue;
-            }
-            check(name, &sent, &response, &step["expect"]);
+#[tokio::test]
+async fn validation_and_routing_match_the_recording() {
+    replay(config(), &[DEVIATIONS, EXACT_MODE_DEVIATIONS]).await;
+}
+
+#[tokio::test]
+async fn exact_mode_reproduces_the_bugs_of_8_6() {
+    let mut config = config();
+    config.compatibility.exact = true;
+    replay(config, &[EXACT_MODE_DEVIATIONS]).await;
+}
+
+#[tokio::test]
+async fn multi_tenancy_without_identity_is_as_recorded() {
+    let mut config = config();
+    config.multi_tenancy.enabled = true;
+    let fixture = Fixture::without_brokers(config);
+    let mut checked = 0;
+    for step in steps("rest", "20-multitenancy-without-identity.json") {
+        let name = step["name"].as_str().expect("a name");
+        let needs_database = name.starts_with("query ");
+        if needs_database || !is_from_the_gateway(&step["expect"]) {
+            continue;
         }
-    });
+        let sent = request(&step);
+        check(name, &sent, &sent.send(fixture.rest).await, &step["expect"]);
+        checked += 1;
+    }
+    assert!(checked >= 9, "only {checked} steps");
+}
+
+#[tokio::test]
+async fn without_brokers_commands_fail_as_recorded() {
+    let fixture = Fixture::without_brokers(config());
+    for step in steps("rest", "22-no-brokers-known.json") {
+        let name = step["name"].as_str().expect("a name");
+        // Polling needs job activation, which is not running in this gateway.
+        if name == "activate" {
+            continue;
+        }
+        let sent = request(&step);
+        let response = sent.send(fixture.rest).await;
+        if name == "topology" {
+            let mut ours = response.json();
+            ours["gatewayVersion"] = "{{any:string}}".into();
+            let fields = ours.as_object_mut().expect("an object");
+            for newer in ["clusterId", "lastCompletedChangeId"] {
+                assert!(fields.remove(newer).is_some(), "{newer}");
+            }
+            assert_eq!(ours, step["expect"]["body_json"]);
+            continue;
+        }
+        check(name, &sent, &response, &step["expect"]);
+    }
 }

@@ -3,52 +3,16 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::api::grpc::proto as pb;
-use beegate::api::server::ServerHandle;
-use beegate::config::{Config, LogFormat};
+use beegate::config::LogFormat;
 use harness::{TEST_TIMEOUT, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::fixture::{Fixture, creation, empty_process, poll, task_process};
-use crate::http::Request;
+use crate::http::{Request, get};
 use crate::vectors::steps;
-
-/// The admin port, running on a separate actix system.
-struct Admin {
-    address: SocketAddr,
-    handle: ServerHandle,
-    thread: std::thread::JoinHandle<()>,
-}
-
-impl Admin {
-    fn start(config: &Config, gateway: &Gateway) -> Self {
-        let (config, gateway) = (config.clone(), gateway.clone());
-        let (sender, receiver) = std::sync::mpsc::channel();
-        let thread = std::thread::spawn(move || {
-            actix_rt::System::new().block_on(async move {
-                let listening = serve_admin(&config, gateway, Lifecycle::default(), Vec::new());
-                let listening = listening.expect("listens");
-                sender.send((listening.addresses[0], listening.server.handle())).expect("awaited");
-                listening.server.await;
-            });
-        });
-        let (address, handle) = receiver.recv().expect("admin starts");
-        Self { address, handle, thread }
-    }
-
-    async fn get(&self, path: &str) -> Value {
-        Request::new("GET", path).send(self.address).await.json()
-    }
-
-    async fn stop(self) {
-        self.handle.stop(false).await;
-        self.thread.join().expect("admin did not panic");
-    }
-}
 
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 const TRACE_ID: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
@@ -60,14 +24,13 @@ fn number(entry: &Value, name: &str) -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_calls_report_a_latency_breakdown() {
     let fixture = Fixture::start(|config| config.slow_log.threshold = Duration::ZERO).await;
-    let admin = Admin::start(&fixture.config, &fixture.gateway);
+    let admin = fixture.open_admin();
     fixture.deploy(&empty_process("quick")).await.expect("deployed");
     let mut client = fixture.client().await;
     let created = client.create_process_instance(creation("quick", "{}")).await.expect("created");
     let created = created.into_inner().process_instance_key;
-    let body = br#"{"processDefinitionId":"quick"}"#;
-    let mut create = Request::new("POST", "/v2/process-instances").json("");
-    create.body = Some(body.to_vec());
+    let create =
+        Request::new("POST", "/v2/process-instances").json(r#"{"processDefinitionId":"quick"}"#);
     let create = create.header("traceparent", TRACEPARENT);
     assert_eq!(create.send(fixture.rest).await.status, 200);
     assert_eq!(fixture.post("/v2/jobs/2251799813685249/completion", b"{}").await.status, 404);
@@ -77,7 +40,7 @@ async fn slow_calls_report_a_latency_breakdown() {
     let none = fixture.client().await.activate_jobs(poll("none", 1, -1)).await.expect("a response");
     assert!(none.into_inner().message().await.expect("an end").is_none());
 
-    let slow = admin.get("/requests/slow").await;
+    let slow = get(admin, "/requests/slow").await.json();
     assert_eq!((&slow["enabled"], &slow["threshold_ms"]), (&true.into(), &0.into()));
     let recent = slow["recent"].as_array().expect("entries");
     assert_eq!(number(&slow, "count") as usize, recent.len());
@@ -117,9 +80,8 @@ async fn slow_calls_report_a_latency_breakdown() {
     let times: Vec<u64> = slowest.iter().map(|entry| number(entry, "total_us")).collect();
     assert!(times.is_sorted_by(|a, b| a >= b) && times.len() == recent.len(), "{times:?}");
     let tap = |query: &str| Request::new("GET", &format!("/requests/tap?{query}"));
-    assert_eq!(tap("payloads=true").send(admin.address).await.status, 403);
-    assert_eq!(tap("colour=red").send(admin.address).await.status, 400);
-    admin.stop().await;
+    assert_eq!(tap("payloads=true").send(admin).await.status, 403);
+    assert_eq!(tap("colour=red").send(admin).await.status, 400);
     drop(client);
     fixture.end().await;
 }
@@ -127,7 +89,7 @@ async fn slow_calls_report_a_latency_breakdown() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_requests_are_translated_and_logged_like_small_ones() {
     let fixture = Fixture::start(|config| config.slow_log.threshold = Duration::ZERO).await;
-    let admin = Admin::start(&fixture.config, &fixture.gateway);
+    let admin = fixture.open_admin();
     fixture.deploy(&empty_process("quick")).await.expect("deployed");
     let mut client = fixture.client().await;
     let variables = json!({"text": "x".repeat(300_000)});
@@ -149,14 +111,13 @@ async fn large_requests_are_translated_and_logged_like_small_ones() {
     let body = json!({"processDefinitionId": "nobody", "variables": variables}).to_string();
     assert_eq!(fixture.post("/v2/process-instances", body.as_bytes()).await.status, 404);
 
-    let slow = admin.get("/requests/slow").await;
+    let slow = get(admin, "/requests/slow").await.json();
     let recent = slow["recent"].as_array().expect("entries");
     for (status, process) in [("INVALID_ARGUMENT", "cut"), ("404", "nobody")] {
         let entry = recent.iter().find(|entry| entry["status"] == status).expect("logged");
         assert_eq!(entry["process_id"], process, "{entry}");
         assert!(number(entry, "request_bytes") >= 200_000, "{entry}");
     }
-    admin.stop().await;
     drop(client);
     fixture.end().await;
 }
@@ -197,11 +158,11 @@ impl Tap {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     let fixture = Fixture::start(|config| config.admin.tap_payloads = true).await;
-    let admin = Admin::start(&fixture.config, &fixture.gateway);
+    let admin = fixture.open_admin();
     fixture.deploy(&empty_process("tapped")).await.expect("deployed");
-    let mut plain = Tap::open(admin.address, "method=CreateProcessInstance", "*/*").await;
+    let mut plain = Tap::open(admin, "method=CreateProcessInstance", "*/*").await;
     let query = "status=200&payloads=true&min_ms=0";
-    let mut with_payloads = Tap::open(admin.address, query, "text/event-stream").await;
+    let mut with_payloads = Tap::open(admin, query, "text/event-stream").await;
     let variables = r#"{"password":"s3cret"}"#;
     let mut client = fixture.client().await;
     client.create_process_instance(creation("nobody", "{}")).await.expect_err("no such process");
@@ -219,63 +180,48 @@ async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     let reply = entry_summary["payload"]["reply"].as_str().expect("a string");
     assert!(reply.contains(r#""bpmnProcessId":"tapped""#), "{reply}");
     drop((plain, with_payloads));
-    admin.stop().await;
     drop(client);
     fixture.end().await;
 }
 
-#[test]
-fn log_levels_change_as_recorded_and_only_on_the_admin_port() {
-    crate::rest::without_brokers(crate::rest::config(), |_, gateway| async move {
-        let config = crate::rest::config();
-        let admin = serve_admin(&config, gateway.clone(), Lifecycle::default(), Vec::new());
-        let admin = admin.expect("admin listens");
-        let monitoring = serve_monitoring(&config, gateway, Lifecycle::default());
-        let monitoring = monitoring.expect("monitoring listens");
-        let (to, monitoring_address) = (admin.addresses[0], monitoring.addresses[0]);
-        let handles = [admin.server.handle(), monitoring.server.handle()];
-        actix_rt::spawn(admin.server);
-        actix_rt::spawn(monitoring.server);
-        let mut checked = 0;
-        for step in steps("monitoring", "07-jobstreams-loggers-configprops.json") {
-            let (path, expected) = (step["path"].as_str().expect("a path"), &step["expect"]);
-            if !path.starts_with("/actuator/loggers") {
-                continue;
-            }
-            let mut request = Request::new(step["method"].as_str().expect("a method"), path);
-            if step["json"].is_object() {
-                request = request.json(&step["json"].to_string());
-            }
-            let response = request.send(to).await;
-            assert_eq!(expected["status"], response.status, "{step}");
-            if expected["status"] == 200 {
-                assert_eq!(response.json(), expected["body_json"]);
-                let media_type = expected["headers"]["content-type"].as_str();
-                assert_eq!(response.header("content-type"), media_type);
-            } else {
-                let error = expected["body_json"]["error"].as_str();
-                assert_eq!(error.is_none(), response.body.is_empty(), "{step}: {response:?}");
-            }
-            checked += 1;
+#[tokio::test]
+async fn log_levels_change_as_recorded_and_only_on_the_admin_port() {
+    let fixture = Fixture::without_brokers(crate::setup::config());
+    let (monitoring_address, to) = (fixture.open_monitoring(), fixture.open_admin());
+    let mut checked = 0;
+    for step in steps("monitoring", "07-jobstreams-loggers-configprops.json") {
+        let (path, expected) = (step["path"].as_str().expect("a path"), &step["expect"]);
+        if !path.starts_with("/actuator/loggers") {
+            continue;
         }
-        assert!(checked >= 6, "only {checked} steps");
-        let all = Request::new("GET", "/actuator/loggers").send(monitoring_address).await.json();
-        assert!(all["loggers"]["ROOT"]["configuredLevel"].is_string(), "{all}");
-        let change =
-            |method, path: &str| Request::new(method, path).json(r#"{"configuredLevel":"WARN"}"#);
-        let refused =
-            change("POST", "/actuator/loggers/beegate.otlp").send(monitoring_address).await;
-        assert_eq!((refused.status, refused.header("allow")), (405, Some("GET")));
-        assert_eq!(change("PUT", "/loggers/beegate.otlp").send(to).await.status, 204);
-        let one = Request::new("GET", "/loggers/beegate::otlp").send(to).await;
-        assert_eq!(one.json()["effectiveLevel"], "WARN");
-        let foreign =
-            change("PUT", "/loggers/beegate.otlp").header("Origin", "http://evil.example");
-        assert_eq!(foreign.send(to).await.status, 403);
-        for handle in handles {
-            handle.stop(false).await;
+        let mut request = Request::new(step["method"].as_str().expect("a method"), path);
+        if step["json"].is_object() {
+            request = request.json(&step["json"].to_string());
         }
-    });
+        let response = request.send(to).await;
+        assert_eq!(expected["status"], response.status, "{step}");
+        if expected["status"] == 200 {
+            assert_eq!(response.json(), expected["body_json"]);
+            let media_type = expected["headers"]["content-type"].as_str();
+            assert_eq!(response.header("content-type"), media_type);
+        } else {
+            let error = expected["body_json"]["error"].as_str();
+            assert_eq!(error.is_none(), response.body.is_empty(), "{step}: {response:?}");
+        }
+        checked += 1;
+    }
+    assert!(checked >= 6, "only {checked} steps");
+    let all = Request::new("GET", "/actuator/loggers").send(monitoring_address).await.json();
+    assert!(all["loggers"]["ROOT"]["configuredLevel"].is_string(), "{all}");
+    let change =
+        |method, path: &str| Request::new(method, path).json(r#"{"configuredLevel":"WARN"}"#);
+    let refused = change("POST", "/actuator/loggers/beegate.otlp").send(monitoring_address).await;
+    assert_eq!((refused.status, refused.header("allow")), (405, Some("GET")));
+    assert_eq!(change("PUT", "/loggers/beegate.otlp").send(to).await.status, 204);
+    let one = Request::new("GET", "/loggers/beegate::otlp").send(to).await;
+    assert_eq!(one.json()["effectiveLevel"], "WARN");
+    let foreign = change("PUT", "/loggers/beegate.otlp").header("Origin", "http://evil.example");
+    assert_eq!(foreign.send(to).await.status, 403);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -289,7 +235,6 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
         (config.audit_log.enabled, config.audit_log.file) = (true, audit.clone());
     })
     .await;
-    fixture.gateway.request_log().open_logs(&fixture.config).expect("the logs open");
     fixture.deploy(&task_process("work", "never")).await.expect("deployed");
     let mut client = fixture.client().await;
     client.topology(pb::TopologyRequest {}).await.expect("a topology");

@@ -1,191 +1,126 @@
-//! A gateway with a REST frontend on an ephemeral port.
+//! Bad requests to the REST frontend of a gateway without brokers.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::actors::gateway::{Fatal, Shutdown};
-use beegate::api::http;
-use beegate::config::Config;
-use beegate::model::ClusterView;
-use beegate::net::{Endpoint, EndpointOptions};
-use beegate::wire::Address;
+use crate::fixture::Fixture;
+use crate::http::{Request, Response};
+pub use crate::setup::{config, detached_gateway as gateway};
 
-/// The defaults, on ephemeral ports.
-pub fn config() -> Config {
-    harness::raise_file_limit();
-    let mut config = Config::defaults();
-    for (host, port) in [
-        (&mut config.rest.host, &mut config.rest.port),
-        (&mut config.monitoring.host, &mut config.monitoring.port),
-        (&mut config.admin.host, &mut config.admin.port),
-    ] {
-        *host = "127.0.0.1".to_owned();
-        *port = 0;
-    }
-    config.threads.http = 1;
-    config.threads.data = 1;
-    // On a busy machine a password takes long to check.
-    config.authentication.timeout = Duration::from_secs(60);
-    config
+async fn create(to: SocketAddr, body: &[u8]) -> Response {
+    Request::new("POST", "/v2/process-instances").body("application/json", body).send(to).await
 }
 
-/// A gateway with this cluster view and without gossip.
-pub fn gateway(config: &Config, view: ClusterView) -> (Gateway, Shutdown) {
-    let options =
-        EndpointOptions { connect_timeout: Duration::from_secs(1), frame_bytes_max: 1 << 20 };
-    let endpoint = Endpoint::new(&config.cluster.name, Address::new("127.0.0.1", 1), options);
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    Gateway::detached(config.clone(), endpoint, view, fatal).expect("a gateway")
+#[tokio::test]
+async fn every_malformed_body_gets_a_response() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.rest;
+    let deep = format!("{}1{}", "[".repeat(5000), "]".repeat(5000));
+    let deep = format!(r#"{{"processDefinitionId":"a","variables":{{"x":{deep}}}}}"#);
+    let long = br#"{"processDefinitionId":"a","variables":{"x":-9223372036854775809}}"#;
+    let bodies: [(&[u8], &str); 5] = [
+        (b"{\"processDefinitionId\":\"\xff\"}", "Failed to read request"),
+        (b"\xff\xfe\0", "Failed to read request"),
+        (b"{\"processDefinitionId\":\"a\",\"variables\":{\"\xc3\":1}}", "Failed to read request"),
+        (deep.as_bytes(), "Failed to read request"),
+        (long, "MessagePack cannot serialize BigInteger larger than 2^64-1"),
+    ];
+    for (body, detail) in bodies {
+        let response = create(to, body).await;
+        assert_eq!(response.status, 400, "{response:?}");
+        assert_eq!(response.json()["detail"], detail);
+        assert_eq!(response.header("content-type"), Some("application/problem+json"));
+    }
 }
 
-/// Runs `test` against the REST frontend of a gateway without brokers.
-pub fn without_brokers<F: Future<Output = ()>>(
-    config: Config,
-    test: impl FnOnce(SocketAddr, Gateway) -> F,
-) {
-    actix_rt::System::new().block_on(async {
-        let (gateway, shutdown) = gateway(&config, ClusterView::default());
-        let listening = http::serve(&config, gateway.clone()).expect("listens");
-        let address = listening.addresses[0];
-        let handle = listening.server.handle();
-        actix_rt::spawn(listening.server);
-        test(address, gateway.clone()).await;
-        handle.stop(false).await;
-        shutdown.stop(Duration::ZERO).await;
-    });
+#[tokio::test]
+async fn pipelined_requests_with_bodies_all_get_a_response() {
+    let fixture = Fixture::without_brokers(config());
+    let last = Request::new("POST", "/v2/process-instances").json("{}").bytes();
+    let last = String::from_utf8(last).expect("text");
+    let all = last.replace("Connection: close\r\n", "").repeat(4) + &last;
+    let first = crate::http::exchange(fixture.rest, all.as_bytes()).await;
+    let others = first.body.matches("HTTP/1.1 400 ").count();
+    assert_eq!((first.status, others), (400, 4), "{first:?}");
 }
 
-mod bad_input {
-    use super::*;
-    use crate::http::{Request, Response};
+#[tokio::test]
+async fn a_body_over_the_limit_is_refused_before_it_is_read() {
+    let mut config = config();
+    config.rest.max_body_size = 1000;
+    let fixture = Fixture::without_brokers(config);
+    let to = fixture.rest;
+    let response = create(to, "x".repeat(1001).as_bytes()).await;
+    assert_eq!(response.status, 413, "{response:?}");
+    assert_eq!(response.json()["title"], "Payload Too Large");
+    let chunk = format!("3e9\r\n{}\r\n0\r\n\r\n", "x".repeat(1001));
+    let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\nContent-Type: \
+                    application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
+    let response = crate::http::exchange(to, format!("{head}{chunk}").as_bytes()).await;
+    assert_eq!(response.status, 413, "{response:?}");
+}
 
-    async fn create(to: SocketAddr, body: &[u8]) -> Response {
-        let mut request = Request::new("POST", "/v2/process-instances").json("");
-        request.body = Some(body.to_vec());
-        request.send(to).await
-    }
+#[tokio::test]
+async fn sessions_over_the_limit_get_retry_after() {
+    let mut config = config();
+    config.limits.sessions = 0;
+    let fixture = Fixture::without_brokers(config);
+    let body = br#"{"processDefinitionId":"a"}"#;
+    let response = create(fixture.rest, body).await;
+    assert_eq!(response.status, 503, "{response:?}");
+    assert_eq!(response.header("retry-after"), Some("1"));
+}
 
-    #[test]
-    fn every_malformed_body_gets_a_response() {
-        without_brokers(config(), |to, _| async move {
-            let deep = format!("{}1{}", "[".repeat(5000), "]".repeat(5000));
-            let deep = format!(r#"{{"processDefinitionId":"a","variables":{{"x":{deep}}}}}"#);
-            let long = br#"{"processDefinitionId":"a","variables":{"x":-9223372036854775809}}"#;
-            let bodies: [(&[u8], &str); 5] = [
-                (b"{\"processDefinitionId\":\"\xff\"}", "Failed to read request"),
-                (b"\xff\xfe\0", "Failed to read request"),
-                (
-                    b"{\"processDefinitionId\":\"a\",\"variables\":{\"\xc3\":1}}",
-                    "Failed to read request",
-                ),
-                (deep.as_bytes(), "Failed to read request"),
-                (long, "MessagePack cannot serialize BigInteger larger than 2^64-1"),
-            ];
-            for (body, detail) in bodies {
-                let response = create(to, body).await;
-                assert_eq!(response.status, 400, "{response:?}");
-                assert_eq!(response.json()["detail"], detail);
-                assert_eq!(response.header("content-type"), Some("application/problem+json"));
-            }
-        });
-    }
+#[tokio::test]
+async fn preflights_are_refused() {
+    let fixture = Fixture::without_brokers(config());
+    let request = Request::new("OPTIONS", "/v2/topology")
+        .header("Origin", "http://elsewhere")
+        .header("Access-Control-Request-Method", "GET");
+    // A program that embeds the gateway starts the frontend like this.
+    let own = beegate::api::http::serve(&config(), fixture.gateway.clone()).expect("listens");
+    let response = request.send(own.addresses[0]).await;
+    assert_eq!((response.status, response.body.as_str()), (403, "Invalid CORS request"));
+}
 
-    #[test]
-    fn pipelined_requests_with_bodies_all_get_a_response() {
-        without_brokers(config(), |to, _| async move {
-            let last = Request::new("POST", "/v2/process-instances").json("{}").bytes();
-            let last = String::from_utf8(last).expect("text");
-            let all = last.replace("Connection: close\r\n", "").repeat(4) + &last;
-            let first = crate::http::exchange(to, all.as_bytes()).await;
-            let others = first.body.matches("HTTP/1.1 400 ").count();
-            assert_eq!((first.status, others), (400, 4), "{first:?}");
-        });
-    }
+#[tokio::test]
+async fn pages_of_other_sites_are_refused_unless_allowed() {
+    let mut config = config();
+    config.rest.allowed_origins = vec!["https://ops.example".to_owned()];
+    let fixture = Fixture::without_brokers(config);
+    let to = fixture.rest;
+    let from = |origin: &str, site: &str| {
+        Request::new("POST", "/v2/process-instances")
+            .json("{}")
+            .header("Origin", origin)
+            .header("Sec-Fetch-Site", site)
+    };
+    assert_eq!(from("http://evil.example", "cross-site").send(to).await.status, 403);
+    let allowed = from("https://ops.example", "cross-site").send(to).await;
+    assert_eq!(allowed.status, 400, "it reaches validation: {allowed:?}");
+    let origin = allowed.header("access-control-allow-origin");
+    assert_eq!(origin, Some("https://ops.example"));
+    let preflight = Request::new("OPTIONS", "/v2/process-instances")
+        .header("Origin", "https://ops.example")
+        .header("Access-Control-Request-Method", "POST")
+        .header("Access-Control-Request-Headers", "authorization");
+    let response = preflight.send(to).await;
+    assert_eq!(response.status, 204, "{response:?}");
+    assert_eq!(response.header("access-control-allow-headers"), Some("authorization"));
+    assert_eq!(response.header("access-control-allow-methods"), Some("POST"));
+    // DNS rebinding: a public name that points to loopback.
+    let rebound = b"GET /v2/topology HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
+    assert_eq!(crate::http::exchange(to, rebound).await.status, 421);
+}
 
-    #[test]
-    fn a_body_over_the_limit_is_refused_before_it_is_read() {
-        let mut config = config();
-        config.rest.max_body_size = 1000;
-        without_brokers(config, |to, _| async move {
-            let response = create(to, "x".repeat(1001).as_bytes()).await;
-            assert_eq!(response.status, 413, "{response:?}");
-            assert_eq!(response.json()["title"], "Payload Too Large");
-            let mut chunked = Request::new("POST", "/v2/process-instances").json("");
-            chunked.body = None;
-            let chunk = format!("3e9\r\n{}\r\n0\r\n\r\n", "x".repeat(1001));
-            let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\nContent-Type: \
-                        application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
-            let response = crate::http::exchange(to, format!("{head}{chunk}").as_bytes()).await;
-            assert_eq!(response.status, 413, "{response:?}");
-        });
-    }
-
-    #[test]
-    fn sessions_over_the_limit_get_retry_after() {
-        let mut config = config();
-        config.limits.sessions = 0;
-        without_brokers(config, |to, _| async move {
-            let body = br#"{"processDefinitionId":"a"}"#;
-            let response = create(to, body).await;
-            assert_eq!(response.status, 503, "{response:?}");
-            assert_eq!(response.header("retry-after"), Some("1"));
-        });
-    }
-
-    #[test]
-    fn preflights_are_refused() {
-        without_brokers(config(), |to, _| async move {
-            let request = Request::new("OPTIONS", "/v2/topology")
-                .header("Origin", "http://elsewhere")
-                .header("Access-Control-Request-Method", "GET");
-            let response = request.send(to).await;
-            assert_eq!((response.status, response.body.as_str()), (403, "Invalid CORS request"));
-        });
-    }
-
-    #[test]
-    fn pages_of_other_sites_are_refused_unless_allowed() {
-        let mut config = config();
-        config.rest.allowed_origins = vec!["https://ops.example".to_owned()];
-        without_brokers(config, |to, _| async move {
-            let from = |origin: &str, site: &str| {
-                Request::new("POST", "/v2/process-instances")
-                    .json("{}")
-                    .header("Origin", origin)
-                    .header("Sec-Fetch-Site", site)
-            };
-            assert_eq!(from("http://evil.example", "cross-site").send(to).await.status, 403);
-            let allowed = from("https://ops.example", "cross-site").send(to).await;
-            assert_eq!(allowed.status, 400, "it reaches validation: {allowed:?}");
-            let origin = allowed.header("access-control-allow-origin");
-            assert_eq!(origin, Some("https://ops.example"));
-            let preflight = Request::new("OPTIONS", "/v2/process-instances")
-                .header("Origin", "https://ops.example")
-                .header("Access-Control-Request-Method", "POST")
-                .header("Access-Control-Request-Headers", "authorization");
-            let response = preflight.send(to).await;
-            assert_eq!(response.status, 204, "{response:?}");
-            assert_eq!(response.header("access-control-allow-headers"), Some("authorization"));
-            assert_eq!(response.header("access-control-allow-methods"), Some("POST"));
-            // DNS rebinding: a public name that points to loopback.
-            let rebound =
-                b"GET /v2/topology HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
-            assert_eq!(crate::http::exchange(to, rebound).await.status, 421);
-        });
-    }
-
-    #[test]
-    fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
-        without_brokers(config(), |_, gateway| async move {
-            let taken = std::net::TcpListener::bind(harness::ports::address()).expect("a port");
-            let mut config = config();
-            config.grpc.host = "127.0.0.1".to_owned();
-            config.grpc.port = taken.local_addr().expect("bound").port();
-            let shutdown = tokio_util::sync::CancellationToken::new();
-            let error = beegate::api::grpc::serve(&config, gateway, shutdown).expect_err("taken");
-            let (text, port) = (error.to_string(), config.grpc.port.to_string());
-            assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");
-        });
-    }
+#[tokio::test]
+async fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
+    let fixture = Fixture::without_brokers(config());
+    let taken = std::net::TcpListener::bind(harness::ports::address()).expect("a port");
+    let mut config = config();
+    config.grpc.port = taken.local_addr().expect("bound").port();
+    let shutdown = tokio_util::sync::CancellationToken::new();
+    let error =
+        beegate::api::grpc::serve(&config, fixture.gateway.clone(), shutdown).expect_err("taken");
+    let (text, port) = (error.to_string(), config.grpc.port.to_string());
+    assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");
 }

@@ -1,30 +1,54 @@
-//! Starts a gateway in front of the embedded broker, and its frontends on unused ports.
+//! The parts of a [`Fixture`](crate::fixture::Fixture): a configuration, a broker, a gateway and its
+//! frontends.
 
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
+use std::time::Duration;
 
 use beegate::actors::gateway::{Fatal, Gateway, MemberOptions, Shutdown};
 use beegate::api::lifecycle::Lifecycle;
 use beegate::api::server::ServerHandle;
 use beegate::api::{grpc, http};
 use beegate::auth::Authenticator;
-use beegate::broker::BrokerHandle;
-use beegate::config::Config;
+use beegate::broker::{self, BrokerHandle};
+use beegate::config::{Config, User};
 use beegate::metrics;
-use beegate::model::PartitionId;
-use harness::{eventually, ports};
+use beegate::model::{ClusterView, PartitionId};
+use beegate::net::{Endpoint, EndpointOptions};
+use beegate::wire::Address;
+use harness::{TEST_TIMEOUT, eventually, ports};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
+/// The `authorization` header of [`demo_user`].
+pub const DEMO: &str = "Basic ZGVtbzpkZW1v";
+
 /// The default test configuration.
 pub fn config() -> Config {
-    let mut config = crate::rest::config();
+    let mut config = Config::defaults();
+    for (host, port) in [
+        (&mut config.grpc.host, &mut config.grpc.port),
+        (&mut config.rest.host, &mut config.rest.port),
+        (&mut config.monitoring.host, &mut config.monitoring.port),
+        (&mut config.admin.host, &mut config.admin.port),
+    ] {
+        (*host, *port) = ("127.0.0.1".to_owned(), 0);
+    }
     (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
-    (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
-    config.threads.grpc = 1;
+    (config.threads.grpc, config.threads.http, config.threads.data) = (1, 1, 1);
+    // On a busy machine a password takes long to check.
+    config.authentication.timeout = TEST_TIMEOUT;
     // Disable load shedding, which a busy machine would trigger. `tests/overload` covers it.
-    config.limits.max_queue_time = std::time::Duration::ZERO;
+    config.limits.max_queue_time = Duration::ZERO;
     config
+}
+
+/// The user `demo`, with the password `demo`.
+pub fn demo_user(tenants: &[&str]) -> User {
+    let password_hash = beegate::auth::hashed(b"demo", NonZeroU32::MIN).expect("a hash");
+    let tenants = tenants.iter().map(|&tenant| tenant.to_owned()).collect();
+    User { name: "demo".to_owned(), password_hash, tenants }
 }
 
 /// Replaces port 0 of the frontends, on which another test's client might arrive.
@@ -39,19 +63,39 @@ pub fn with_unused_ports(config: &Config) -> Config {
     config
 }
 
+pub fn start_broker(config: &Config) -> BrokerHandle {
+    broker::start(&config.broker, &config.cluster).expect("a broker")
+}
+
+fn fatal() -> Fatal {
+    Fatal::new(|cause| panic!("escalated: {cause}"))
+}
+
 /// Starts a gateway and waits until it has discovered the broker and all partition leaders.
 pub async fn start_gateway(config: &Config, broker: &BrokerHandle) -> (Gateway, Shutdown) {
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let member = MemberOptions::for_embedded_broker(broker.internal_address());
-    let started = Gateway::start(config.clone(), member, metrics::Registry::default(), fatal).await;
-    let (gateway, shutdown) = started.expect("a gateway");
-    leaders(config, &gateway).await;
+    let started = Gateway::start(config.clone(), member, metrics::Registry::default(), fatal());
+    let (gateway, shutdown) = started.await.expect("a gateway");
+    eventually("leaders", || {
+        let view = gateway.view();
+        let has_leader = |partition| view.has_leader(PartitionId(partition));
+        !view.awaits_configuration && (1..=config.broker.partitions).all(has_leader)
+    })
+    .await;
     (gateway, shutdown)
+}
+
+/// Starts a gateway with this cluster view and without gossip.
+pub fn detached_gateway(config: &Config, view: ClusterView) -> (Gateway, Shutdown) {
+    let options =
+        EndpointOptions { connect_timeout: Duration::from_secs(1), frame_bytes_max: 1 << 20 };
+    let endpoint = Endpoint::new(&config.cluster.name, Address::new("127.0.0.1", 1), options);
+    Gateway::detached(config.clone(), endpoint, view, fatal()).expect("a gateway")
 }
 
 /// Stops a gateway when its test ends. Otherwise it would call its broker's ports until the process
 /// exits.
-pub struct StopOnDrop(Option<Shutdown>);
+pub struct StopOnDrop(pub Option<Shutdown>);
 
 impl From<Shutdown> for StopOnDrop {
     fn from(shutdown: Shutdown) -> Self {
@@ -61,20 +105,12 @@ impl From<Shutdown> for StopOnDrop {
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        let stop = self.0.take().expect("dropped once").stop(std::time::Duration::ZERO);
-        // The test's runtime is about to end.
-        std::thread::spawn(move || actix_rt::System::new().block_on(stop));
+        let Some(shutdown) = self.0.take() else { return };
+        // A destructor cannot wait on the test's own runtime.
+        let stop = || actix_rt::System::new().block_on(shutdown.stop(Duration::ZERO));
+        let stopped = std::thread::spawn(stop).join();
+        assert!(stopped.is_ok() || std::thread::panicking(), "the shutdown panicked");
     }
-}
-
-/// Waits until all partitions have a leader.
-pub async fn leaders(config: &Config, gateway: &Gateway) {
-    eventually("leaders", || {
-        let view = gateway.view();
-        let has_leader = |partition| view.has_leader(PartitionId(partition));
-        !view.awaits_configuration && (1..=config.broker.partitions).all(has_leader)
-    })
-    .await;
 }
 
 /// Waits until the audit log has `count` entries of a caller, and returns all of them.
@@ -93,6 +129,8 @@ pub async fn audited(file: &std::path::Path, principal: &str, count: usize) -> V
 pub struct Frontends {
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
+    pub authenticator: Option<Authenticator>,
+    pub lifecycle: Lifecycle,
     /// Cancelled when the last gRPC connection has closed.
     pub grpc_ended: CancellationToken,
     stop: CancellationToken,
@@ -100,29 +138,23 @@ pub struct Frontends {
 }
 
 impl Frontends {
-    /// Starts the frontends without authentication.
+    /// Starts the frontends, with an authenticator if the configuration needs one.
     pub fn open(config: &Config, gateway: &Gateway) -> Self {
-        Self::guarded(config, gateway, Authenticator::start(config).expect("starts"))
-    }
-
-    /// Starts the frontends with an optional authenticator.
-    pub fn guarded(
-        config: &Config,
-        gateway: &Gateway,
-        authenticator: Option<Authenticator>,
-    ) -> Self {
+        let authenticator = Authenticator::start(config).expect("starts");
         let config = &with_unused_ports(config);
-        let stop = CancellationToken::new();
+        let (stop, lifecycle) = (CancellationToken::new(), Lifecycle::default());
         let served =
             grpc::serve_guarded(config, gateway.clone(), authenticator.clone(), stop.clone());
         let served = served.expect("gRPC listens");
         let (grpc, grpc_ended) = (served.address(), served.stopped());
         let listening =
-            http::serve_guarded(config, gateway.clone(), authenticator, Lifecycle::default());
+            http::serve_guarded(config, gateway.clone(), authenticator.clone(), lifecycle.clone());
         let listening = listening.expect("REST listens");
         Self {
             grpc,
             rest: listening.addresses[0],
+            authenticator,
+            lifecycle,
             grpc_ended,
             stop,
             web: listening.server.handle(),

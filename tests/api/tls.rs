@@ -12,12 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{Request, Version};
-use beegate::actors::gateway::{Gateway, Shutdown};
-use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::api::grpc::proto::{self as pb};
-use beegate::api::http::Listening;
-use beegate::broker::{self, BrokerHandle};
 use beegate::config::{ClientCertificates, Config, ServerTls};
 use bytes::Bytes;
 use harness::Retry;
@@ -34,18 +30,25 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::setup::{Frontends, config, start_gateway, with_unused_ports};
+use crate::fixture::Fixture;
+use crate::setup::config;
 
 /// A gateway with the embedded broker and TLS on every listener.
-struct Stage {
-    grpc: SocketAddr,
-    rest: SocketAddr,
+struct Secured {
+    fixture: Fixture,
     admin: SocketAddr,
     monitoring: SocketAddr,
     /// The issuer of the gateway's certificate.
     authority: Authority,
     files: tempfile::TempDir,
-    gateway: Gateway,
+}
+
+impl std::ops::Deref for Secured {
+    type Target = Fixture;
+
+    fn deref(&self) -> &Fixture {
+        &self.fixture
+    }
 }
 
 /// How clients connect.
@@ -54,15 +57,20 @@ struct Client {
     tls: Arc<ClientConfig>,
 }
 
-/// Runs `test` on a gateway that `change` has configured further.
-fn with_stage<F: Future<Output = ()>>(
-    change: impl FnOnce(&mut Config),
-    test: impl FnOnce(Stage) -> F,
-) {
+async fn secured(change: impl FnOnce(&mut Config)) -> Secured {
     let authority = Authority::new("authority");
     let files = tempfile::tempdir().expect("a folder");
     put(&files, &authority.issue("gateway"));
-    let mut config = config();
+    let fixture = Fixture::start(|config| {
+        require_tls(config, &files);
+        change(config);
+    })
+    .await;
+    let (admin, monitoring) = (fixture.open_admin(), fixture.open_monitoring());
+    Secured { fixture, admin, monitoring, authority, files }
+}
+
+fn require_tls(config: &mut Config, files: &tempfile::TempDir) {
     let name = |name: &str| files.path().join(name).display().to_string();
     for tls in [
         &mut config.grpc.tls,
@@ -82,61 +90,6 @@ fn with_stage<F: Future<Output = ()>>(
     }
     config.cluster.tls.certificate_chain_file = name("chain.pem");
     config.cluster.tls.private_key_file = name("key.pem");
-    change(&mut config);
-    let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
-    actix_rt::System::new().block_on(async {
-        let (stage, running) = start(&config, &broker, authority, files).await;
-        test(stage).await;
-        running.stop().await;
-    });
-    broker.stop();
-}
-
-struct Running {
-    frontends: Frontends,
-    handles: Vec<beegate::api::server::ServerHandle>,
-    shutdown: Shutdown,
-}
-
-impl Running {
-    async fn stop(self) {
-        self.frontends.close().await;
-        for handle in self.handles {
-            handle.stop(false).await;
-        }
-        self.shutdown.stop(Duration::ZERO).await;
-    }
-}
-
-async fn start(
-    config: &Config,
-    broker: &BrokerHandle,
-    authority: Authority,
-    files: tempfile::TempDir,
-) -> (Stage, Running) {
-    let (gateway, shutdown) = start_gateway(config, broker).await;
-    let config = &with_unused_ports(config);
-    let frontends = Frontends::open(config, &gateway);
-    let mut handles = Vec::new();
-    let mut serve = |listening: Listening| {
-        handles.push(listening.server.handle());
-        listening.addresses[0]
-    };
-    let stage = Stage {
-        grpc: frontends.grpc,
-        rest: frontends.rest,
-        admin: serve(
-            serve_admin(config, gateway.clone(), Lifecycle::default(), Vec::new())
-                .expect("listens"),
-        ),
-        monitoring: serve(
-            serve_monitoring(config, gateway.clone(), Lifecycle::default()).expect("listens"),
-        ),
-        authority,
-        files,
-        gateway,
-    };
-    (stage, Running { frontends, handles, shutdown })
 }
 
 /// Writes a certificate and its key to the gateway's files.
@@ -240,65 +193,57 @@ async fn send_plaintext(at: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     response
 }
 
-#[test]
-fn all_listeners_require_tls() {
-    with_stage(
-        |_| {},
-        |stage| async move {
-            let plain = Client::new(&stage.authority, None, &[b"h2"]);
-            let mut client = plain.grpc(stage.grpc).await.expect("connects");
-            assert_eq!(topology(&mut client).await.expect("a response"), 3);
-            let http = Client::new(&stage.authority, None, &[]);
-            for (at, path) in [
-                (stage.rest, "/v2/topology"),
-                (stage.admin, "/cluster"),
-                (stage.monitoring, "/actuator/health/liveness"),
-            ] {
-                let response = http.get(at, path).await.expect("a response");
-                assert_eq!(response.status, 200, "{path}");
-                let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
-                let response = send_plaintext(at, request.as_bytes()).await;
-                assert!(!response.starts_with(b"HTTP"), "{path} without TLS");
-            }
-            let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-            let response = send_plaintext(stage.grpc, preface).await;
-            // At most an alert.
-            assert!(response.is_empty() || response.starts_with(&[21, 3]), "{response:?}");
-            // A client that does not trust the authority rejects the server.
-            let distrustful = Client::new(&Authority::new("other"), None, &[b"h2"]);
-            assert!(distrustful.connect(stage.grpc).await.is_err());
-        },
-    );
+#[tokio::test]
+async fn all_listeners_require_tls() {
+    let fixture = secured(|_| {}).await;
+    let plain = Client::new(&fixture.authority, None, &[b"h2"]);
+    let mut client = plain.grpc(fixture.grpc).await.expect("connects");
+    assert_eq!(topology(&mut client).await.expect("a response"), 3);
+    let http = Client::new(&fixture.authority, None, &[]);
+    for (at, path) in [
+        (fixture.rest, "/v2/topology"),
+        (fixture.admin, "/cluster"),
+        (fixture.monitoring, "/actuator/health/liveness"),
+    ] {
+        let response = http.get(at, path).await.expect("a response");
+        assert_eq!(response.status, 200, "{path}");
+        let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        let response = send_plaintext(at, request.as_bytes()).await;
+        assert!(!response.starts_with(b"HTTP"), "{path} without TLS");
+    }
+    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+    let response = send_plaintext(fixture.grpc, preface).await;
+    // At most an alert.
+    assert!(response.is_empty() || response.starts_with(&[21, 3]), "{response:?}");
+    // A client that does not trust the authority rejects the server.
+    let distrustful = Client::new(&Authority::new("other"), None, &[b"h2"]);
+    assert!(distrustful.connect(fixture.grpc).await.is_err());
 }
 
-#[test]
-fn protocols_are_negotiated_by_alpn() {
-    with_stage(
-        |_| {},
-        |stage| async move {
-            let negotiated = async |at, offered: &[&[u8]]| {
-                let stream = Client::new(&stage.authority, None, offered).connect(at).await?;
-                let negotiated = stream.get_ref().1.alpn_protocol().unwrap_or_default();
-                std::io::Result::Ok(String::from_utf8_lossy(negotiated).into_owned())
-            };
-            assert_eq!(negotiated(stage.grpc, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
-            assert_eq!(negotiated(stage.grpc, &[]).await.expect("none is fine"), "");
-            assert!(negotiated(stage.grpc, &[b"http/1.1"]).await.is_err());
-            assert_eq!(negotiated(stage.rest, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
-            assert_eq!(negotiated(stage.rest, &[b"http/1.1"]).await.expect("1.1"), "http/1.1");
-            let version = async |offered: &[&[u8]]| {
-                let http = Client::new(&stage.authority, None, offered);
-                http.get(stage.rest, "/v2/topology").await.expect("a response").version
-            };
-            assert_eq!(version(&[b"h2"]).await, Version::HTTP_2);
-            assert_eq!(version(&[b"http/1.1"]).await, Version::HTTP_11);
-        },
-    );
+#[tokio::test]
+async fn protocols_are_negotiated_by_alpn() {
+    let fixture = secured(|_| {}).await;
+    let negotiated = async |at, offered: &[&[u8]]| {
+        let stream = Client::new(&fixture.authority, None, offered).connect(at).await?;
+        let negotiated = stream.get_ref().1.alpn_protocol().unwrap_or_default();
+        std::io::Result::Ok(String::from_utf8_lossy(negotiated).into_owned())
+    };
+    assert_eq!(negotiated(fixture.grpc, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
+    assert_eq!(negotiated(fixture.grpc, &[]).await.expect("none is fine"), "");
+    assert!(negotiated(fixture.grpc, &[b"http/1.1"]).await.is_err());
+    assert_eq!(negotiated(fixture.rest, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
+    assert_eq!(negotiated(fixture.rest, &[b"http/1.1"]).await.expect("1.1"), "http/1.1");
+    let version = async |offered: &[&[u8]]| {
+        let http = Client::new(&fixture.authority, None, offered);
+        http.get(fixture.rest, "/v2/topology").await.expect("a response").version
+    };
+    assert_eq!(version(&[b"h2"]).await, Version::HTTP_2);
+    assert_eq!(version(&[b"http/1.1"]).await, Version::HTTP_11);
 }
 
 /// The principals of all sessions, from the admin port.
-async fn principals(stage: &Stage, admin: &Client) -> Vec<String> {
-    let response = admin.get(stage.admin, "/actors").await.expect("a response");
+async fn principals(fixture: &Secured, admin: &Client) -> Vec<String> {
+    let response = admin.get(fixture.admin, "/actors").await.expect("a response");
     let actors: serde_json::Value = serde_json::from_slice(&response.body).expect("JSON");
     let actors = actors.as_array().cloned().unwrap_or_default();
     let sessions = actors.iter().filter(|actor| actor["kind"] == "session");
@@ -316,8 +261,8 @@ async fn principals(stage: &Stage, admin: &Client) -> Vec<String> {
     names
 }
 
-#[test]
-fn client_certificates_are_verified_and_name_the_session() {
+#[tokio::test]
+async fn client_certificates_are_verified_and_name_the_session() {
     let clients = Authority::new("clients");
     let certificate = clients.certificate.clone();
     let configure = move |config: &mut Config| {
@@ -325,54 +270,47 @@ fn client_certificates_are_verified_and_name_the_session() {
         config.rest.tls.client_certificates = ClientCertificates::Optional;
         fs::write(&config.grpc.tls.client_ca_file, certificate).expect("written");
     };
-    with_stage(configure, |stage| async move {
-        let spiffe = rcgen::SanType::URI("spiffe://prod/worker".try_into().expect("ASCII"));
-        let worker = clients.issue_with("worker", |params| params.subject_alt_names = vec![spiffe]);
-        let named = clients.issue_with("someone", |_| {});
-        let foreign = Authority::new("foreign").issue_with("worker", |_| {});
-        let expired = clients
-            .issue_with("worker", |params| params.not_after = rcgen::date_time_ymd(2020, 1, 1));
-        let as_client =
-            |identity: Option<&Issued>| Client::new(&stage.authority, identity, &[b"h2"]);
-        // In TLS 1.3 a client learns of a refusal only after the handshake.
-        let reaches = async |at, identity: Option<&Issued>| match at == stage.grpc {
-            true => match as_client(identity).grpc(at).await {
-                Ok(mut client) => topology(&mut client).await.is_ok(),
-                Err(_) => false,
-            },
-            false => {
-                let response = as_client(identity).get(at, "/v2/topology").await;
-                response.is_ok_and(|response| response.status == 200)
-            }
-        };
-        for (at, identity, expected) in [
-            (stage.grpc, Some(&worker), true),
-            (stage.grpc, Some(&named), true),
-            (stage.grpc, None, false),
-            (stage.grpc, Some(&foreign), false),
-            (stage.grpc, Some(&expired), false),
-            (stage.rest, Some(&named), true),
-            (stage.rest, None, true),
-            (stage.rest, Some(&foreign), false),
-        ] {
-            assert_eq!(
-                reaches(at, identity).await,
-                expected,
-                "{at} {:?}",
-                identity.map(|s| &s.chain)
-            );
+    let fixture = secured(configure).await;
+    let spiffe = rcgen::SanType::URI("spiffe://prod/worker".try_into().expect("ASCII"));
+    let worker = clients.issue_with("worker", |params| params.subject_alt_names = vec![spiffe]);
+    let named = clients.issue_with("someone", |_| {});
+    let foreign = Authority::new("foreign").issue_with("worker", |_| {});
+    let expired =
+        clients.issue_with("worker", |params| params.not_after = rcgen::date_time_ymd(2020, 1, 1));
+    let as_client = |identity: Option<&Issued>| Client::new(&fixture.authority, identity, &[b"h2"]);
+    // In TLS 1.3 a client learns of a refusal only after the handshake.
+    let reaches = async |at, identity: Option<&Issued>| match at == fixture.grpc {
+        true => match as_client(identity).grpc(at).await {
+            Ok(mut client) => topology(&mut client).await.is_ok(),
+            Err(_) => false,
+        },
+        false => {
+            let response = as_client(identity).get(at, "/v2/topology").await;
+            response.is_ok_and(|response| response.status == 200)
         }
-        let admin = Client::new(&stage.authority, None, &[]);
-        let mut grpc = as_client(Some(&worker)).grpc(stage.grpc).await.expect("connects");
-        topology(&mut grpc).await.expect("a response");
-        let rest = as_client(Some(&named));
-        let _open = rest.get(stage.rest, "/v2/topology").await.expect("a response");
-        let mut seen = Vec::new();
-        let mut retry = Retry::default();
-        // The sessions of the clients above end when their connections do.
-        while seen != ["grpc spiffe://prod/worker \"uri\"", "rest someone \"common-name\""] {
-            retry.pause(&format!("sessions: {seen:?}")).await;
-            seen = principals(&stage, &admin).await;
-        }
-    });
+    };
+    for (at, identity, expected) in [
+        (fixture.grpc, Some(&worker), true),
+        (fixture.grpc, Some(&named), true),
+        (fixture.grpc, None, false),
+        (fixture.grpc, Some(&foreign), false),
+        (fixture.grpc, Some(&expired), false),
+        (fixture.rest, Some(&named), true),
+        (fixture.rest, None, true),
+        (fixture.rest, Some(&foreign), false),
+    ] {
+        assert_eq!(reaches(at, identity).await, expected, "{at} {:?}", identity.map(|s| &s.chain));
+    }
+    let admin = Client::new(&fixture.authority, None, &[]);
+    let mut grpc = as_client(Some(&worker)).grpc(fixture.grpc).await.expect("connects");
+    topology(&mut grpc).await.expect("a response");
+    let rest = as_client(Some(&named));
+    let _open = rest.get(fixture.rest, "/v2/topology").await.expect("a response");
+    let mut seen = Vec::new();
+    let mut retry = Retry::default();
+    // The sessions of the clients above end when their connections do.
+    while seen != ["grpc spiffe://prod/worker \"uri\"", "rest someone \"common-name\""] {
+        retry.pause(&format!("sessions: {seen:?}")).await;
+        seen = principals(&fixture, &admin).await;
+    }
 }

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use beegate::actors::gateway::{Fatal, Gateway, MemberOptions};
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::xds::ResourceType;
 use beegate::api::grpc::xds::proto::envoy::config::core::v3 as core;
 use beegate::api::grpc::xds::proto::envoy::config::endpoint::v3 as eds;
 use beegate::api::grpc::xds::proto::envoy::service::discovery::v3 as discovery;
 use beegate::api::grpc::xds::proto::google::rpc;
-use beegate::config::{AuthenticationMode, Config, User};
-use beegate::metrics;
+use beegate::config::{AuthenticationMode, Config};
 use harness::TEST_TIMEOUT;
 use prost::Message as _;
 use tokio::sync::mpsc;
@@ -20,10 +18,6 @@ use tonic::{Code, Status, Streaming};
 use crate::fixture::Fixture;
 use discovery::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient as Client;
 use discovery::{DeltaDiscoveryRequest, DiscoveryRequest, DiscoveryResponse};
-
-/// The hash of a password that these tests never send.
-const HASH: &str =
-    "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY";
 
 fn in_fleet(config: &mut Config) {
     config.fleet.cluster_id = "blue".to_owned();
@@ -107,23 +101,17 @@ async fn clients_receive_the_gateways_and_every_change() {
     let mut config = fixture.config.clone();
     in_fleet(&mut config);
     config.fleet.rack_id = "zone-b".to_owned();
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let broker = fixture.broker.as_ref().expect("a broker");
-    let member = MemberOptions::for_embedded_broker(broker.internal_address());
-    let started = Gateway::start(config, member, metrics::Registry::default(), fatal).await;
-    let (other, other_stop) = started.expect("starts");
-    other.fleet().serve(1, None);
+    let other = Fixture::joining(config, fixture.broker()).await;
+    other.gateway.fleet().serve(1, None);
     let two = xds.next_response().await;
     let expected = [(0, "zone-b".to_owned(), vec![1]), (1, "zone-a".to_owned(), vec![first])];
     assert_eq!(localities(&two), expected);
-    other.fleet().leave();
+    other.gateway.fleet().leave();
     let back = xds.next_response().await;
     assert_eq!((localities(&back), &back.version_info), (localities(&alone), &alone.version_info));
-    other_stop.stop(Duration::ZERO).await;
+    drop(other);
 
-    let mut text = metrics::Exposition::default();
-    fixture.gateway.metrics().expose(&mut text);
-    let text = text.finish();
+    let text = fixture.metrics();
     for line in [
         "beegate_xds_streams 1",
         "beegate_xds_nacks_total{type=\"eds\"} 1",
@@ -231,9 +219,7 @@ async fn callers_must_authenticate_unless_anonymous_access_is_enabled() {
             in_fleet(config);
             config.fleet.xds_anonymous = anonymous;
             config.authentication.mode = AuthenticationMode::Basic;
-            let password_hash = HASH.to_owned().try_into().expect("a hash");
-            let name = "demo".to_owned();
-            config.authentication.users = vec![User { name, password_hash, tenants: vec![] }];
+            config.authentication.users = vec![crate::setup::demo_user(&[])];
         })
         .await;
         fixture.gateway.fleet().serve(fixture.grpc.port(), None);

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::data::{deploy, first};
 use super::system::{Client, System, text, user};
-use crate::fixture::process;
+use crate::fixture::process_with;
 
 fn first_word(text: &str) -> (&str, &str) {
     text.split_once(' ').unwrap_or((text, ""))
@@ -65,9 +65,8 @@ async fn mismatch(
     match kind {
         "DEPLOY" => {
             let (id, elements) = first_word(input);
-            let roots =
-                "</process><message id='message' name='go'/><signal id='signal' name='go'/>";
-            let model = process(id, elements).replace("</process>", roots);
+            let roots = "<message id='message' name='go'/><signal id='signal' name='go'/>";
+            let model = process_with(id, elements, roots);
             let parts = [("resources", "p.bpmn", &*model), ("tenantId", "", target)];
             let outcome = admin.upload("/v2/deployments", &parts).await;
             (!outcome.is_ok()).then_some(outcome.body)

@@ -5,7 +5,8 @@ use harness::tokens::Signer;
 use serde_json::{Value, json};
 
 use super::data::{deploy, start};
-use super::system::{Client, Front, PASSWORD, System, load, login, text, user};
+use super::system::{Client, PASSWORD, System, login, text, user};
+use crate::fixture::empty_process;
 use crate::identity::provider::Provider;
 
 const ME: &str = "GET /v2/authentication/me";
@@ -28,7 +29,7 @@ async fn status(client: &Client<'_>) -> u16 {
 #[tokio::test]
 async fn an_existing_user_cannot_become_the_first_administrator() {
     let system = System::start(ENFORCED).await;
-    let anybody = system.front.with(String::new());
+    let anybody = system.with(String::new());
     let ann = json!({"username": "ann", "password": PASSWORD});
     anybody.must("POST /v2/setup/user", &ann).await;
     system.user("ann").must("DELETE /v2/roles/admin/users/ann", "").await;
@@ -39,7 +40,7 @@ async fn an_existing_user_cannot_become_the_first_administrator() {
 #[tokio::test]
 async fn stored_users_log_in_and_changes_apply_at_once() {
     let system = System::start(ENFORCED).await;
-    let (anybody, ann) = (system.front.with(String::new()), system.user("ann"));
+    let (anybody, ann) = (system.with(String::new()), system.user("ann"));
     assert_eq!((status(&anybody).await, status(&ann).await), (401, 401));
     assert_eq!(anybody.call("POST /v2/users/search", "{}").await.status, 401);
     let first = |name: &str| json!({"username": name, "password": PASSWORD, "name": "Ann", "email": "ann@example.com"});
@@ -52,7 +53,7 @@ async fn stored_users_log_in_and_changes_apply_at_once() {
     assert_eq!(ann.call("POST /v2/users", json!({"username": "pat"})).await.status, 400);
     let created = ann.must("POST /v2/users", json!({"username": "pat", "password": "one"})).await;
     assert!(!created.to_string().contains("assword"), "{created}");
-    let pat = async |password: &str| status(&system.front.with(login("pat", password))).await;
+    let pat = async |password: &str| status(&system.with(login("pat", password))).await;
     assert_eq!((pat("one").await, pat("two").await), (200, 401));
     ann.must("PUT /v2/users/pat", json!({"password": "two"})).await;
     assert_eq!((pat("one").await, pat("two").await), (401, 200));
@@ -84,7 +85,7 @@ async fn the_default_roles_exist_once_after_a_restart_and_a_purge() {
     let ann = system.user("ann");
     ann.must("POST /v2/users", json!({"username": "robot", "password": PASSWORD})).await;
     ann.must("PUT /v2/roles/rpa/users/robot", "").await;
-    system.broker.stop();
+    system.fixture.stop_with_clients_connected().await;
 
     let system = System::start(&config).await;
     assert_eq!(defaults(&system).await, count);
@@ -92,7 +93,7 @@ async fn the_default_roles_exist_once_after_a_restart_and_a_purge() {
         system.user("robot").must("POST /v2/authentication/me/authorizations/search", "{}").await;
     assert_eq!(own["authorizationsEnabled"], true);
     assert_eq!(sorted(&own["items"], "resourceType"), ["PROCESS_DEFINITION", "RESOURCE", "USER"]);
-    system.broker.controls().purge().await.expect("purged");
+    system.fixture.broker().controls().purge().await.expect("purged");
     assert_eq!(defaults(&system).await, count);
     assert_eq!(status(&system.user("robot")).await, 401);
 }
@@ -120,7 +121,7 @@ async fn a_revocation_lasts_and_default_roles_keep_their_authorizations() {
     authorization["ownerType"] = "CLIENT".into();
     authorization.as_object_mut().expect("an object").remove("authorizationKey");
     assert_eq!(ann.call(&format!("PUT {path}"), authorization).await.status, 409);
-    system.broker.stop();
+    system.fixture.stop_with_clients_connected().await;
 
     let system = System::start(&config).await;
     let pat = system.user("pat").must(ME, "").await;
@@ -135,9 +136,8 @@ async fn an_idempotent_retry_needs_the_permission_again() {
         format!("{ENFORCED}admin_users = [\"ann\"]\n[idempotency]\nenabled = true\n{users}");
     let system = System::start(&config).await;
     let ann = system.user("ann");
-    let process = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t">
-        <process id="quick" isExecutable="true"><startEvent id="s"/></process></definitions>"#;
-    assert!(ann.upload("/v2/deployments", &[("resources", "quick.bpmn", process)]).await.is_ok());
+    let process = empty_process("quick");
+    assert!(ann.upload("/v2/deployments", &[("resources", "quick.bpmn", &process)]).await.is_ok());
     let creation = "POST /v2/process-instances";
     for (key, route, request) in [
         ("a", creation, json!({"processDefinitionId": "quick"})),
@@ -187,12 +187,10 @@ async fn is_starter(client: &Client<'_>) -> bool {
 }
 
 /// A second gateway that has the first one's REST API verify its callers.
-async fn in_mode_cluster(system: &System, settings: &str) -> Front {
-    let api = format!("[rest]\nreads_from = [\"http://{}\"]\n", system.front.frontends.rest);
-    let config = load(&format!(
-        "{api}[broker]\npartitions = 1\n[authentication]\nmode = \"cluster\"\ncluster_cache = \"0s\"\n{settings}"
-    ));
-    Front::start(&config, &system.broker).await
+async fn in_mode_cluster(system: &System, settings: &str) -> System {
+    let api = format!("[rest]\nreads_from = [\"http://{}\"]\n", system.fixture.rest);
+    let mode = "[authentication]\nmode = \"cluster\"\ncluster_cache = \"0s\"\n";
+    system.second_gateway(&format!("{api}[broker]\npartitions = 1\n{mode}{settings}")).await
 }
 
 #[tokio::test]
@@ -211,7 +209,7 @@ async fn tokens_get_rights_by_name_client_group_and_mapping_rule() {
         claims["exp"] = json!(4_000_000_000_u32);
         format!("Bearer {}", signer.token(&claims))
     };
-    let admin = system.front.with(bearer(json!({"client_id": "ops"})));
+    let admin = system.with(bearer(json!({"client_id": "ops"})));
     prepare(&admin, "clients/ops").await;
     for (id, claim, value) in
         [("nested", "$.realm.roles", "clerk"), ("plain", "dept.name", "sales")]
@@ -247,17 +245,17 @@ async fn tokens_get_rights_by_name_client_group_and_mapping_rule() {
             false,
         ),
     ] {
-        for front in [&system.front, &second] {
-            assert_eq!(is_starter(&front.with(bearer(claims.clone()))).await, expected, "{claims}");
+        for gateway in [&system, &second] {
+            assert_eq!(
+                is_starter(&gateway.with(bearer(claims.clone()))).await,
+                expected,
+                "{claims}"
+            );
         }
     }
-    let me =
-        system.front.with(bearer(json!({"sub": "x", "groups": ["sellers"]}))).must(ME, "").await;
+    let me = system.with(bearer(json!({"sub": "x", "groups": ["sellers"]}))).must(ME, "").await;
     assert_eq!((&me["groups"], &me["roles"]), (&json!(["sellers"]), &json!(["starter"])));
-    assert_eq!(
-        system.front.with(String::new()).call("POST /v2/setup/user", "{}").await.status,
-        401
-    );
+    assert_eq!(system.with(String::new()).call("POST /v2/setup/user", "{}").await.status, 401);
 }
 
 #[tokio::test]
@@ -272,7 +270,7 @@ async fn a_mapping_rule_has_the_roles_and_tenants_of_its_stored_groups() {
     .await;
     let client = |id: &str| {
         let claims = json!({"iss": issuer, "aud": "zeebe-api", "exp": 4_000_000_000_u32, "client_id": id, "site": "north"});
-        system.front.with(format!("Bearer {}", signer.token(&claims)))
+        system.with(format!("Bearer {}", signer.token(&claims)))
     };
     let (admin, app) = (client("ops"), client("app"));
     prepare(&admin, "clients/ops").await;

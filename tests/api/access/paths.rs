@@ -61,7 +61,7 @@ async fn every_path_needs_credentials() {
     for name in names().into_iter().chain(tools) {
         let route = name.replace('{', "1").replace('}', "");
         let body = if name.contains(" /") { "" } else { "{}" };
-        let outcome = system.front.with(String::new()).call(&route, body).await;
+        let outcome = system.with(String::new()).call(&route, body).await;
         let is_public = ["GET /v2/status", "GET /v2/license"].contains(&name.as_str());
         assert_eq!(outcome.status == 401, !is_public, "{name}: {outcome:?}");
     }

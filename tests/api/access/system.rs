@@ -1,10 +1,8 @@
 //! A gateway with its embedded broker, started from a configuration file, and clients of both APIs.
 
-use beegate::actors::gateway::Gateway;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::broker::{self, BrokerHandle};
 use beegate::config::{Config, Layers};
-use harness::{TEST_TIMEOUT, eventually, ports, soon, web};
+use harness::{TEST_TIMEOUT, eventually, soon, web};
 use prost::Message as _;
 use prost_reflect::DynamicMessage;
 use reqwest::RequestBuilder;
@@ -12,8 +10,9 @@ use serde_json::{Value, json};
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
+use crate::fixture::Fixture;
 use crate::grpc::{Raw, service};
-use crate::setup::{self, Frontends, StopOnDrop};
+use crate::http::{FORM, form};
 use beegate::api::grpc::proto as pb;
 
 /// The password of every user, and its hash.
@@ -35,40 +34,45 @@ pub fn login(name: &str, password: &str) -> String {
     format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(format!("{name}:{password}")))
 }
 
-/// Loads a configuration file, with ports and timeouts for tests.
-pub fn load(text: &str) -> Config {
+/// Applies the parts of a configuration file that are about access.
+fn load(text: &str, config: &mut Config) {
     let file = Some(("test.toml".to_owned(), text.to_owned()));
     let loaded = Layers { file, ..Layers::default() }.load().expect("a configuration").config;
     loaded.validate().expect("a valid configuration");
-    let Config { authentication, multi_tenancy, broker, .. } = loaded;
-    let mut config = Config { authentication, multi_tenancy, broker, ..setup::config() };
-    (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
+    (config.authentication, config.multi_tenancy) = (loaded.authentication, loaded.multi_tenancy);
     config.authentication.timeout = TEST_TIMEOUT;
+    let ports = (config.broker.command_port, config.broker.internal_port);
+    config.broker = loaded.broker;
+    (config.broker.command_port, config.broker.internal_port) = ports;
     config.idempotency.enabled = loaded.idempotency.enabled;
     (config.quotas, config.workers, config.audit_log) =
         (loaded.quotas, loaded.workers, loaded.audit_log);
     config.rest.reads_from = loaded.rest.reads_from;
-    config
 }
 
-/// A gateway and its frontends.
-pub struct Front {
-    pub frontends: Frontends,
+/// A gateway and the connections of its callers.
+pub struct System {
     /// All callers share these connections, so no request may inherit the rights of an earlier one.
     rest: reqwest::Client,
     grpc: Channel,
-    _gateway: Gateway,
-    _shutdown: StopOnDrop,
+    pub fixture: Fixture,
 }
 
-impl Front {
-    pub async fn start(config: &Config, broker: &BrokerHandle) -> Self {
-        let (gateway, shutdown) = setup::start_gateway(config, broker).await;
-        gateway.request_log().open_logs(config).expect("the logs open");
-        let _shutdown = shutdown.into();
-        let frontends = Frontends::open(config, &gateway);
-        let (rest, grpc) = (web::client(), frontends.channel().await);
-        Self { frontends, rest, grpc, _gateway: gateway, _shutdown }
+impl System {
+    /// A gateway with its own broker.
+    pub async fn start(text: &str) -> Self {
+        Self::connect(Fixture::with_searches(|config| load(text, config)).await).await
+    }
+
+    /// Another gateway for the same broker.
+    pub async fn second_gateway(&self, text: &str) -> Self {
+        let mut config = crate::setup::config();
+        load(text, &mut config);
+        Self::connect(Fixture::joining(config, self.fixture.broker()).await).await
+    }
+
+    async fn connect(fixture: Fixture) -> Self {
+        Self { rest: web::client(), grpc: fixture.channel().await, fixture }
     }
 
     /// A client that logs in as a user.
@@ -78,31 +82,12 @@ impl Front {
 
     /// A client that sends this `authorization` header, or none if it is empty.
     pub fn with(&self, authorization: String) -> Client<'_> {
-        Client { front: self, authorization, idempotency_key: None }
-    }
-}
-
-/// A broker with its own gateway.
-pub struct System {
-    pub front: Front,
-    pub broker: BrokerHandle,
-}
-
-impl System {
-    pub async fn start(text: &str) -> Self {
-        let mut config = load(text);
-        let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
-        config.use_embedded_broker(broker.reads().expect("searches"));
-        Self { front: Front::start(&config, &broker).await, broker }
-    }
-
-    pub fn user(&self, name: &str) -> Client<'_> {
-        self.front.user(name)
+        Client { system: self, authorization, idempotency_key: None }
     }
 
     /// Waits until the broker has this many job streams.
     pub async fn has_streams(&self, count: usize) {
-        let registered = || self.broker.observe()["job_stream_registrations"] == count;
+        let registered = || self.fixture.broker().observe()["job_stream_registrations"] == count;
         eventually("the streams are registered", registered).await;
     }
 }
@@ -141,15 +126,15 @@ impl From<Status> for Outcome {
 
 /// One caller.
 pub struct Client<'a> {
-    front: &'a Front,
+    system: &'a System,
     authorization: String,
     pub idempotency_key: Option<&'static str>,
 }
 
 impl Client<'_> {
     fn request(&self, method: &str, path: &str) -> RequestBuilder {
-        let url = format!("http://{}{path}", self.front.frontends.rest);
-        self.front.rest.request(method.parse().expect("a method"), url).timeout(TEST_TIMEOUT)
+        let url = format!("http://{}{path}", self.system.fixture.rest);
+        self.system.rest.request(method.parse().expect("a method"), url).timeout(TEST_TIMEOUT)
     }
 
     async fn send(&self, mut request: RequestBuilder) -> Outcome {
@@ -161,7 +146,7 @@ impl Client<'_> {
         }
         let request = request.build().expect("a request");
         let (method, path) = (request.method().clone(), request.url().path().to_owned());
-        let response = self.front.rest.execute(request).await.expect("a response");
+        let response = self.system.rest.execute(request).await.expect("a response");
         let (status, body) = (response.status().as_u16(), response.text().await.expect("a body"));
         crate::openapi::check(method.as_str(), &path, status, &body).await;
         Outcome { status, body }
@@ -206,16 +191,7 @@ impl Client<'_> {
 
     /// Posts a form of parts, each with its field name, its file name if any, and its content.
     pub async fn upload(&self, path: &str, parts: &[(&str, &str, &str)]) -> Outcome {
-        let part = |(field, file, content): &(&str, &str, &str)| {
-            let file =
-                if file.is_empty() { String::new() } else { format!("; filename=\"{file}\"") };
-            format!(
-                "--part\r\nContent-Disposition: form-data; name=\"{field}\"{file}\r\n\r\n{content}\r\n"
-            )
-        };
-        let body = parts.iter().map(part).collect::<String>() + "--part--\r\n";
-        let request = self.request("POST", path).body(body);
-        self.send(request.header("Content-Type", "multipart/form-data; boundary=part")).await
+        self.send(self.request("POST", path).header("Content-Type", FORM).body(form(parts))).await
     }
 
     fn authorized<T>(&self, message: T) -> tonic::Request<T> {
@@ -236,7 +212,7 @@ impl Client<'_> {
         let request: Value = serde_json::from_str(request).expect("JSON");
         let message = DynamicMessage::deserialize(method.input(), request).expect(name);
         let path = format!("/gateway_protocol.Gateway/{name}").parse().expect("a path");
-        let mut client = tonic::client::Grpc::new(self.front.grpc.clone());
+        let mut client = tonic::client::Grpc::new(self.system.grpc.clone());
         client.ready().await.expect("connected");
         let request = self.authorized(message.encode_to_vec().into());
         let mut stream = soon(client.server_streaming(request, path, Raw)).await?.into_inner();
@@ -266,7 +242,7 @@ impl Client<'_> {
             tenant_filter: filter.into(),
             ..Default::default()
         };
-        let mut client = GatewayClient::new(self.front.grpc.clone());
+        let mut client = GatewayClient::new(self.system.grpc.clone());
         Ok(soon(client.stream_activated_jobs(self.authorized(request))).await?.into_inner())
     }
 

@@ -180,8 +180,7 @@ async fn a_batch_operation_changes_its_tenants_and_is_visible_only_with_all_of_t
 async fn the_system_configuration_reports_multi_tenancy() {
     for (config, expected) in [("", false), (TENANCY, true)] {
         let system = System::start(config).await;
-        let reported =
-            system.front.with(String::new()).must("GET /v2/system/configuration", "").await;
+        let reported = system.with(String::new()).must("GET /v2/system/configuration", "").await;
         assert_eq!(reported["deployment"]["isMultiTenancyEnabled"], expected);
     }
 }
@@ -189,7 +188,7 @@ async fn the_system_configuration_reports_multi_tenancy() {
 #[tokio::test]
 async fn the_broker_serves_no_request_without_a_readable_caller() {
     let system = System::start(TENANCY).await;
-    let base = system.broker.reads().expect("searches").trim_start_matches("http://");
+    let base = system.fixture.broker().reads().expect("searches").trim_start_matches("http://");
     let (address, secret) = base.split_once('/').expect("a path");
     let search =
         crate::http::Request::new("POST", &format!("/{secret}/v2/variables/search")).json("{}");

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use beegate::broker;
 use beegate::model::{Key, PartitionId};
 use harness::{TEST_TIMEOUT, eventually, soon};
 use tonic::{Code, Status};
@@ -21,8 +20,7 @@ impl Fixture {
     }
 
     fn start_broker(&mut self) {
-        let broker = broker::start(&self.config.broker, &self.config.cluster);
-        self.broker = Some(broker.expect("a new broker"));
+        self.broker = Some(crate::setup::start_broker(&self.config));
     }
 
     /// Waits until commands succeed on every partition again, and returns the time that took.
@@ -232,7 +230,7 @@ async fn polls_and_streams_survive_a_broker_restart() {
     }
     eventually("the stream is registered again", || {
         // Query the new broker, because the gateway may not have noticed that the old one is gone.
-        let broker = fixture.broker.as_ref().expect("a broker").observe();
+        let broker = fixture.broker().observe();
         broker["job_stream_registrations"] == 1
     })
     .await;

@@ -6,7 +6,7 @@ use harness::eventually;
 use tonic::Code;
 
 use crate::fixture::{Fixture, complete, creation, process, refused, take, task_process};
-use crate::http::Request;
+use crate::http::upload;
 
 /// An XML entity that expands to a gigabyte, and one that reads a file.
 const BOMB: &str = r#"<?xml version="1.0"?><!DOCTYPE d [<!ENTITY a "aaaaaaaaaa">
@@ -69,14 +69,8 @@ async fn invalid_models_are_rejected_with_the_cause() {
         for part in fragments {
             assert!(message.contains(part), "{excerpt}: {message}");
         }
-        let body = format!(
-            "--b\r\nContent-Disposition: form-data; name=\"resources\"; filename=\"p.bpmn\"\r\n\
-             Content-Type: application/octet-stream\r\n\r\n{xml}\r\n--b--\r\n"
-        );
-        let mut request = Request::new("POST", "/v2/deployments")
-            .header("Content-Type", "multipart/form-data; boundary=b");
-        request.body = Some(body.into_bytes());
-        let response = request.send(fixture.rest).await;
+        let response =
+            upload("/v2/deployments", "resources", "p.bpmn", &xml).send(fixture.rest).await;
         assert_eq!(response.status, 400, "{excerpt}: {response:?}");
     }
     assert_eq!(fixture.count("process_definitions"), 0);

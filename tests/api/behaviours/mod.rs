@@ -19,9 +19,9 @@ use beegate::config::{CamundaVersion, Config, MappingMode};
 use harness::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
-use crate::embedded_api::{deploy, embedded, upload};
-use crate::fixture::process;
-use crate::http::Request;
+use crate::embedded_api::embedded;
+use crate::fixture::process_with;
+use crate::http::{Request, deploy, post, upload};
 
 type Keys = BTreeMap<String, String>;
 
@@ -52,8 +52,8 @@ fn first_word(text: &str) -> (&str, &str) {
 /// Executes a search, and returns the response unless its items have the expected values.
 async fn unexpected_items(to: SocketAddr, search: &str, outcome: &str) -> Option<String> {
     let ((collection, filter), (field, values)) = (first_word(search), first_word(outcome));
-    let request = Request::new("POST", &format!("/v2/{collection}/search"));
-    let response = request.json(&format!(r#"{{"filter": {filter}}}"#)).send(to).await;
+    let response =
+        post(to, &format!("/v2/{collection}/search"), format!(r#"{{"filter": {filter}}}"#)).await;
     let Value::Array(items) = response.json()["items"].take() else { return Some(response.body) };
     let mut actual = Vec::from_iter(items.iter().map(|item| item[field].clone()));
     let mut expected: Vec<Value> = serde_json::from_str(values).expect("a list");
@@ -65,9 +65,8 @@ async fn unexpected_items(to: SocketAddr, search: &str, outcome: &str) -> Option
 /// Sorts by each field, and returns the first response that is out of order.
 async fn unsorted_items(to: SocketAddr, collection: &str, fields: &str) -> Option<String> {
     for (field, order) in fields.split(' ').flat_map(|field| [(field, "ASC"), (field, "DESC")]) {
-        let body = json!({"sort": [{"field": field, "order": order}]}).to_string();
-        let request = Request::new("POST", &format!("/v2/{collection}/search"));
-        let response = request.json(&body).send(to).await.json();
+        let body = json!({"sort": [{"field": field, "order": order}]});
+        let response = post(to, &format!("/v2/{collection}/search"), body).await.json();
         let items = response["items"].as_array().into_iter().flatten();
         let present = items.map(|item| &item[field]).filter(|value| !value.is_null());
         // The keys of three partitions have the same length, so they compare as text.
@@ -89,8 +88,7 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
     if method == "DEPLOY" {
         let (id, elements) = first_word(rest);
         let (elements, roots) = elements.split_once(" | ").unwrap_or((elements, ""));
-        deploy(to, &process(id, elements).replace("</process>", &format!("</process>{roots}")))
-            .await;
+        deploy(to, &process_with(id, elements, roots)).await;
         return None;
     }
     if method == "UPLOAD" {
@@ -142,15 +140,13 @@ async fn check(file: &str, configure: fn(&mut Config)) {
         config.broker.camunda_version = CamundaVersion::V8_10;
         configure(config);
     };
-    embedded(configure, async |to| {
-        let mut keys = Keys::from([("@long".to_owned(), "x".repeat(9000))]);
-        let mut mismatches = Vec::new();
-        for row in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-            mismatches.extend(mismatch(to, row, &mut keys).await);
-        }
-        assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
-    })
-    .await;
+    let fixture = embedded(configure).await;
+    let mut keys = Keys::from([("@long".to_owned(), "x".repeat(9000))]);
+    let mut mismatches = Vec::new();
+    for row in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        mismatches.extend(mismatch(fixture.rest, row, &mut keys).await);
+    }
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -120,8 +120,7 @@ async fn start() -> Fixture {
 }
 
 fn returned(fixture: &Fixture) -> u64 {
-    let actors = fixture.gateway.actors_of(|kind| kind == "job-activation");
-    actors[0].observed["jobs_given_back"].as_u64().expect("a count")
+    fixture.observed("job-activation")["jobs_given_back"].as_u64().expect("a count")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -179,12 +178,7 @@ async fn jobs_that_timed_out_in_the_gateway_are_not_returned() {
     let fixture = start().await;
     drop(overtaken_stream(&fixture).await);
     eventually("all connections are closed", || fixture.sessions() == 0).await;
-    let none_left = "beegate_jobs_maybe_lost_total 0\n";
-    let left_locked = || {
-        let mut scrape = beegate::metrics::Exposition::default();
-        fixture.gateway.metrics().expose(&mut scrape);
-        !scrape.finish().contains(none_left)
-    };
+    let left_locked = || fixture.metric("beegate_jobs_maybe_lost_total") > Some(0);
     eventually("those beyond its window are left to their timeout", left_locked).await;
     assert_eq!(returned(&fixture), 0);
 }

@@ -7,7 +7,7 @@ use harness::eventually;
 use serde_json::{Value, json};
 
 use super::streams::{open, registered};
-use crate::fixture::{Fixture, poll, process, take, task_process};
+use crate::fixture::{Fixture, poll, take, task_process};
 use crate::http::Request;
 
 const MEBIBYTE: usize = 1 << 20;
@@ -52,20 +52,16 @@ async fn a_rest_response_takes_no_more_jobs_once_it_is_large() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     let fixture = Fixture::start(|config| config.grpc.max_message_size = 64 * 1024).await;
-    let task = r#"<startEvent id="start"/><sequenceFlow id="f1" sourceRef="start" targetRef="task"/>
-        <serviceTask id="task"><extensionElements><zeebe:taskDefinition type="t" retries="1"/>
-        </extensionElements></serviceTask>
-        <sequenceFlow id="f2" sourceRef="task" targetRef="end"/><endEvent id="end"/>"#;
-    fixture.deploy(&process("p", task)).await.expect("deploys");
+    let model = task_process("p", "t").replace(r#"retries="3""#, r#"retries="1""#);
+    fixture.deploy(&model).await.expect("deploys");
     create(&fixture, "p", 100_000).await;
     let mut client = fixture.client().await;
     // A waiting poll would otherwise activate the job in a loop.
     let waits = client.activate_jobs(poll("t", 5, 1_500)).await.expect("polls");
     assert!(waits.into_inner().message().await.expect("an empty OK").is_none());
     eventually("an incident", || fixture.count("incidents") == 1).await;
-    let actors = fixture.gateway.actors();
-    let jobs = actors.iter().find(|actor| actor.kind == "job-activation").expect("jobs");
-    assert_eq!(jobs.observed["jobs_given_back"], 1, "{}", jobs.observed);
+    let jobs = fixture.observed("job-activation");
+    assert_eq!(jobs["jobs_given_back"], 1, "{jobs}");
 
     // Small jobs next to a large one are still delivered.
     create(&fixture, "p", 10).await;
@@ -80,7 +76,7 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pushed_job_that_fits_no_message_fails_too() {
     let fixture = Fixture::start(|config| config.grpc.max_message_size = 64 * 1024).await;
-    let model = task_process("p", "t").replace(r#"type="t""#, r#"type="t" retries="1""#);
+    let model = task_process("p", "t").replace(r#"retries="3""#, r#"retries="1""#);
     fixture.deploy(&model).await.expect("deploys");
     let _stream = fixture.client().await.stream_activated_jobs(open("t")).await.expect("opens");
     registered(&fixture, 1).await;

@@ -1,8 +1,5 @@
 //! Sessions that an operator ends or that panic, over real connections.
 
-use std::net::SocketAddr;
-
-use beegate::api::admin::{Lifecycle, serve_admin};
 use beegate::api::grpc::proto as pb;
 use beegate::config::LogFormat;
 use harness::{TEST_TIMEOUT, eventually};
@@ -32,12 +29,6 @@ async fn closed(fixture: &Fixture, id: u64) {
     let name = format!("session[id={id}]");
     let is_gone = || fixture.gateway.actors().iter().all(|actor| actor.name != name);
     eventually("the connection is closed and its session removed", is_gone).await;
-}
-
-fn admin(fixture: &Fixture) -> SocketAddr {
-    let admin =
-        serve_admin(&fixture.config, fixture.gateway.clone(), Lifecycle::default(), Vec::new());
-    admin.expect("the admin port listens").addresses[0]
 }
 
 fn terminate(id: impl std::fmt::Display) -> Request {
@@ -132,8 +123,7 @@ async fn an_operator_ends_a_grpc_session_and_the_audit_log_records_it() {
         config.audit_log.format = LogFormat::Json;
     })
     .await;
-    fixture.gateway.request_log().open_logs(&fixture.config).expect("the logs open");
-    let (admin, mut client) = (admin(&fixture), fixture.client().await);
+    let (admin, mut client) = (fixture.open_admin(), fixture.client().await);
     let mut stream = client.stream_activated_jobs(open("t")).await.expect("opens").into_inner();
     let mut poller = client.clone();
     let waiting = tokio::spawn(async move { poller.activate_jobs(poll("none", 1, 600_000)).await });
@@ -159,10 +149,8 @@ async fn an_operator_ends_a_grpc_session_and_the_audit_log_records_it() {
     let mut polled = waiting.await.expect("no panic").expect("the poll succeeds").into_inner();
     assert_eq!(polled.message().await.expect("an empty OK"), None);
     closed(&fixture, id).await;
-    let metric = "beegate_grpc_connections_ended_total{reason=\"operator\"} 1\n";
-    let mut scrape = beegate::metrics::Exposition::default();
-    fixture.gateway.metrics().expose(&mut scrape);
-    assert!(scrape.finish().contains(metric));
+    let ended = fixture.metric("beegate_grpc_connections_ended_total{reason=\"operator\"}");
+    assert_eq!(ended, Some(1));
     let entries = || -> Vec<Value> {
         let log = std::fs::read_to_string(&audit).expect("the audit log exists");
         log.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
@@ -177,7 +165,7 @@ async fn an_operator_ends_a_grpc_session_and_the_audit_log_records_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_operator_ends_rest_sessions_whether_busy_or_idle() {
     let fixture = Fixture::start(|_| ()).await;
-    let admin = admin(&fixture);
+    let admin = fixture.open_admin();
     let polling = rest_poll(&fixture).await;
     let id = session_with(&fixture, "open_polls").await;
     assert_eq!(terminate(id).send(admin).await.status, 202);

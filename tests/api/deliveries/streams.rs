@@ -35,9 +35,7 @@ pub(super) async fn narrow(fixture: &Fixture) -> GatewayClient<Channel> {
 }
 
 fn streams(fixture: &Fixture) -> serde_json::Value {
-    let actors = fixture.gateway.actors();
-    let actor = actors.iter().find(|actor| actor.kind == "job-streams");
-    actor.expect("job streams").observed.clone()
+    fixture.observed("job-streams")
 }
 
 pub(super) async fn registered(fixture: &Fixture, clients: usize) {
@@ -168,12 +166,7 @@ async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
         }));
     }
     registered(&fixture, STREAMS).await;
-    eventually("all polls wait", || {
-        let actors = fixture.gateway.actors();
-        let jobs = actors.iter().find(|actor| actor.kind == "job-activation");
-        jobs.expect("job activation").observed["open"] == STREAMS
-    })
-    .await;
+    eventually("all polls wait", || fixture.observed("job-activation")["open"] == STREAMS).await;
     drop(client);
     let stopped = tokio::spawn(fixture.drain());
     for end in ends {

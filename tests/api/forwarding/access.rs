@@ -1,16 +1,13 @@
 //! Forwarding through a gateway that has its own authentication.
 
 use beegate::auth::core::caller_header;
-use beegate::config::{AuthenticationMode, Config, User};
+use beegate::config::{AuthenticationMode, Config};
 use beegate::model::{BrokerCaller, Subject, Tenants};
 
-use super::{Cluster, FOUND, forwarding_to, prefixes, request, run, search, send, with_gateway};
+use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send};
 use crate::fixture::{Fixture, creation, empty_process};
+use crate::setup::{DEMO, demo_user};
 
-const DEMO: &str = "Basic ZGVtbzpkZW1v";
-/// The hash of `demo`, with few rounds.
-const DEMO_HASH: &str =
-    "$pbkdf2-sha256$i=10000$Zm9yd2FyZGluZyB0ZXN0cw$qWjmY8hT5ELA46ySY0e+GehXI6TnfHQASWZPLg3osGM";
 const SESSION: &str = "theme=dark; camunda-session=1";
 
 fn guarded(cluster: &Cluster) -> Config {
@@ -18,9 +15,7 @@ fn guarded(cluster: &Cluster) -> Config {
     config.rest.forward_paths = prefixes(["/login", "/operate", "/v1"]);
     config.authentication.mode = AuthenticationMode::Basic;
     config.authentication.physical_tenants = vec!["a".to_owned()];
-    let password_hash = DEMO_HASH.to_owned().try_into().expect("a hash");
-    let tenants = Vec::new();
-    config.authentication.users = vec![User { name: "demo".to_owned(), password_hash, tenants }];
+    config.authentication.users = vec![demo_user(&[])];
     config
 }
 
@@ -35,205 +30,170 @@ async fn protected_cluster() -> Cluster {
     .await
 }
 
-#[test]
-fn the_licence_is_the_clusters_and_needs_no_credentials() {
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        with_gateway(guarded(&cluster), async |to| {
-            assert_eq!(request("GET /v2/license").send(to).await.status, 200);
-            assert_eq!(cluster.count(), 1);
-            for line in ["POST /v2/license", "GET /v2/license/x", "GET /v2/license/../users/a"] {
-                assert_eq!(request(line).send(to).await.status, 401, "{line}");
-            }
-            assert_eq!(cluster.count(), 1);
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn the_licence_is_the_clusters_and_needs_no_credentials() {
+    let cluster = Cluster::start(FOUND).await;
+    let fixture = gateway(guarded(&cluster));
+    let to = fixture.rest;
+    assert_eq!(request("GET /v2/license").send(to).await.status, 200);
+    assert_eq!(cluster.count(), 1);
+    for line in ["POST /v2/license", "GET /v2/license/x", "GET /v2/license/../users/a"] {
+        assert_eq!(request(line).send(to).await.status, 401, "{line}");
+    }
+    assert_eq!(cluster.count(), 1);
 }
 
-#[test]
-fn an_unprotected_api_stays_behind_the_gateways_authentication() {
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        with_gateway(guarded(&cluster), async |to| {
-            let lines = [
-                "POST /v2/process-instances/search",
-                "POST /v2/backups/runtime",
-                "GET /v2/documents/a",
-                "POST /v2/setup/user",
-                "POST /cluster/v2/restore",
-                "POST /mcp/cluster",
-                "POST /physical-tenants/a/mcp/cluster",
-                "POST /v1/tasks/search",
-                "GET /login/../v2/users/demo",
-            ];
-            for line in lines {
-                assert_eq!(request(line).send(to).await.status, 401, "{line}");
-                let forged = request(line).header("Cookie", SESSION);
-                assert_eq!(forged.send(to).await.status, 401, "{line}");
-            }
-            assert_eq!(cluster.count(), 0);
-            for line in lines {
-                let known = request(line).header("Authorization", DEMO);
-                assert_eq!(known.send(to).await.status, 200, "{line}");
-            }
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn an_unprotected_api_stays_behind_the_gateways_authentication() {
+    let cluster = Cluster::start(FOUND).await;
+    let fixture = gateway(guarded(&cluster));
+    let to = fixture.rest;
+    let lines = [
+        "POST /v2/process-instances/search",
+        "POST /v2/backups/runtime",
+        "GET /v2/documents/a",
+        "POST /v2/setup/user",
+        "POST /cluster/v2/restore",
+        "POST /mcp/cluster",
+        "POST /physical-tenants/a/mcp/cluster",
+        "POST /v1/tasks/search",
+        "GET /login/../v2/users/demo",
+    ];
+    for line in lines {
+        assert_eq!(request(line).send(to).await.status, 401, "{line}");
+        let forged = request(line).header("Cookie", SESSION);
+        assert_eq!(forged.send(to).await.status, 401, "{line}");
+    }
+    assert_eq!(cluster.count(), 0);
+    for line in lines {
+        let known = request(line).header("Authorization", DEMO);
+        assert_eq!(known.send(to).await.status, 200, "{line}");
+    }
 }
 
-#[test]
-fn only_granted_physical_tenants_are_forwarded_to() {
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        with_gateway(guarded(&cluster), async |to| {
-            for (line, status) in [
-                ("GET /physical-tenants/a/v2/users/demo", 200),
-                ("GET /physical-tenants/default/v2/users/demo", 200),
-                ("GET /physical-tenants/b/v2/users/demo", 401),
-                ("POST /physical-tenants/b/mcp/cluster", 401),
-                ("GET /physical-tenants/a/../b/v2/users/demo", 401),
-            ] {
-                let response = request(line).header("Authorization", DEMO).send(to).await;
-                assert_eq!(response.status, status, "{line}");
-            }
-            assert_eq!(cluster.count(), 2);
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn only_granted_physical_tenants_are_forwarded_to() {
+    let cluster = Cluster::start(FOUND).await;
+    let fixture = gateway(guarded(&cluster));
+    for (line, status) in [
+        ("GET /physical-tenants/a/v2/users/demo", 200),
+        ("GET /physical-tenants/default/v2/users/demo", 200),
+        ("GET /physical-tenants/b/v2/users/demo", 401),
+        ("POST /physical-tenants/b/mcp/cluster", 401),
+        ("GET /physical-tenants/a/../b/v2/users/demo", 401),
+    ] {
+        let response = request(line).header("Authorization", DEMO).send(fixture.rest).await;
+        assert_eq!(response.status, status, "{line}");
+    }
+    assert_eq!(cluster.count(), 2);
 }
 
-#[test]
-fn login_pages_and_resource_metadata_need_no_credentials() {
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        with_gateway(guarded(&cluster), async |to| {
-            for line in [
-                "POST /login",
-                "GET /operate/assets/index.js",
-                "GET /physical-tenants/a/operate",
-                "GET /.well-known/oauth-protected-resource/mcp/cluster",
-            ] {
-                let response = request(line).send(to).await;
-                assert_eq!(
-                    (response.status, response.header("set-cookie")),
-                    (200, Some("a=b")),
-                    "{line}"
-                );
-                assert_eq!(
-                    response.header("cache-control"),
-                    None,
-                    "the cluster decides on caching"
-                );
-            }
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn login_pages_and_resource_metadata_need_no_credentials() {
+    let cluster = Cluster::start(FOUND).await;
+    let fixture = gateway(guarded(&cluster));
+    for line in [
+        "POST /login",
+        "GET /operate/assets/index.js",
+        "GET /physical-tenants/a/operate",
+        "GET /.well-known/oauth-protected-resource/mcp/cluster",
+    ] {
+        let response = request(line).send(fixture.rest).await;
+        assert_eq!((response.status, response.header("set-cookie")), (200, Some("a=b")), "{line}");
+        assert_eq!(response.header("cache-control"), None, "the cluster decides on caching");
+    }
 }
 
-#[test]
-fn a_protected_cluster_judges_what_the_gateway_cannot() {
-    run(async {
-        let cluster = protected_cluster().await;
-        with_gateway(guarded(&cluster), async |to| {
-            let challenge = request("POST /mcp/cluster").send(to).await;
-            assert_eq!(challenge.header("www-authenticate"), Some("Bearer realm=cluster"));
-            let admin = |line| request(line).header("Authorization", "Bearer cluster-admin");
-            assert_eq!(admin("GET /cluster/v2/topology").send(to).await.status, 200);
-            assert_eq!(admin("GET /v2/users/demo").send(to).await.status, 401);
-            assert_eq!(cluster.count(), 2);
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn a_protected_cluster_judges_what_the_gateway_cannot() {
+    let cluster = protected_cluster().await;
+    let fixture = gateway(guarded(&cluster));
+    let to = fixture.rest;
+    let challenge = request("POST /mcp/cluster").send(to).await;
+    assert_eq!(challenge.header("www-authenticate"), Some("Bearer realm=cluster"));
+    let admin = |line| request(line).header("Authorization", "Bearer cluster-admin");
+    assert_eq!(admin("GET /cluster/v2/topology").send(to).await.status, 200);
+    assert_eq!(admin("GET /v2/users/demo").send(to).await.status, 401);
+    assert_eq!(cluster.count(), 2);
 }
 
-#[test]
-fn a_browser_session_is_forwarded_even_for_commands() {
-    run(async {
-        let cluster = protected_cluster().await;
-        let browser = |line| request(line).header("Cookie", SESSION).header("X-CSRF-TOKEN", "t");
-        let mut config = guarded(&cluster);
-        with_gateway(config.clone(), async |to| {
-            for line in ["GET /v2/authentication/me", "POST /v2/user-tasks/1/completion"] {
-                assert_eq!(browser(line).send(to).await.status, 200, "{line}");
-                let received = cluster.last();
-                assert!(
-                    received.starts_with(&line.to_lowercase())
-                        && received.contains("x-csrf-token: t")
-                );
-            }
-            let client = browser("GET /v2/topology").header("Authorization", DEMO);
-            assert!(client.send(to).await.body.contains("gatewayVersion"), "served by the gateway");
-        })
-        .await;
-        config.rest.forward_paths.clear();
-        assert_eq!(send(config, browser("GET /v2/users/demo")).await.status, 401);
-        assert_eq!(cluster.count(), 2);
-    });
+#[actix_rt::test]
+async fn a_browser_session_is_forwarded_even_for_commands() {
+    let cluster = protected_cluster().await;
+    let browser = |line| request(line).header("Cookie", SESSION).header("X-CSRF-TOKEN", "t");
+    let mut config = guarded(&cluster);
+    let fixture = gateway(config.clone());
+    let to = fixture.rest;
+    for line in ["GET /v2/authentication/me", "POST /v2/user-tasks/1/completion"] {
+        assert_eq!(browser(line).send(to).await.status, 200, "{line}");
+        let received = cluster.last();
+        assert!(received.starts_with(&line.to_lowercase()) && received.contains("x-csrf-token: t"));
+    }
+    let client = browser("GET /v2/topology").header("Authorization", DEMO);
+    assert!(client.send(to).await.body.contains("gatewayVersion"), "served by the gateway");
+    config.rest.forward_paths.clear();
+    assert_eq!(send(config, browser("GET /v2/users/demo")).await.status, 401);
+    assert_eq!(cluster.count(), 2);
 }
 
-#[test]
-fn only_the_embedded_broker_is_sent_the_caller() {
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        let mut config = guarded(&cluster);
-        config.multi_tenancy.enabled = true;
-        config.authentication.users[0].tenants = vec!["t1".to_owned(), "t2".to_owned()];
-        let tenants = Tenants::Listed(config.authentication.users[0].tenants.clone());
-        let demo = BrokerCaller { subject: Subject::user("demo"), tenants };
-        let all = BrokerCaller { subject: Subject::anonymous(), tenants: Tenants::All };
-        for (embedded, expected) in [(true, vec![demo]), (false, vec![])] {
-            config.rest.reads_embedded = embedded;
-            let forged = search().header("Beegate-Caller", &caller_header::encode(&all));
-            let forged = forged.header("Authorization", DEMO);
-            assert_eq!(send(config.clone(), forged).await.status, 200);
-            let received = cluster.last();
-            let values = received.lines().filter_map(|line| line.strip_prefix("beegate-caller: "));
-            // The mock lowers the case of requests.
-            let expected = expected.iter().map(|it| caller_header::encode(it).to_lowercase());
-            assert_eq!(values.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
-        }
-    });
+#[actix_rt::test]
+async fn only_the_embedded_broker_is_sent_the_caller() {
+    let cluster = Cluster::start(FOUND).await;
+    let mut config = guarded(&cluster);
+    config.multi_tenancy.enabled = true;
+    config.authentication.users[0].tenants = vec!["t1".to_owned(), "t2".to_owned()];
+    let tenants = Tenants::Listed(config.authentication.users[0].tenants.clone());
+    let demo = BrokerCaller { subject: Subject::user("demo"), tenants };
+    let all = BrokerCaller { subject: Subject::anonymous(), tenants: Tenants::All };
+    for (embedded, expected) in [(true, vec![demo]), (false, vec![])] {
+        config.rest.reads_embedded = embedded;
+        let forged = search().header("Beegate-Caller", &caller_header::encode(&all));
+        let forged = forged.header("Authorization", DEMO);
+        assert_eq!(send(config.clone(), forged).await.status, 200);
+        let received = cluster.last();
+        let values = received.lines().filter_map(|line| line.strip_prefix("beegate-caller: "));
+        // The mock lowers the case of requests.
+        let expected = expected.iter().map(|it| caller_header::encode(it).to_lowercase());
+        assert_eq!(values.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+    }
 }
 
-#[test]
-fn the_history_of_a_deleted_definition_is_left_to_a_cluster_that_checks_the_same() {
+#[actix_rt::test]
+async fn the_history_of_a_deleted_definition_is_left_to_a_cluster_that_checks_the_same() {
     const HISTORY: &str = r#"{"deleteHistory":true}"#;
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        let start = async |from: Config| {
-            Fixture::start(|config| {
-                config.rest.reads_from = from.rest.reads_from;
-                config.authentication = from.authentication;
-                config.multi_tenancy = from.multi_tenancy;
-            })
-            .await
-        };
-        let mut config = forwarding_to(&[cluster.base()]);
-        let fixture = start(config.clone()).await;
-        fixture.deploy(&empty_process("p")).await.expect("deploys");
-        let created = fixture.client().await.create_process_instance(creation("p", "{}")).await;
-        let key = created.expect("an instance").into_inner().process_definition_key;
-        let line = format!("POST /v2/resources/{key}/deletion");
-        let delete = async |line: &str, fixture: &Fixture, body: &str| {
-            let request = request(line).header("Authorization", DEMO).json(body);
-            (request.send(fixture.rest).await.status, cluster.count())
-        };
-        assert_eq!(delete(&line, &fixture, HISTORY).await, (204, 0));
-        // The embedded broker would find the history of that definition itself.
-        let line = format!("POST /v2/resources/{}/deletion", key + 1000);
-        assert_eq!(delete(&line, &fixture, "{}").await, (404, 0));
-        assert_eq!(delete(&line, &fixture, HISTORY).await, (200, 1));
-        for part in [&line, DEMO, HISTORY] {
-            assert!(cluster.last().contains(&part.to_lowercase()), "{}", cluster.last());
-        }
-        fixture.end().await;
+    let cluster = Cluster::start(FOUND).await;
+    let start = async |from: Config| {
+        Fixture::start(|config| {
+            config.rest.reads_from = from.rest.reads_from;
+            config.authentication = from.authentication;
+            config.multi_tenancy = from.multi_tenancy;
+        })
+        .await
+    };
+    let mut config = forwarding_to(&[cluster.base()]);
+    let fixture = start(config.clone()).await;
+    fixture.deploy(&empty_process("p")).await.expect("deploys");
+    let created = fixture.client().await.create_process_instance(creation("p", "{}")).await;
+    let key = created.expect("an instance").into_inner().process_definition_key;
+    let line = format!("POST /v2/resources/{key}/deletion");
+    let delete = async |line: &str, fixture: &Fixture, body: &str| {
+        let request = request(line).header("Authorization", DEMO).json(body);
+        (request.send(fixture.rest).await.status, cluster.count())
+    };
+    assert_eq!(delete(&line, &fixture, HISTORY).await, (204, 0));
+    // The embedded broker would find the history of that definition itself.
+    let line = format!("POST /v2/resources/{}/deletion", key + 1000);
+    assert_eq!(delete(&line, &fixture, "{}").await, (404, 0));
+    assert_eq!(delete(&line, &fixture, HISTORY).await, (200, 1));
+    for part in [&line, DEMO, HISTORY] {
+        assert!(cluster.last().contains(&part.to_lowercase()), "{}", cluster.last());
+    }
+    fixture.end().await;
 
-        config.multi_tenancy.enabled = true;
-        for config in [config, guarded(&cluster)] {
-            let fixture = start(config).await;
-            assert_eq!(delete(&line, &fixture, HISTORY).await, (404, 1));
-            fixture.end().await;
-        }
-    });
+    config.multi_tenancy.enabled = true;
+    for config in [config, guarded(&cluster)] {
+        let fixture = start(config).await;
+        assert_eq!(delete(&line, &fixture, HISTORY).await, (404, 1));
+        fixture.end().await;
+    }
 }

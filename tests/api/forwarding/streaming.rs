@@ -3,15 +3,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use beegate::api::lifecycle::Lifecycle;
 use harness::{Retry, soon};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{
-    Cluster, FOUND, SEARCH, forwarding_to, listen, read_until, request, run, search, with_gateway,
-    with_lifecycle,
-};
+use super::{Cluster, FOUND, SEARCH, forwarding_to, gateway, listen, read_until, request, search};
 
 const CHUNKED: &str = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n";
 const UPLOAD: &str =
@@ -43,229 +39,188 @@ async fn rest_of(mut stream: TcpStream) -> String {
     String::from_utf8(rest).expect("UTF-8")
 }
 
-#[test]
-fn bodies_of_ten_megabytes_pass_with_the_default_limits() {
-    run(async {
-        let cluster = Cluster::start(FOUND).await;
-        let body = "0123456789".repeat(1 << 20);
-        with_gateway(forwarding_to(&[cluster.base()]), async |to| {
-            for path in ["/v2/documents", SEARCH] {
-                let response = request(&format!("POST {path}")).json(&body).send(to).await;
-                assert_eq!(response.status, 200, "{path}");
-                assert!(cluster.last().split_once("\r\n\r\n").expect("a body").1 == body);
-            }
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn bodies_of_ten_megabytes_pass_with_the_default_limits() {
+    let cluster = Cluster::start(FOUND).await;
+    let body = "0123456789".repeat(1 << 20);
+    let fixture = gateway(forwarding_to(&[cluster.base()]));
+    for path in ["/v2/documents", SEARCH] {
+        let response = request(&format!("POST {path}")).json(&body).send(fixture.rest).await;
+        assert_eq!(response.status, 200, "{path}");
+        assert!(cluster.last().split_once("\r\n\r\n").expect("a body").1 == body);
+    }
 }
 
-#[test]
-fn both_directions_are_streamed_at_the_same_time() {
-    run(async {
-        let (listener, address) = listen().await;
-        with_gateway(forwarding_to(&[format!("http://{address}")]), async |to| {
-            let start = format!("{UPLOAD}3\r\none\r\n");
-            let (mut client, mut upstream) = open(to, &listener, &start, "one").await;
-            write(&mut upstream, &format!("{CHUNKED}\r\n3\r\ntwo\r\n")).await;
-            read_until(&mut client, "two").await;
-            write(&mut client, "5\r\nthree\r\n0\r\n\r\n").await;
-            assert!(read_until(&mut upstream, "0\r\n\r\n").await.contains("three"));
-            write(&mut upstream, "4\r\nfour\r\n0\r\n\r\n").await;
-            assert!(read_until(&mut client, "0\r\n\r\n").await.contains("four"));
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn both_directions_are_streamed_at_the_same_time() {
+    let (listener, address) = listen().await;
+    let fixture = gateway(forwarding_to(&[format!("http://{address}")]));
+    let start = format!("{UPLOAD}3\r\none\r\n");
+    let (mut client, mut upstream) = open(fixture.rest, &listener, &start, "one").await;
+    write(&mut upstream, &format!("{CHUNKED}\r\n3\r\ntwo\r\n")).await;
+    read_until(&mut client, "two").await;
+    write(&mut client, "5\r\nthree\r\n0\r\n\r\n").await;
+    assert!(read_until(&mut upstream, "0\r\n\r\n").await.contains("three"));
+    write(&mut upstream, "4\r\nfour\r\n0\r\n\r\n").await;
+    assert!(read_until(&mut client, "0\r\n\r\n").await.contains("four"));
 }
 
-#[test]
-fn a_refusal_before_the_end_of_an_upload_reaches_the_client() {
-    run(async {
-        let (listener, address) = listen().await;
-        with_gateway(forwarding_to(&[format!("http://{address}")]), async |to| {
-            let start = format!("{UPLOAD}3\r\none\r\n");
-            let (mut client, mut upstream) = open(to, &listener, &start, "one").await;
-            // The upstream closes with unread bytes, which resets the connection.
-            write(&mut client, "3\r\ntwo\r\n").await;
-            soon(upstream.peek(&mut [0])).await.expect("more of the upload");
-            write(&mut upstream, "HTTP/1.1 413 \r\nContent-Length: 9\r\n\r\ntoo large").await;
-            drop(upstream);
-            assert!(read_until(&mut client, "too large").await.starts_with("HTTP/1.1 413"));
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn a_refusal_before_the_end_of_an_upload_reaches_the_client() {
+    let (listener, address) = listen().await;
+    let fixture = gateway(forwarding_to(&[format!("http://{address}")]));
+    let start = format!("{UPLOAD}3\r\none\r\n");
+    let (mut client, mut upstream) = open(fixture.rest, &listener, &start, "one").await;
+    // The upstream closes with unread bytes, which resets the connection.
+    write(&mut client, "3\r\ntwo\r\n").await;
+    soon(upstream.peek(&mut [0])).await.expect("more of the upload");
+    write(&mut upstream, "HTTP/1.1 413 \r\nContent-Length: 9\r\n\r\ntoo large").await;
+    drop(upstream);
+    assert!(read_until(&mut client, "too large").await.starts_with("HTTP/1.1 413"));
 }
 
-#[test]
-fn an_unfinished_upload_never_looks_complete() {
-    run(async {
-        let (listener, address) = listen().await;
-        let mut config = forwarding_to(&[format!("http://{address}")]);
-        config.abuse.body_timeout = Duration::from_secs(2);
-        with_gateway(config, async |to| {
-            let start = format!("{UPLOAD}3\r\none\r\n");
-            let (mut client, upstream) = open(to, &listener, &start, "one").await;
-            assert!(read_until(&mut client, "\r\n").await.starts_with("HTTP/1.1 408"));
-            assert!(!rest_of(upstream).await.contains("0\r\n"));
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn an_unfinished_upload_never_looks_complete() {
+    let (listener, address) = listen().await;
+    let mut config = forwarding_to(&[format!("http://{address}")]);
+    config.abuse.body_timeout = Duration::from_secs(2);
+    let fixture = gateway(config);
+    let start = format!("{UPLOAD}3\r\none\r\n");
+    let (mut client, upstream) = open(fixture.rest, &listener, &start, "one").await;
+    assert!(read_until(&mut client, "\r\n").await.starts_with("HTTP/1.1 408"));
+    assert!(!rest_of(upstream).await.contains("0\r\n"));
 }
 
-#[test]
-fn a_steady_upload_outlasts_both_timeouts() {
+#[actix_rt::test]
+async fn a_steady_upload_outlasts_both_timeouts() {
     const TIMEOUT: Duration = Duration::from_secs(5);
-    run(async {
-        let (listener, address) = listen().await;
-        let mut config = forwarding_to(&[format!("http://{address}")]);
-        (config.abuse.body_timeout, config.rest.reads_timeout) = (TIMEOUT, TIMEOUT);
-        with_gateway(config, async |to| {
-            let start = format!("{UPLOAD}3\r\none\r\n");
-            let (mut client, mut upstream) = open(to, &listener, &start, "one").await;
-            for _ in 0..60 {
-                tokio::time::sleep(TIMEOUT / 50).await;
-                write(&mut client, "4\r\nmore\r\n").await;
-            }
-            write(&mut client, "0\r\n\r\n").await;
-            read_until(&mut upstream, "0\r\n\r\n").await;
-            write(&mut upstream, "HTTP/1.1 201 \r\nContent-Length: 0\r\n\r\n").await;
-            assert!(read_until(&mut client, "\r\n").await.starts_with("HTTP/1.1 201"));
-        })
-        .await;
-    });
+    let (listener, address) = listen().await;
+    let mut config = forwarding_to(&[format!("http://{address}")]);
+    (config.abuse.body_timeout, config.rest.reads_timeout) = (TIMEOUT, TIMEOUT);
+    let fixture = gateway(config);
+    let start = format!("{UPLOAD}3\r\none\r\n");
+    let (mut client, mut upstream) = open(fixture.rest, &listener, &start, "one").await;
+    for _ in 0..60 {
+        tokio::time::sleep(TIMEOUT / 50).await;
+        write(&mut client, "4\r\nmore\r\n").await;
+    }
+    write(&mut client, "0\r\n\r\n").await;
+    read_until(&mut upstream, "0\r\n\r\n").await;
+    write(&mut upstream, "HTTP/1.1 201 \r\nContent-Length: 0\r\n\r\n").await;
+    assert!(read_until(&mut client, "\r\n").await.starts_with("HTTP/1.1 201"));
 }
 
-#[test]
-fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
-    run(async {
-        let (listener, address) = listen().await;
-        let mut config = forwarding_to(&[format!("http://{address}")]);
-        config.rest.reads_timeout = Duration::from_secs(2);
-        config.limits.reads = 2;
-        with_gateway(config, async |to| {
-            let get = "GET /mcp/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
-            let (mut listening, mut events) = open(to, &listener, get, "\r\n\r\n").await;
-            let head = format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n");
-            write(&mut events, &format!("{head}9\r\ndata: 1\n\n\r\n")).await;
-            read_until(&mut listening, "data: 1\n\n").await;
+#[actix_rt::test]
+async fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
+    let (listener, address) = listen().await;
+    let mut config = forwarding_to(&[format!("http://{address}")]);
+    config.rest.reads_timeout = Duration::from_secs(2);
+    config.limits.reads = 2;
+    let fixture = gateway(config);
+    let to = fixture.rest;
+    let get = "GET /mcp/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    let (mut listening, mut events) = open(to, &listener, get, "\r\n\r\n").await;
+    let head = format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n");
+    write(&mut events, &format!("{head}9\r\ndata: 1\n\n\r\n")).await;
+    read_until(&mut listening, "data: 1\n\n").await;
 
-            let (mut reading, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
-            write(&mut stalling, &format!("{CHUNKED}\r\n3\r\n<a>\r\n")).await;
-            read_until(&mut reading, "<a>").await;
-            let full = search().send(to).await;
-            assert_eq!((full.status, full.header("retry-after")), (503, Some("1")));
-            assert!(full.body.contains("limits.reads"), "{full:?}");
-            assert!(!rest_of(reading).await.contains("0\r\n"), "a cut response looks complete");
+    let (mut reading, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
+    write(&mut stalling, &format!("{CHUNKED}\r\n3\r\n<a>\r\n")).await;
+    read_until(&mut reading, "<a>").await;
+    let full = search().send(to).await;
+    assert_eq!((full.status, full.header("retry-after")), (503, Some("1")));
+    assert!(full.body.contains("limits.reads"), "{full:?}");
+    assert!(!rest_of(reading).await.contains("0\r\n"), "a cut response looks complete");
 
-            write(&mut events, "9\r\ndata: 2\n\n\r\n").await;
-            read_until(&mut listening, "data: 2\n\n").await;
-            // The heartbeat, which also reveals that the client has gone.
-            read_until(&mut listening, "\r\n:\n").await;
-            drop(listening);
-            let mut retry = Retry::default();
-            while events.write_all(b"1\r\n\n\r\n").await.is_ok() {
-                retry.pause("the upstream connection stays open").await;
-            }
-        })
-        .await;
-    });
+    write(&mut events, "9\r\ndata: 2\n\n\r\n").await;
+    read_until(&mut listening, "data: 2\n\n").await;
+    // The heartbeat, which also reveals that the client has gone.
+    read_until(&mut listening, "\r\n:\n").await;
+    drop(listening);
+    let mut retry = Retry::default();
+    while events.write_all(b"1\r\n\n\r\n").await.is_ok() {
+        retry.pause("the upstream connection stays open").await;
+    }
 }
 
-#[test]
-fn searches_that_hang_leave_half_of_the_request_bytes_to_commands() {
-    run(async {
-        let (listener, address) = listen().await;
-        let mut config = forwarding_to(&[format!("http://{address}")]);
-        config.limits.request_bytes = 10_000;
-        with_gateway(config, async |to| {
-            let head = format!("POST {SEARCH} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3000");
-            let search = format!("{head}\r\n\r\n{:>3000}", "{}");
-            let _hanging = open(to, &listener, &search, "{}").await;
-            let mut second = TcpStream::connect(to).await.expect("connects");
-            write(&mut second, &search).await;
-            read_until(&mut second, "5000 reserved").await;
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn searches_that_hang_leave_half_of_the_request_bytes_to_commands() {
+    let (listener, address) = listen().await;
+    let mut config = forwarding_to(&[format!("http://{address}")]);
+    config.limits.request_bytes = 10_000;
+    let fixture = gateway(config);
+    let to = fixture.rest;
+    let head = format!("POST {SEARCH} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3000");
+    let search = format!("{head}\r\n\r\n{:>3000}", "{}");
+    let _hanging = open(to, &listener, &search, "{}").await;
+    let mut second = TcpStream::connect(to).await.expect("connects");
+    write(&mut second, &search).await;
+    read_until(&mut second, "5000 reserved").await;
 }
 
-#[test]
-fn a_drain_ends_event_streams_cleanly() {
-    run(async {
-        let ((listener, address), lifecycle) = (listen().await, Lifecycle::default());
-        let config = forwarding_to(&[format!("http://{address}")]);
-        with_lifecycle(config, lifecycle.clone(), async |to| {
-            let get = "GET /mcp/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
-            let (mut client, mut events) = open(to, &listener, get, "\r\n\r\n").await;
-            let head = format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n");
-            write(&mut events, &format!("{head}9\r\ndata: 1\n\n\r\n")).await;
-            read_until(&mut client, "data: 1\n\n").await;
-            lifecycle.drain("a test");
-            read_until(&mut client, "0\r\n\r\n").await;
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn a_drain_ends_event_streams_cleanly() {
+    let (listener, address) = listen().await;
+    let config = forwarding_to(&[format!("http://{address}")]);
+    let fixture = gateway(config);
+    let get = "GET /mcp/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    let (mut client, mut events) = open(fixture.rest, &listener, get, "\r\n\r\n").await;
+    let head = format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n");
+    write(&mut events, &format!("{head}9\r\ndata: 1\n\n\r\n")).await;
+    read_until(&mut client, "data: 1\n\n").await;
+    fixture.frontends.lifecycle.drain("a test");
+    read_until(&mut client, "0\r\n\r\n").await;
 }
 
-#[test]
-fn a_drain_lets_the_event_stream_of_a_call_finish() {
-    run(async {
-        let ((listener, address), lifecycle) = (listen().await, Lifecycle::default());
-        let config = forwarding_to(&[format!("http://{address}")]);
-        with_lifecycle(config, lifecycle.clone(), async |to| {
-            let post = format!("{UPLOAD}2\r\n{{}}\r\n0\r\n\r\n");
-            let (mut client, mut events) = open(to, &listener, &post, "\r\n0\r\n\r\n").await;
-            write(&mut events, &format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n")).await;
-            read_until(&mut client, "\r\n\r\n").await;
-            lifecycle.drain("a test");
-            write(&mut events, "9\r\ndata: 1\n\n\r\n0\r\n\r\n").await;
-            assert!(read_until(&mut client, "0\r\n\r\n").await.contains("data: 1"));
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn a_drain_lets_the_event_stream_of_a_call_finish() {
+    let (listener, address) = listen().await;
+    let config = forwarding_to(&[format!("http://{address}")]);
+    let fixture = gateway(config);
+    let post = format!("{UPLOAD}2\r\n{{}}\r\n0\r\n\r\n");
+    let (mut client, mut events) = open(fixture.rest, &listener, &post, "\r\n0\r\n\r\n").await;
+    write(&mut events, &format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n")).await;
+    read_until(&mut client, "\r\n\r\n").await;
+    fixture.frontends.lifecycle.drain("a test");
+    write(&mut events, "9\r\ndata: 1\n\n\r\n0\r\n\r\n").await;
+    assert!(read_until(&mut client, "0\r\n\r\n").await.contains("data: 1"));
 }
 
-#[test]
-fn an_upstream_that_stalls_in_its_body_leaves_the_rotation() {
-    run(async {
-        let ((listener, address), healthy) = (listen().await, Cluster::start(FOUND).await);
-        let mut config = forwarding_to(&[format!("http://{address}"), healthy.base()]);
-        config.rest.reads_timeout = Duration::from_secs(2);
-        with_gateway(config, async |to| {
-            let get = "GET /v2/variables/1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
-            let (client, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
-            write(&mut stalling, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{").await;
-            rest_of(client).await;
-            for _ in 0..4 {
-                assert_eq!(search().send(to).await.status, 200);
-            }
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn an_upstream_that_stalls_in_its_body_leaves_the_rotation() {
+    let ((listener, address), healthy) = (listen().await, Cluster::start(FOUND).await);
+    let mut config = forwarding_to(&[format!("http://{address}"), healthy.base()]);
+    config.rest.reads_timeout = Duration::from_secs(2);
+    let fixture = gateway(config);
+    let to = fixture.rest;
+    let get = "GET /v2/variables/1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    let (client, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
+    write(&mut stalling, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{").await;
+    rest_of(client).await;
+    for _ in 0..4 {
+        assert_eq!(search().send(to).await.status, 200);
+    }
 }
 
-#[test]
-fn http_1_0_and_websocket_offers_get_bodies_that_they_can_read() {
-    run(async {
-        let chunked =
-            |_: &str| Some(format!("{CHUNKED}Connection: close\r\n\r\n2\r\n{{}}\r\n0\r\n\r\n"));
-        let cluster = Cluster::with(chunked).await;
-        let offer = "HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: WebSocket";
-        with_gateway(forwarding_to(&[cluster.base()]), async |to| {
-            for version in ["HTTP/1.0", "HTTP/1.0\r\nConnection: keep-alive", offer] {
-                for (start, body) in [
-                    (format!("GET /v2/variables/1 {version}"), ""),
-                    (format!("POST {SEARCH} {version}\r\nContent-Length: 3"), "{ }"),
-                    (format!("POST /v2/users {version}\r\nContent-Length: 3"), "{ }"),
-                ] {
-                    let mut client = TcpStream::connect(to).await.expect("connects");
-                    write(&mut client, &format!("{start}\r\n\r\n{body}")).await;
-                    let response = rest_of(client).await;
-                    assert!(response.ends_with("\r\n\r\n{}"), "{start}: {response}");
-                    assert!(!response.contains("chunked"), "{start}: {response}");
-                    assert!(cluster.last().ends_with(&format!("\r\n\r\n{body}")), "{start}");
-                }
-            }
-        })
-        .await;
-    });
+#[actix_rt::test]
+async fn http_1_0_and_websocket_offers_get_bodies_that_they_can_read() {
+    let chunked =
+        |_: &str| Some(format!("{CHUNKED}Connection: close\r\n\r\n2\r\n{{}}\r\n0\r\n\r\n"));
+    let cluster = Cluster::with(chunked).await;
+    let offer = "HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: WebSocket";
+    let fixture = gateway(forwarding_to(&[cluster.base()]));
+    for version in ["HTTP/1.0", "HTTP/1.0\r\nConnection: keep-alive", offer] {
+        for (start, body) in [
+            (format!("GET /v2/variables/1 {version}"), ""),
+            (format!("POST {SEARCH} {version}\r\nContent-Length: 3"), "{ }"),
+            (format!("POST /v2/users {version}\r\nContent-Length: 3"), "{ }"),
+        ] {
+            let mut client = TcpStream::connect(fixture.rest).await.expect("connects");
+            write(&mut client, &format!("{start}\r\n\r\n{body}")).await;
+            let response = rest_of(client).await;
+            assert!(response.ends_with("\r\n\r\n{}"), "{start}: {response}");
+            assert!(!response.contains("chunked"), "{start}: {response}");
+            assert!(cluster.last().ends_with(&format!("\r\n\r\n{body}")), "{start}");
+        }
+    }
 }

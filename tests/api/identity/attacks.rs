@@ -53,43 +53,34 @@ fn forged(provider: &Provider) -> Vec<(&'static str, String, &'static str)> {
     ]
 }
 
-#[test]
-fn forged_tokens_are_refused_on_both_frontends() {
-    with_fixture(
-        false,
-        |config, provider| provider.oidc(config),
-        |fixture, provider| async move {
-            let mut valid = claims("good");
-            valid["iss"] = json!(format!("{}/realm", provider.url));
-            // The provider's clock is ahead.
-            valid["nbf"] = json!(now() + 60);
-            let valid = signer().token(&valid);
-            for (what, token, detail) in forged(&provider) {
-                let refused = fixture.topology(&token).await.expect_err(what);
-                assert_eq!(refused.code(), Code::Unauthenticated, "{what}: {refused}");
-                assert!(refused.message().starts_with("Failed to parse bearer token"), "{what}");
-                let refused = fixture.get("/v2/topology", &token).await;
-                assert_eq!(
-                    (refused.status, &refused.json()["detail"]),
-                    (401, &json!(detail)),
-                    "{what}"
-                );
-            }
-            fixture.topology(&valid).await.expect("passes");
-            assert_eq!(fixture.get("/v2/topology", &valid).await.status, 200);
+#[tokio::test]
+async fn forged_tokens_are_refused_on_both_frontends() {
+    let (fixture, provider) = guarded(oidc).await;
+    let mut valid = claims("good");
+    valid["iss"] = json!(format!("{}/realm", provider.url));
+    // The provider's clock is ahead.
+    valid["nbf"] = json!(now() + 60);
+    let valid = signer().token(&valid);
+    for (what, token, detail) in forged(&provider) {
+        let refused = fixture.topology(&token).await.expect_err(what);
+        assert_eq!(refused.code(), Code::Unauthenticated, "{what}: {refused}");
+        assert!(refused.message().starts_with("Failed to parse bearer token"), "{what}");
+        let refused = fixture.get("/v2/topology", &token).await;
+        assert_eq!((refused.status, &refused.json()["detail"]), (401, &json!(detail)), "{what}");
+    }
+    fixture.topology(&valid).await.expect("passes");
+    assert_eq!(fixture.get("/v2/topology", &valid).await.status, 200);
 
-            // Unknown keys, repeated or all different, cause almost no requests to the provider.
-            let (before, started) = (provider.requests("/keys"), Instant::now());
-            let same = Signer::rsa("y", RSA_2, "RS256").token(&claims("good"));
-            for i in 0..60 {
-                let other = Signer::rsa(&format!("y{i}"), RSA_2, "RS256").token(&claims("good"));
-                for token in [&same, &other] {
-                    assert_eq!(fixture.get("/v2/topology", token).await.status, 401);
-                }
-            }
-            let fetches = provider.requests("/keys") - before;
-            let allowed = started.elapsed().as_secs() / 10 + 1;
-            assert!(fetches as u64 <= allowed, "{fetches} fetches, {allowed} allowed");
-        },
-    );
+    // Unknown keys, repeated or all different, cause almost no requests to the provider.
+    let (before, started) = (provider.requests("/keys"), Instant::now());
+    let same = Signer::rsa("y", RSA_2, "RS256").token(&claims("good"));
+    for i in 0..60 {
+        let other = Signer::rsa(&format!("y{i}"), RSA_2, "RS256").token(&claims("good"));
+        for token in [&same, &other] {
+            assert_eq!(fixture.get("/v2/topology", token).await.status, 401);
+        }
+    }
+    let fetches = provider.requests("/keys") - before;
+    let allowed = started.elapsed().as_secs() / 10 + 1;
+    assert!(fetches as u64 <= allowed, "{fetches} fetches, {allowed} allowed");
 }

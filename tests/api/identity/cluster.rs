@@ -39,7 +39,7 @@ fn short_cache(config: &mut Config, api: &Provider) {
     config.authentication.cluster_cache = Duration::from_millis(50);
 }
 
-impl Fixture {
+impl Guarded {
     /// The gRPC code and the HTTP status of a topology request with this `authorization` header.
     async fn outcome(&self, header: Option<&str>) -> (Code, u16) {
         let (grpc, rest) = match header {
@@ -47,8 +47,7 @@ impl Fixture {
                 (self.topology_as(header).await, self.get_as("/v2/topology", header).await)
             }
             None => {
-                let mut client = GatewayClient::new(self.channel.clone());
-                let grpc = client.topology(pb::TopologyRequest {}).await;
+                let grpc = self.client().topology(pb::TopologyRequest {}).await;
                 let rest = Request::new("GET", "/v2/topology").send(self.rest).await;
                 (grpc.map(tonic::Response::into_inner), rest)
             }
@@ -75,8 +74,7 @@ impl Fixture {
         if let Some(header) = header {
             call.metadata_mut().insert("authorization", header.parse().expect("a header"));
         }
-        let mut client = GatewayClient::new(self.channel.clone());
-        client.stream_activated_jobs(call).await.expect("opens").into_inner()
+        self.client().stream_activated_jobs(call).await.expect("opens").into_inner()
     }
 
     async fn post_as_demo(&self, path: &str, body: &Value) -> Response {
@@ -93,113 +91,107 @@ const ACCEPTED: (Code, u16) = (Code::Ok, 200);
 const REFUSED: (Code, u16) = (Code::Unauthenticated, 401);
 const UNAVAILABLE: (Code, u16) = (Code::Unavailable, 503);
 
-#[test]
-fn the_cluster_decides_who_may_call() {
-    with_fixture(false, cluster, |fixture, api| async move {
-        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
-        let forged = format!("Bearer {}", signer().token(&claims("demo")));
-        for wrong in [&basic_header("demo", "wrong"), &forged, "Digest x"] {
-            assert_eq!(fixture.outcome(Some(wrong)).await, REFUSED, "{wrong}");
-        }
-        let checks = api.cluster(|cluster| cluster.checks);
-        assert_eq!(fixture.outcome(None).await, REFUSED);
-        assert_eq!(api.cluster(|cluster| cluster.checks), checks, "nothing to check");
-        let anonymous = Request::new("POST", "/v2/setup/user").json("{}").send(fixture.rest).await;
-        assert_eq!(anonymous.status, 201, "the cluster's public paths stay public");
-        assert_eq!(fixture.get_as(ME, &demo()).await.json()["displayName"], "From the cluster");
-    });
+#[tokio::test]
+async fn the_cluster_decides_who_may_call() {
+    let (fixture, api) = guarded(cluster).await;
+    assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
+    let forged = format!("Bearer {}", signer().token(&claims("demo")));
+    for wrong in [&basic_header("demo", "wrong"), &forged, "Digest x"] {
+        assert_eq!(fixture.outcome(Some(wrong)).await, REFUSED, "{wrong}");
+    }
+    let checks = api.cluster(|cluster| cluster.checks);
+    assert_eq!(fixture.outcome(None).await, REFUSED);
+    assert_eq!(api.cluster(|cluster| cluster.checks), checks, "nothing to check");
+    let anonymous = Request::new("POST", "/v2/setup/user").json("{}").send(fixture.rest).await;
+    assert_eq!(anonymous.status, 201, "the cluster's public paths stay public");
+    assert_eq!(fixture.get_as(ME, &demo()).await.json()["displayName"], "From the cluster");
 }
 
-#[test]
-fn concurrent_first_calls_share_one_check_whose_result_is_cached() {
+#[tokio::test]
+async fn concurrent_first_calls_share_one_check_whose_result_is_cached() {
     let stalled = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         api.state.lock().unwrap().slow = true;
     };
-    with_fixture(false, stalled, |fixture, api| async move {
-        let header = demo();
-        let calls = futures::future::join_all((0..50).map(|_| fixture.topology_as(&header)));
-        let release = async {
-            // It follows the others on their connection, so they are all waiting by now.
-            fixture.topology_as("Digest x").await.expect_err("refused without a check");
-            api.state.lock().unwrap().slow = false;
-        };
-        for response in futures::join!(calls, release).0 {
-            response.expect("accepted");
-        }
-        assert_eq!(fixture.outcome(Some(&header)).await, ACCEPTED);
-        assert_eq!(api.cluster(|cluster| cluster.checks), 1);
-    });
+    let (fixture, api) = guarded(stalled).await;
+    let header = demo();
+    let calls = futures::future::join_all((0..50).map(|_| fixture.topology_as(&header)));
+    let release = async {
+        // It follows the others on their connection, so they are all waiting by now.
+        fixture.topology_as("Digest x").await.expect_err("refused without a check");
+        api.state.lock().unwrap().slow = false;
+    };
+    for response in futures::join!(calls, release).0 {
+        response.expect("accepted");
+    }
+    assert_eq!(fixture.outcome(Some(&header)).await, ACCEPTED);
+    assert_eq!(api.cluster(|cluster| cluster.checks), 1);
 }
 
-#[test]
-fn a_changed_password_applies_when_the_cache_expires_and_ends_job_streams() {
-    with_fixture(false, short_cache, |fixture, api| async move {
-        let (old, new) = (demo(), basic_header("demo", "new"));
-        let mut stream = fixture.open_stream(Some(&old)).await;
-        let checks = api.cluster(|cluster| cluster.checks);
-        tokio::select! {
-            end = stream.message() => panic!("ended with valid credentials: {end:?}"),
-            () = eventually("two more checks", || api.cluster(|c| c.checks) >= checks + 2) => {}
-        }
-        api.cluster(|cluster| {
-            cluster.users.clear();
-            cluster.add(&new, current_user(Some("demo"), &["<default>"]));
-        });
-        let end = end_of(stream).await;
-        assert_eq!((end.code(), end.message()), (Code::Unauthenticated, "Invalid credentials"));
-        assert_eq!(fixture.outcome(Some(&old)).await, REFUSED);
-        assert_eq!(fixture.outcome(Some(&new)).await, ACCEPTED);
+#[tokio::test]
+async fn a_changed_password_applies_when_the_cache_expires_and_ends_job_streams() {
+    let (fixture, api) = guarded(short_cache).await;
+    let (old, new) = (demo(), basic_header("demo", "new"));
+    let mut stream = fixture.open_stream(Some(&old)).await;
+    let checks = api.cluster(|cluster| cluster.checks);
+    tokio::select! {
+        end = stream.message() => panic!("ended with valid credentials: {end:?}"),
+        () = eventually("two more checks", || api.cluster(|c| c.checks) >= checks + 2) => {}
+    }
+    api.cluster(|cluster| {
+        cluster.users.clear();
+        cluster.add(&new, current_user(Some("demo"), &["<default>"]));
     });
+    let end = end_of(stream).await;
+    assert_eq!((end.code(), end.message()), (Code::Unauthenticated, "Invalid credentials"));
+    assert_eq!(fixture.outcome(Some(&old)).await, REFUSED);
+    assert_eq!(fixture.outcome(Some(&new)).await, ACCEPTED);
 }
 
-#[test]
-fn long_polls_end_when_the_user_is_deleted() {
-    with_fixture(false, short_cache, |fixture, api| async move {
-        let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
-            "requestTimeout": 3_000_000});
-        let rest = fixture.post_as_demo("/v2/jobs/activation", &body);
-        let mut call = Call::new(pb::ActivateJobsRequest {
-            r#type: "t".to_owned(),
-            timeout: 1_000,
-            max_jobs_to_activate: 1,
-            request_timeout: 3_000_000,
-            ..pb::ActivateJobsRequest::default()
-        });
-        call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
-        let mut client = GatewayClient::new(fixture.channel.clone());
-        let grpc = async { client.activate_jobs(call).await?.into_inner().message().await };
-        let delete = async {
-            // Each poll causes at most one check when it starts, so the third one is a recheck.
-            eventually("a recheck", || api.cluster(|cluster| cluster.checks) >= 3).await;
-            api.cluster(|cluster| cluster.users.clear());
-        };
-        let (rest, grpc, ()) = soon(async { futures::join!(rest, grpc, delete) }).await;
-        assert_eq!((rest.status, rest.json()), (200, json!({"jobs": []})));
-        assert_eq!(grpc.expect("ends without jobs"), None);
-        assert_eq!(fixture.outcome(Some(&demo())).await, REFUSED, "the next call gets the error");
+#[tokio::test]
+async fn long_polls_end_when_the_user_is_deleted() {
+    let (fixture, api) = guarded(short_cache).await;
+    let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
+        "requestTimeout": 3_000_000});
+    let rest = fixture.post_as_demo("/v2/jobs/activation", &body);
+    let mut call = Call::new(pb::ActivateJobsRequest {
+        r#type: "t".to_owned(),
+        timeout: 1_000,
+        max_jobs_to_activate: 1,
+        request_timeout: 3_000_000,
+        ..pb::ActivateJobsRequest::default()
     });
+    call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
+    let mut client = fixture.client();
+    let grpc = async { client.activate_jobs(call).await?.into_inner().message().await };
+    let delete = async {
+        // Each poll causes at most one check when it starts, so the third one is a recheck.
+        eventually("a recheck", || api.cluster(|cluster| cluster.checks) >= 3).await;
+        api.cluster(|cluster| cluster.users.clear());
+    };
+    let (rest, grpc, ()) = soon(async { futures::join!(rest, grpc, delete) }).await;
+    assert_eq!((rest.status, rest.json()), (200, json!({"jobs": []})));
+    assert_eq!(grpc.expect("ends without jobs"), None);
+    assert_eq!(fixture.outcome(Some(&demo())).await, REFUSED, "the next call gets the error");
 }
 
-#[test]
-fn a_job_stream_ends_when_its_caller_loses_a_tenant() {
-    with_fixture(false, short_cache, |fixture, api| async move {
-        let stream = fixture.open_stream(Some(&demo())).await;
-        api.cluster(|cluster| cluster.add(&demo(), current_user(Some("demo"), &["t1"])));
-        assert_eq!(end_of(stream).await.message(), Refusal::Changed.grpc_message());
-    });
+#[tokio::test]
+async fn a_job_stream_ends_when_its_caller_loses_a_tenant() {
+    let (fixture, api) = guarded(short_cache).await;
+    let stream = fixture.open_stream(Some(&demo())).await;
+    api.cluster(|cluster| cluster.add(&demo(), current_user(Some("demo"), &["t1"])));
+    assert_eq!(end_of(stream).await.message(), Refusal::Changed.grpc_message());
 }
 
-#[test]
-fn a_password_does_not_outlast_an_outage() {
-    with_fixture(false, short_cache, |fixture, api| async move {
-        let stream = fixture.open_stream(Some(&demo())).await;
-        api.down(true);
-        assert_eq!(end_of(stream).await.code(), Code::Unavailable);
-        assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
-        api.down(false);
-        fixture.await_outcome(Some(&demo()), ACCEPTED).await;
-    });
+#[tokio::test]
+async fn a_password_does_not_outlast_an_outage() {
+    let (fixture, api) = guarded(short_cache).await;
+    let stream = fixture.open_stream(Some(&demo())).await;
+    api.down(true);
+    assert_eq!(end_of(stream).await.code(), Code::Unavailable);
+    assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
+    api.down(false);
+    fixture.await_outcome(Some(&demo()), ACCEPTED).await;
 }
 
 /// The header of a token that the cluster accepts.
@@ -210,332 +202,309 @@ fn known_token(api: &Provider, expiry: u64) -> String {
     header
 }
 
-#[test]
-fn an_expired_token_that_the_cluster_tolerates_sends_commands_but_gets_no_jobs() {
-    with_fixture(false, cluster, |fixture, api| async move {
-        let header = known_token(&api, now() - 20);
-        assert_eq!(fixture.outcome(Some(&header)).await, ACCEPTED);
-        let poll = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1});
-        for (path, body, status) in [
-            ("/v2/messages/publication", json!({"name": "m", "correlationKey": "k"}), 200),
-            ("/v2/jobs/activation", poll, 401),
-        ] {
-            let request = Request::new("POST", path).json(&body.to_string());
-            let response = request.header("Authorization", &header).send(fixture.rest).await;
-            assert_eq!(response.status, status, "{response:?}");
-        }
-        let authorize = |mut call: Call<()>| {
-            call.metadata_mut().insert("authorization", header.parse().expect("a header"));
-            Ok(call)
-        };
-        let mut client = GatewayClient::with_interceptor(fixture.channel.clone(), authorize);
-        let poll = client.activate_jobs(pb::ActivateJobsRequest::default()).await;
-        assert_eq!(poll.expect_err("refused").code(), Code::Unauthenticated);
-        let stream = client.stream_activated_jobs(pb::StreamActivatedJobsRequest::default()).await;
-        assert_eq!(stream.expect_err("refused").code(), Code::Unauthenticated);
+#[tokio::test]
+async fn an_expired_token_that_the_cluster_tolerates_sends_commands_but_gets_no_jobs() {
+    let (fixture, api) = guarded(cluster).await;
+    let header = known_token(&api, now() - 20);
+    assert_eq!(fixture.outcome(Some(&header)).await, ACCEPTED);
+    let poll = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1});
+    for (path, body, status) in [
+        ("/v2/messages/publication", json!({"name": "m", "correlationKey": "k"}), 200),
+        ("/v2/jobs/activation", poll, 401),
+    ] {
+        let request = Request::new("POST", path).json(&body.to_string());
+        let response = request.header("Authorization", &header).send(fixture.rest).await;
+        assert_eq!(response.status, status, "{response:?}");
+    }
+    let authorize = |mut call: Call<()>| {
+        call.metadata_mut().insert("authorization", header.parse().expect("a header"));
+        Ok(call)
+    };
+    let mut client = GatewayClient::with_interceptor(fixture.channel.clone(), authorize);
+    let poll = client.activate_jobs(pb::ActivateJobsRequest::default()).await;
+    assert_eq!(poll.expect_err("refused").code(), Code::Unauthenticated);
+    let stream = client.stream_activated_jobs(pb::StreamActivatedJobsRequest::default()).await;
+    assert_eq!(stream.expect_err("refused").code(), Code::Unauthenticated);
 
-        // The cluster's tolerance ends long before `cluster_cache` does.
-        api.cluster(|cluster| cluster.users.clear());
-        fixture.await_outcome(Some(&header), REFUSED).await;
-    });
+    // The cluster's tolerance ends long before `cluster_cache` does.
+    api.cluster(|cluster| cluster.users.clear());
+    fixture.await_outcome(Some(&header), REFUSED).await;
 }
 
-#[test]
-fn an_accepted_token_outlasts_an_outage_until_it_expires_or_is_refused() {
-    with_fixture(false, short_cache, |fixture, api| async move {
-        let [brief, token, new] = [8, 3600, 7200].map(|left| known_token(&api, now() + left));
-        assert_eq!(fixture.outcome(Some(&brief)).await, ACCEPTED);
-        let stream = fixture.open_stream(Some(&token)).await;
-        api.down(true);
-        fixture.await_outcome(Some(&brief), UNAVAILABLE).await;
-        assert_eq!(fixture.outcome(Some(&token)).await, ACCEPTED);
-        assert_eq!(fixture.outcome(Some(&new)).await, UNAVAILABLE);
-        api.cluster(|cluster| cluster.users.clear());
-        api.down(false);
-        assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
-        api.down(true);
-        fixture.await_outcome(Some(&token), UNAVAILABLE).await;
-    });
+#[tokio::test]
+async fn an_accepted_token_outlasts_an_outage_until_it_expires_or_is_refused() {
+    let (fixture, api) = guarded(short_cache).await;
+    let [brief, token, new] = [8, 3600, 7200].map(|left| known_token(&api, now() + left));
+    assert_eq!(fixture.outcome(Some(&brief)).await, ACCEPTED);
+    let stream = fixture.open_stream(Some(&token)).await;
+    api.down(true);
+    fixture.await_outcome(Some(&brief), UNAVAILABLE).await;
+    assert_eq!(fixture.outcome(Some(&token)).await, ACCEPTED);
+    assert_eq!(fixture.outcome(Some(&new)).await, UNAVAILABLE);
+    api.cluster(|cluster| cluster.users.clear());
+    api.down(false);
+    assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
+    api.down(true);
+    fixture.await_outcome(Some(&token), UNAVAILABLE).await;
 }
 
-#[test]
-fn an_accepted_token_does_not_wait_for_an_api_that_hangs() {
+#[tokio::test]
+async fn an_accepted_token_does_not_wait_for_an_api_that_hangs() {
     let patient = |config: &mut Config, api: &Provider| {
         short_cache(config, api);
         config.authentication.timeout = Duration::from_secs(3600);
     };
-    with_fixture(false, patient, |fixture, api| async move {
-        let token = known_token(&api, now() + 3600);
-        assert_eq!(fixture.outcome(Some(&token)).await, ACCEPTED);
-        api.state.lock().unwrap().slow = true;
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        assert_eq!(soon(fixture.outcome(Some(&token))).await, ACCEPTED);
-    });
+    let (fixture, api) = guarded(patient).await;
+    let token = known_token(&api, now() + 3600);
+    assert_eq!(fixture.outcome(Some(&token)).await, ACCEPTED);
+    api.state.lock().unwrap().slow = true;
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert_eq!(soon(fixture.outcome(Some(&token))).await, ACCEPTED);
 }
 
-#[test]
-fn without_kept_tokens_a_stream_ends_at_the_second_failed_check() {
+#[tokio::test]
+async fn without_kept_tokens_a_stream_ends_at_the_second_failed_check() {
     let strict = |config: &mut Config, api: &Provider| {
         short_cache(config, api);
         config.authentication.outlast_outages = false;
     };
-    with_fixture(false, strict, |fixture, api| async move {
-        let token = known_token(&api, now() + 3600);
-        let stream = fixture.open_stream(Some(&token)).await;
-        api.cluster(|it| (it.security, it.checks) = (Security::NoSecondaryStorage, 0));
-        assert_eq!(end_of(stream).await.code(), Code::Unavailable);
-        assert!(api.cluster(|cluster| cluster.checks) >= 2);
-        assert_eq!(fixture.outcome(Some(&token)).await, UNAVAILABLE);
-    });
+    let (fixture, api) = guarded(strict).await;
+    let token = known_token(&api, now() + 3600);
+    let stream = fixture.open_stream(Some(&token)).await;
+    api.cluster(|it| (it.security, it.checks) = (Security::NoSecondaryStorage, 0));
+    assert_eq!(end_of(stream).await.code(), Code::Unavailable);
+    assert!(api.cluster(|cluster| cluster.checks) >= 2);
+    assert_eq!(fixture.outcome(Some(&token)).await, UNAVAILABLE);
 }
 
-#[test]
-fn an_api_that_hangs_is_an_outage() {
+#[tokio::test]
+async fn an_api_that_hangs_is_an_outage() {
     let hanging = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         config.authentication.timeout = Duration::from_millis(100);
         api.state.lock().unwrap().slow = true;
     };
-    with_fixture(false, hanging, |fixture, _| async move {
-        assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
-    });
+    let (fixture, _) = guarded(hanging).await;
+    assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
 }
 
-#[test]
-fn the_next_address_is_tried_when_one_fails() {
+#[tokio::test]
+async fn the_next_address_is_tried_when_one_fails() {
     let two = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         let port = harness::ports::free(1).expect("a port")[0];
         config.rest.reads_from.insert(0, format!("http://127.0.0.1:{port}"));
     };
-    with_fixture(false, two, |fixture, _| async move {
-        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
-    });
+    let (fixture, _) = guarded(two).await;
+    assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
 }
 
-#[test]
-fn an_api_that_cannot_verify_credentials_lets_nobody_in() {
+#[tokio::test]
+async fn an_api_that_cannot_verify_credentials_lets_nobody_in() {
     let uncached = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         config.authentication.cluster_cache = Duration::ZERO;
     };
-    with_fixture(false, uncached, |fixture, api| async move {
-        for (security, refusal) in [
-            (Security::Careless, Refusal::Unprotected),
-            (Security::NoSecondaryStorage, Refusal::NoUserEndpoint),
-            (Security::Unprotected, Refusal::Rejected),
-        ] {
-            api.cluster(|cluster| cluster.security = security);
-            let status = fixture.topology_as(&demo()).await.expect_err("refused");
-            assert_eq!(status.message(), refusal.grpc_message(), "{security:?}");
-        }
-    });
+    let (fixture, api) = guarded(uncached).await;
+    for (security, refusal) in [
+        (Security::Careless, Refusal::Unprotected),
+        (Security::NoSecondaryStorage, Refusal::NoUserEndpoint),
+        (Security::Unprotected, Refusal::Rejected),
+    ] {
+        api.cluster(|cluster| cluster.security = security);
+        let status = fixture.topology_as(&demo()).await.expect_err("refused");
+        assert_eq!(status.message(), refusal.grpc_message(), "{security:?}");
+    }
 }
 
-#[test]
-fn a_token_keeps_its_claims_and_counts_for_one_physical_tenant() {
-    with_fixture(false, cluster, |fixture, api| async move {
-        let expiry = now() + 3600;
-        let claims = json!({"client_id": "worker", "org": {"roles": ["billing"]}, "exp": expiry});
-        let header = format!("Bearer {}", signer().token(&claims));
-        api.cluster(|cluster| cluster.add(&header, current_user(None, &["t1"])));
-        let authenticate = async |tenant: Option<&Arc<str>>| {
-            fixture
-                .authenticator
-                .authenticate(None, Some(header.as_bytes()), None, None, tenant)
-                .await
-        };
-        let Ok(Access::Cluster(identity, _)) = authenticate(None).await else { panic!("refused") };
-        assert_eq!(identity.subject.client_id.as_deref(), Some("worker"));
-        assert_eq!(identity.subject.username, None);
-        assert_eq!(identity.subject.token["org"], claims["org"]);
-        assert_eq!(identity.expires.map(|at| at.0 / 1000), i64::try_from(expiry).ok());
+#[tokio::test]
+async fn a_token_keeps_its_claims_and_counts_for_one_physical_tenant() {
+    let (fixture, api) = guarded(cluster).await;
+    let expiry = now() + 3600;
+    let claims = json!({"client_id": "worker", "org": {"roles": ["billing"]}, "exp": expiry});
+    let header = format!("Bearer {}", signer().token(&claims));
+    api.cluster(|cluster| cluster.add(&header, current_user(None, &["t1"])));
+    let authenticate = async |tenant: Option<&Arc<str>>| {
+        fixture.authenticator.authenticate(None, Some(header.as_bytes()), None, None, tenant).await
+    };
+    let Ok(Access::Cluster(identity, _)) = authenticate(None).await else { panic!("refused") };
+    assert_eq!(identity.subject.client_id.as_deref(), Some("worker"));
+    assert_eq!(identity.subject.username, None);
+    assert_eq!(identity.subject.token["org"], claims["org"]);
+    assert_eq!(identity.expires.map(|at| at.0 / 1000), i64::try_from(expiry).ok());
 
-        assert_eq!(authenticate(Some(&"sales".into())).await.err(), Some(Refusal::Rejected));
-        let key = (format!("/physical-tenants/billing{ME}"), header.clone());
-        api.cluster(|cluster| cluster.users.insert(key, current_user(None, &[])));
-        authenticate(Some(&"billing".into())).await.expect("accepted there");
-    });
+    assert_eq!(authenticate(Some(&"sales".into())).await.err(), Some(Refusal::Rejected));
+    let key = (format!("/physical-tenants/billing{ME}"), header.clone());
+    api.cluster(|cluster| cluster.users.insert(key, current_user(None, &[])));
+    authenticate(Some(&"billing".into())).await.expect("accepted there");
 }
 
-#[test]
-fn brokers_decide_about_tenants() {
-    with_fixture(false, cluster, |fixture, _| async move {
-        let publish = async |tenant: Value| {
-            let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
-            fixture.post_as_demo("/v2/messages/publication", &body).await
-        };
-        assert_eq!(publish(json!("t1")).await.json()["tenantId"], "t1");
-        assert_eq!(publish(Value::Null).await.json()["tenantId"], "<default>");
-        // The cluster did not list this tenant, yet the command reaches the broker, whose
-        // rejection this is.
-        let refused = publish(json!("t2")).await;
-        assert_eq!(refused.status, 403);
-        assert!(refused.body.contains("user is not assigned to this tenant"), "{refused:?}");
-    });
+#[tokio::test]
+async fn brokers_decide_about_tenants() {
+    let (fixture, _) = guarded(cluster).await;
+    let publish = async |tenant: Value| {
+        let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
+        fixture.post_as_demo("/v2/messages/publication", &body).await
+    };
+    assert_eq!(publish(json!("t1")).await.json()["tenantId"], "t1");
+    assert_eq!(publish(Value::Null).await.json()["tenantId"], "<default>");
+    // The cluster did not list this tenant, yet the command reaches the broker, whose
+    // rejection this is.
+    let refused = publish(json!("t2")).await;
+    assert_eq!(refused.status, 403);
+    assert!(refused.body.contains("user is not assigned to this tenant"), "{refused:?}");
 }
 
-#[test]
-fn a_cluster_without_multi_tenancy_gets_commands_of_the_default_tenant_only() {
+#[tokio::test]
+async fn a_cluster_without_multi_tenancy_gets_commands_of_the_default_tenant_only() {
     let single_tenant = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         api.cluster(|cluster| cluster.single_tenant = true);
     };
-    with_fixture(false, single_tenant, |fixture, api| async move {
-        // Even such a cluster can assign users to tenants, as it has done with `t1`.
-        for (tenant, status) in [("typo", 400), ("t1", 400), ("<default>", 200)] {
-            let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
-            let response = fixture.post_as_demo("/v2/messages/publication", &body).await;
-            assert_eq!(response.status, status, "{response:?}");
-            assert_eq!(response.body.contains("multi-tenancy is disabled"), status == 400);
-        }
-        let signal = pb::BroadcastSignalRequest { tenant_id: "typo".into(), ..Default::default() };
-        let mut call = Call::new(signal);
-        call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
-        let refused = GatewayClient::new(fixture.channel.clone()).broadcast_signal(call).await;
-        assert_eq!(refused.expect_err("refused").code(), Code::InvalidArgument);
+    let (fixture, api) = guarded(single_tenant).await;
+    // Even such a cluster can assign users to tenants, as it has done with `t1`.
+    for (tenant, status) in [("typo", 400), ("t1", 400), ("<default>", 200)] {
+        let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
+        let response = fixture.post_as_demo("/v2/messages/publication", &body).await;
+        assert_eq!(response.status, status, "{response:?}");
+        assert_eq!(response.body.contains("multi-tenancy is disabled"), status == 400);
+    }
+    let signal = pb::BroadcastSignalRequest { tenant_id: "typo".into(), ..Default::default() };
+    let mut call = Call::new(signal);
+    call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
+    let refused = fixture.client().broadcast_signal(call).await;
+    assert_eq!(refused.expect_err("refused").code(), Code::InvalidArgument);
 
-        let other = basic_header("other", "other");
-        api.cluster(|cluster| cluster.add(&other, current_user(Some("other"), &[])));
-        assert_eq!(fixture.outcome(Some(&other)).await, ACCEPTED);
-        assert_eq!(api.requests("/v2/decision-definitions/evaluation"), 1, "callers share it");
-    });
+    let other = basic_header("other", "other");
+    api.cluster(|cluster| cluster.add(&other, current_user(Some("other"), &[])));
+    assert_eq!(fixture.outcome(Some(&other)).await, ACCEPTED);
+    assert_eq!(api.requests("/v2/decision-definitions/evaluation"), 1, "callers share it");
 }
 
-#[test]
-fn the_clusters_groups_claim_decides_on_groups_and_their_api() {
+#[tokio::test]
+async fn the_clusters_groups_claim_decides_on_groups_and_their_api() {
     let uncached = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         config.authentication.cluster_cache = Duration::ZERO;
     };
-    with_fixture(false, uncached, |fixture, api| async move {
-        let token = signer().token(&json!({"client_id": "worker", "exp": now() + 3600}));
-        let header = format!("Bearer {token}");
-        for (groups_claim, resolved, sent, status) in [
-            (false, json!(["stored"]), Value::Null, 200),
-            (true, json!([]), json!([]), 403),
-            (true, json!(["external"]), json!(["external"]), 403),
-        ] {
-            api.cluster(|cluster| {
-                cluster.groups_claim = groups_claim;
-                cluster.add(&header, json!({"groups": resolved}));
-            });
-            let access =
-                fixture.authenticator.authenticate(None, Some(header.as_bytes()), None, None, None);
-            let Ok(Access::Cluster(identity, _)) = access.await else { panic!("refused") };
-            assert_eq!(json!(identity.subject.groups), sent);
-            let group = json!({"groupId": "g", "name": "n"});
-            assert_eq!(fixture.post("/v2/groups", &token, &group).await.status, status);
-        }
-        assert_eq!(api.requests("/v2/groups"), 3, "the cluster decides");
-    });
+    let (fixture, api) = guarded(uncached).await;
+    let token = signer().token(&json!({"client_id": "worker", "exp": now() + 3600}));
+    let header = format!("Bearer {token}");
+    for (groups_claim, resolved, sent, status) in [
+        (false, json!(["stored"]), Value::Null, 200),
+        (true, json!([]), json!([]), 403),
+        (true, json!(["external"]), json!(["external"]), 403),
+    ] {
+        api.cluster(|cluster| {
+            cluster.groups_claim = groups_claim;
+            cluster.add(&header, json!({"groups": resolved}));
+        });
+        let access =
+            fixture.authenticator.authenticate(None, Some(header.as_bytes()), None, None, None);
+        let Ok(Access::Cluster(identity, _)) = access.await else { panic!("refused") };
+        assert_eq!(json!(identity.subject.groups), sent);
+        let group = json!({"groupId": "g", "name": "n"});
+        assert_eq!(fixture.post("/v2/groups", &token, &group).await.status, status);
+    }
+    assert_eq!(api.requests("/v2/groups"), 3, "the cluster decides");
 }
 
-#[test]
-fn mode_oidc_switches_off_what_the_identity_provider_owns() {
+#[tokio::test]
+async fn mode_oidc_switches_off_what_the_identity_provider_owns() {
     let oidc = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
         config.cluster.initial_contact_points = vec!["127.0.0.1:1".to_owned()];
         config.authentication.groups_claim = "groups".parse().expect("a path");
     };
-    with_fixture(false, oidc, |fixture, provider| async move {
-        let mut claims = claims("demo");
-        claims["iss"] = json!(format!("{}/realm", provider.url));
-        let header = format!("Bearer {}", signer().token(&claims));
-        for (path, disabled) in
-            [("/v2/groups/g", true), ("/v2/users/u", true), ("/v2/roles/r", false)]
-        {
-            let request = Request::new("DELETE", path).header("Authorization", &header);
-            let response = request.send(fixture.rest).await;
-            assert_eq!(response.status == 403, disabled, "{response:?}");
-        }
-    });
+    let (fixture, provider) = guarded(oidc).await;
+    let mut claims = claims("demo");
+    claims["iss"] = json!(format!("{}/realm", provider.url));
+    let header = format!("Bearer {}", signer().token(&claims));
+    for (path, disabled) in [("/v2/groups/g", true), ("/v2/users/u", true), ("/v2/roles/r", false)]
+    {
+        let request = Request::new("DELETE", path).header("Authorization", &header);
+        let response = request.send(fixture.rest).await;
+        assert_eq!(response.status == 403, disabled, "{response:?}");
+    }
 }
 
-#[test]
-fn documents_in_the_gateways_own_store_need_the_clusters_permission() {
+#[tokio::test]
+async fn documents_in_the_gateways_own_store_need_the_clusters_permission() {
     let own_store = |config: &mut Config, api: &Provider| {
         cluster(config, api);
         config.documents.store = DocumentStore::InMemory;
     };
-    with_fixture(false, own_store, |fixture, api| async move {
-        let status = async |method: &str, path: &str| {
-            let request = Request::new(method, path).header("Authorization", &demo());
-            let request = if method == "POST" { request.json("{}") } else { request };
-            request.send(fixture.rest).await.status
-        };
-        let requests = [
-            ("GET", "/v2/documents/d"),
-            ("DELETE", "/v2/documents/d"),
-            ("POST", "/v2/documents/d/links"),
-        ];
-        for (permitted, _) in requests {
-            api.cluster(|cluster| cluster.document_methods = vec![permitted]);
-            for (method, path) in requests {
-                let status = status(method, path).await;
-                assert_eq!(
-                    status == 403,
-                    method != permitted,
-                    "{method} with {permitted}: {status}"
-                );
-            }
+    let (fixture, api) = guarded(own_store).await;
+    let status = async |method: &str, path: &str| {
+        let request = Request::new(method, path).header("Authorization", &demo());
+        let request = if method == "POST" { request.json("{}") } else { request };
+        request.send(fixture.rest).await.status
+    };
+    let requests = [
+        ("GET", "/v2/documents/d"),
+        ("DELETE", "/v2/documents/d"),
+        ("POST", "/v2/documents/d/links"),
+    ];
+    for (permitted, _) in requests {
+        api.cluster(|cluster| cluster.document_methods = vec![permitted]);
+        for (method, path) in requests {
+            let status = status(method, path).await;
+            assert_eq!(status == 403, method != permitted, "{method} with {permitted}: {status}");
         }
-        api.down(true);
-        assert_eq!(status("GET", "/v2/documents/d").await, 503);
-    });
+    }
+    api.down(true);
+    assert_eq!(status("GET", "/v2/documents/d").await, 503);
 }
 
-#[test]
-fn without_a_mode_a_secured_cluster_is_never_open() {
+#[tokio::test]
+async fn without_a_mode_a_secured_cluster_is_never_open() {
     let stalled = |config: &mut Config, api: &Provider| {
         auto(config, api);
         api.state.lock().unwrap().slow = true;
     };
-    with_fixture(false, stalled, |fixture, api| async move {
-        let mut early =
-            std::pin::pin!(fixture.authenticator.authenticate(None, None, None, None, None));
-        assert!(futures::poll!(&mut early).is_pending(), "calls wait for the first probe");
-        api.state.lock().unwrap().slow = false;
-        assert_eq!(early.await.err(), Some(Refusal::NoAuthorization));
-        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
-        api.cluster(|cluster| cluster.security = Security::Unprotected);
-        assert_eq!(fixture.outcome(None).await, REFUSED);
-    });
+    let (fixture, api) = guarded(stalled).await;
+    let mut early =
+        std::pin::pin!(fixture.authenticator.authenticate(None, None, None, None, None));
+    assert!(futures::poll!(&mut early).is_pending(), "calls wait for the first probe");
+    api.state.lock().unwrap().slow = false;
+    assert_eq!(early.await.err(), Some(Refusal::NoAuthorization));
+    assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
+    api.cluster(|cluster| cluster.security = Security::Unprotected);
+    assert_eq!(fixture.outcome(None).await, REFUSED);
 }
 
-#[test]
-fn without_a_mode_the_gateway_closes_once_the_cluster_turns_out_to_be_secured() {
+#[tokio::test]
+async fn without_a_mode_the_gateway_closes_once_the_cluster_turns_out_to_be_secured() {
     let down = |config: &mut Config, api: &Provider| {
         auto(config, api);
         api.cluster(|cluster| cluster.security = Security::Unprotected);
         api.down(true);
     };
-    with_fixture(false, down, |fixture, api| async move {
-        let protection = || fixture.authenticator.protection();
-        let obstacle = || fixture.authenticator.obstacle_with(&fixture.gateway.view());
-        assert_eq!(fixture.outcome(None).await, UNAVAILABLE);
-        assert_eq!(protection(), Some(Protection::Unknown));
-        assert!(obstacle().is_some_and(|why| why.contains("rest.reads_from")));
-        api.down(false);
-        eventually("an open API", || protection() == Some(Protection::Open)).await;
-        assert_eq!(fixture.outcome(Some(&basic_header("any", "thing"))).await, ACCEPTED);
+    let (fixture, api) = guarded(down).await;
+    let protection = || fixture.authenticator.protection();
+    let obstacle = || fixture.authenticator.obstacle_with(&fixture.gateway.view());
+    assert_eq!(fixture.outcome(None).await, UNAVAILABLE);
+    assert_eq!(protection(), Some(Protection::Unknown));
+    assert!(obstacle().is_some_and(|why| why.contains("rest.reads_from")));
+    api.down(false);
+    eventually("an open API", || protection() == Some(Protection::Open)).await;
+    assert_eq!(fixture.outcome(Some(&basic_header("any", "thing"))).await, ACCEPTED);
 
-        api.down(true);
-        let probes = api.requests("/v2/topology");
-        eventually("a probe has failed", || api.requests("/v2/topology") >= probes + 2).await;
-        assert_eq!((fixture.outcome(None).await, obstacle()), (ACCEPTED, None));
-        api.down(false);
+    api.down(true);
+    let probes = api.requests("/v2/topology");
+    eventually("a probe has failed", || api.requests("/v2/topology") >= probes + 2).await;
+    assert_eq!((fixture.outcome(None).await, obstacle()), (ACCEPTED, None));
+    api.down(false);
 
-        let stream = fixture.open_stream(None).await;
-        api.cluster(|cluster| cluster.security = Security::Protected);
-        assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
-        assert_eq!(fixture.outcome(None).await, REFUSED);
-        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
-    });
+    let stream = fixture.open_stream(None).await;
+    api.cluster(|cluster| cluster.security = Security::Protected);
+    assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
+    assert_eq!(fixture.outcome(None).await, REFUSED);
+    assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
 }
 
-#[test]
-fn without_a_conclusive_probe_only_brokers_older_than_8_8_are_open() {
+#[tokio::test]
+async fn without_a_conclusive_probe_only_brokers_older_than_8_8_are_open() {
     for (versions, answer, status) in [
         (&["8.7.9"][..], 404, 200),
         (&["8.7.9", "8.8.0"], 404, 503),
@@ -550,46 +519,38 @@ fn without_a_conclusive_probe_only_brokers_older_than_8_8_are_open() {
         let broker = view.brokers.remove(0);
         let of = |version: &&str| BrokerView { version: (*version).to_owned(), ..broker.clone() };
         view.brokers = versions.iter().map(of).collect();
-        actix_rt::System::new().block_on(async {
-            let (gateway, shutdown) = crate::rest::gateway(&config, view);
-            let frontends = Frontends::open(&config, &gateway);
-            let response = Request::new("GET", "/v2/topology").send(frontends.rest).await;
-            assert_eq!(response.status, status, "{versions:?}, {answer}");
-            frontends.close().await;
-            shutdown.stop(Duration::ZERO).await;
-        });
+        let fixture = Fixture::detached(config, view);
+        let response = Request::new("GET", "/v2/topology").send(fixture.rest).await;
+        assert_eq!(response.status, status, "{versions:?}, {answer}");
     }
 }
 
-#[test]
-fn without_a_conclusive_probe_an_outage_of_the_brokers_changes_nothing() {
+#[tokio::test]
+async fn without_a_conclusive_probe_an_outage_of_the_brokers_changes_nothing() {
     let mut config = config();
     config.rest.reads_from = vec![harness::mock::serve(|_| harness::mock::Response::new(404))];
-    actix_rt::System::new().block_on(async {
-        let authenticator = beegate::auth::Authenticator::start(&config).expect("starts");
-        let authenticator = authenticator.expect("an API");
-        let is_ready = |version: Option<&str>| {
-            let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
-            let broker = view.brokers.remove(0);
-            let of = |version: &str| BrokerView { version: version.to_owned(), ..broker };
-            view.brokers = version.map(of).into_iter().collect();
-            authenticator.obstacle_with(&view).is_none()
-        };
-        let seen = [None, Some("8.7.9"), None, Some("8.8.0"), None];
-        assert_eq!(seen.map(is_ready), [false, true, true, false, false]);
-    });
+    let authenticator = beegate::auth::Authenticator::start(&config).expect("starts");
+    let authenticator = authenticator.expect("an API");
+    let is_ready = |version: Option<&str>| {
+        let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+        let broker = view.brokers.remove(0);
+        let of = |version: &str| BrokerView { version: version.to_owned(), ..broker };
+        view.brokers = version.map(of).into_iter().collect();
+        authenticator.obstacle_with(&view).is_none()
+    };
+    let seen = [None, Some("8.7.9"), None, Some("8.8.0"), None];
+    assert_eq!(seen.map(is_ready), [false, true, true, false, false]);
 }
 
-#[test]
-fn a_secured_cluster_without_a_rest_address_refuses_calls_with_the_reason() {
+#[tokio::test]
+async fn a_secured_cluster_without_a_rest_address_refuses_calls_with_the_reason() {
     let secured = |config: &mut Config, _: &Provider| {
         config.authentication.secured_by = Some("CAMUNDA_SECURITY_AUTHORIZATIONS_ENABLED".into());
     };
-    with_fixture(false, secured, |fixture, _| async move {
-        assert_eq!(fixture.outcome(None).await, UNAVAILABLE);
-        let status = fixture.topology_as(&demo()).await.expect_err("refused");
-        assert!(status.message().contains("`rest.reads_from`"), "{status}");
-    });
+    let (fixture, _) = guarded(secured).await;
+    assert_eq!(fixture.outcome(None).await, UNAVAILABLE);
+    let status = fixture.topology_as(&demo()).await.expect_err("refused");
+    assert!(status.message().contains("`rest.reads_from`"), "{status}");
 }
 
 #[test]
@@ -601,24 +562,21 @@ fn mode_none_ignores_the_clusters_security() {
     assert!(Authenticator::start(&config).expect("starts").is_none());
 }
 
-#[test]
-fn status_and_license_need_no_credentials_except_as_in_8_6() {
-    let anonymous = async |fixture: &Fixture, path: &str| {
+#[tokio::test]
+async fn status_and_license_need_no_credentials_except_as_in_8_6() {
+    let anonymous = async |fixture: &Guarded, path: &str| {
         Request::new("GET", path).send(fixture.rest).await.status
     };
-    let oidc = |config: &mut Config, provider: &Provider| provider.oidc(config);
     for configure in [cluster, oidc] {
-        with_fixture(false, configure, |fixture, _| async move {
-            assert_eq!(anonymous(&fixture, "/v2/status").await, 204);
-            assert_eq!(anonymous(&fixture, "/v2/license").await, 200);
-            assert_eq!(anonymous(&fixture, "/v2/topology").await, 401);
-        });
+        let (fixture, _) = guarded(configure).await;
+        assert_eq!(anonymous(&fixture, "/v2/status").await, 204);
+        assert_eq!(anonymous(&fixture, "/v2/license").await, 200);
+        assert_eq!(anonymous(&fixture, "/v2/topology").await, 401);
     }
     let exact = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
         config.compatibility.exact = true;
     };
-    with_fixture(false, exact, |fixture, _| async move {
-        assert_eq!(anonymous(&fixture, "/v2/license").await, 401);
-    });
+    let (fixture, _) = guarded(exact).await;
+    assert_eq!(anonymous(&fixture, "/v2/license").await, 401);
 }

@@ -136,59 +136,58 @@ fn early(name: &str, begin: Instant) -> bool {
     name == "create t1" && begin.elapsed() < TEST_TIMEOUT
 }
 
-fn replay_rest(exact: bool) {
+async fn replay_rest(exact: bool) {
     let configure = |config: &mut Config, provider: &Provider| {
         as_recorded(config, provider);
         config.compatibility.exact = exact;
     };
-    with_fixture(false, configure, |fixture, provider| async move {
-        let mut names = tokens(&provider);
-        let newer = if exact { Newer::None } else { Newer::Any };
-        let mut checked = 0;
-        for step in crate::vectors::steps("rest", FILE) {
-            let name = step["name"].as_str().expect("a name").to_owned();
-            let step = filled(&step, &names);
-            let request = crate::vectors::request(&step);
-            let begin = Instant::now();
-            let mut response = request.send(fixture.rest).await;
-            while response.status == 404 && early(&name, begin) {
-                response = request.send(fixture.rest).await;
-            }
-            let expected = &step["expect"];
-            assert_eq!(expected["status"], response.status, "{name}: {response:?}");
-            checked += 1;
-            // An unknown path gets a problem document, as in 8.8.
-            if !exact && name == "unknown path with token" {
-                assert_eq!(response.json()["title"], "Not Found");
-                continue;
-            }
-            for (header, value) in expected["headers"].as_object().expect("headers") {
-                assert_eq!(response.header(header), value.as_str(), "{name}: {header}");
-            }
-            match expected.get("body_json") {
-                Some(body) => {
-                    let outcome = matches(body, &response.json(), newer, &mut names);
-                    outcome.unwrap_or_else(|mismatch| panic!("{name}: {mismatch}"));
-                }
-                None => assert_eq!(expected["body_text"], response.body.as_str(), "{name}"),
-            }
+    let (fixture, provider) = guarded(configure).await;
+    let mut names = tokens(&provider);
+    let newer = if exact { Newer::None } else { Newer::Any };
+    let mut checked = 0;
+    for step in crate::vectors::steps("rest", FILE) {
+        let name = step["name"].as_str().expect("a name").to_owned();
+        let step = filled(&step, &names);
+        let request = crate::vectors::request(&step);
+        let begin = Instant::now();
+        let mut response = request.send(fixture.rest).await;
+        while response.status == 404 && early(&name, begin) {
+            response = request.send(fixture.rest).await;
         }
-        assert_eq!(checked, 17);
-    });
+        let expected = &step["expect"];
+        assert_eq!(expected["status"], response.status, "{name}: {response:?}");
+        checked += 1;
+        // An unknown path gets a problem document, as in 8.8.
+        if !exact && name == "unknown path with token" {
+            assert_eq!(response.json()["title"], "Not Found");
+            continue;
+        }
+        for (header, value) in expected["headers"].as_object().expect("headers") {
+            assert_eq!(response.header(header), value.as_str(), "{name}: {header}");
+        }
+        match expected.get("body_json") {
+            Some(body) => {
+                let outcome = matches(body, &response.json(), newer, &mut names);
+                outcome.unwrap_or_else(|mismatch| panic!("{name}: {mismatch}"));
+            }
+            None => assert_eq!(expected["body_text"], response.body.as_str(), "{name}"),
+        }
+    }
+    assert_eq!(checked, 17);
 }
 
-#[test]
-fn rest_responds_as_recorded() {
-    replay_rest(false);
+#[tokio::test]
+async fn rest_responds_as_recorded() {
+    replay_rest(false).await;
 }
 
-#[test]
-fn rest_responds_exactly_as_recorded() {
-    replay_rest(true);
+#[tokio::test]
+async fn rest_responds_exactly_as_recorded() {
+    replay_rest(true).await;
 }
 
 /// The messages of a call, and its final status.
-async fn call(fixture: &Fixture, step: &Value) -> (Vec<Value>, Status) {
+async fn call(fixture: &Guarded, step: &Value) -> (Vec<Value>, Status) {
     let service = crate::grpc::service();
     let rpc = step["rpc"].as_str().expect("an rpc");
     let method = service.methods().find(|method| method.name() == rpc).expect("known");
@@ -238,44 +237,42 @@ fn inline_files(value: &mut Value) {
     }
 }
 
-#[test]
-fn grpc_responds_as_recorded() {
-    with_fixture(false, as_recorded, |fixture, provider| async move {
-        let mut names = tokens(&provider);
-        let text = fs::read_to_string(folder().join("grpc").join(FILE)).expect("a recording");
-        let recording: Value = serde_json::from_str(&text).expect("JSON");
-        let steps = recording["steps"].as_array().expect("steps");
-        let mut checked = 0;
-        for step in steps.iter().filter(|step| step["rpc"].is_string()) {
-            let name = step["name"].as_str().expect("a name").to_owned();
-            let step = filled(step, &names);
-            let begin = Instant::now();
-            let (mut messages, mut end) = call(&fixture, &step).await;
-            while end.code() == Code::NotFound && early(&name, begin) {
-                (messages, end) = call(&fixture, &step).await;
-            }
-            let expected = &step["expect"];
-            assert_eq!(expected["code_number"], end.code() as i32, "{name}: {end}");
-            if let Some(text) = expected["message"].as_str() {
-                assert_eq!(end.message(), text, "{name}");
-            }
-            if end.code() == Code::Unauthenticated {
-                assert!(end.details().is_empty(), "{name}");
-            } else if expected["status_details"].is_object() {
-                let details = tonic_types::Status::decode(end.details()).expect("details");
-                assert_eq!(
-                    (details.code, details.message.as_str()),
-                    (end.code() as i32, end.message())
-                );
-            }
-            if let Some(response) = expected.get("response") {
-                let actual =
-                    if response.is_array() { json!(messages) } else { messages[0].clone() };
-                let outcome = matches(response, &actual, Newer::Empty, &mut names);
-                outcome.unwrap_or_else(|mismatch| panic!("{name}: {mismatch}"));
-            }
-            checked += 1;
+#[tokio::test]
+async fn grpc_responds_as_recorded() {
+    let (fixture, provider) = guarded(as_recorded).await;
+    let mut names = tokens(&provider);
+    let text = fs::read_to_string(folder().join("grpc").join(FILE)).expect("a recording");
+    let recording: Value = serde_json::from_str(&text).expect("JSON");
+    let steps = recording["steps"].as_array().expect("steps");
+    let mut checked = 0;
+    for step in steps.iter().filter(|step| step["rpc"].is_string()) {
+        let name = step["name"].as_str().expect("a name").to_owned();
+        let step = filled(step, &names);
+        let begin = Instant::now();
+        let (mut messages, mut end) = call(&fixture, &step).await;
+        while end.code() == Code::NotFound && early(&name, begin) {
+            (messages, end) = call(&fixture, &step).await;
         }
-        assert_eq!(checked, 21);
-    });
+        let expected = &step["expect"];
+        assert_eq!(expected["code_number"], end.code() as i32, "{name}: {end}");
+        if let Some(text) = expected["message"].as_str() {
+            assert_eq!(end.message(), text, "{name}");
+        }
+        if end.code() == Code::Unauthenticated {
+            assert!(end.details().is_empty(), "{name}");
+        } else if expected["status_details"].is_object() {
+            let details = tonic_types::Status::decode(end.details()).expect("details");
+            assert_eq!(
+                (details.code, details.message.as_str()),
+                (end.code() as i32, end.message())
+            );
+        }
+        if let Some(response) = expected.get("response") {
+            let actual = if response.is_array() { json!(messages) } else { messages[0].clone() };
+            let outcome = matches(response, &actual, Newer::Empty, &mut names);
+            outcome.unwrap_or_else(|mismatch| panic!("{name}: {mismatch}"));
+        }
+        checked += 1;
+    }
+    assert_eq!(checked, 21);
 }

@@ -4,19 +4,18 @@ use harness::TEST_TIMEOUT;
 
 use super::*;
 
-impl Fixture {
+impl Guarded {
     /// Opens a job stream; returns how it ends, or `None` if it is still open after `timeout`.
     async fn stream(&self, token: &str, timeout: Duration) -> Option<Result<(), Status>> {
-        let mut call = Call::new(pb::StreamActivatedJobsRequest {
+        let open = pb::StreamActivatedJobsRequest {
             r#type: "t".to_owned(),
             worker: "w".to_owned(),
             timeout: 1_000,
             tenant_ids: vec!["t1".to_owned()],
             ..pb::StreamActivatedJobsRequest::default()
-        });
-        let value = format!("Bearer {token}").parse().expect("a header");
-        call.metadata_mut().insert("authorization", value);
-        let mut client = GatewayClient::new(self.channel.clone());
+        };
+        let call = authorized(&format!("Bearer {token}"), open);
+        let mut client = self.client();
         let end = async {
             let mut jobs = client.stream_activated_jobs(call).await?.into_inner();
             while jobs.message().await?.is_some() {}
@@ -38,7 +37,7 @@ fn short(provider: &Provider, seconds: u64) -> String {
 /// How a stream ended; `None` if it was still open `watched` after its token expired. If a token
 /// expires before a slow machine has opened the stream, a longer-lived one is tried.
 async fn outlived(
-    fixture: &Fixture,
+    fixture: &Guarded,
     provider: &Provider,
     watched: Duration,
 ) -> Option<Result<(), Status>> {
@@ -63,90 +62,74 @@ async fn outlived(
     panic!("no stream was opened in time");
 }
 
-#[test]
-fn a_stream_ends_with_its_token_and_is_opened_again_with_the_next() {
-    with_fixture(
-        false,
-        |config, provider| provider.oidc(config),
-        |fixture, provider| async move {
-            let end = outlived(&fixture, &provider, TEST_TIMEOUT).await.expect("an end");
-            let refused = end.expect_err("an error");
-            assert_eq!(refused.code(), Code::Unauthenticated, "{refused}");
-            assert_eq!(refused.message(), "The token of this stream has expired");
-            let next = fixture.stream(&short(&provider, 3600), Duration::from_millis(300)).await;
-            assert!(next.is_none(), "{next:?}");
-        },
-    );
+#[tokio::test]
+async fn a_stream_ends_with_its_token_and_is_opened_again_with_the_next() {
+    let (fixture, provider) = guarded(oidc).await;
+    let end = outlived(&fixture, &provider, TEST_TIMEOUT).await.expect("an end");
+    let refused = end.expect_err("an error");
+    assert_eq!(refused.code(), Code::Unauthenticated, "{refused}");
+    assert_eq!(refused.message(), "The token of this stream has expired");
+    let next = fixture.stream(&short(&provider, 3600), Duration::from_millis(300)).await;
+    assert!(next.is_none(), "{next:?}");
 }
 
-#[test]
-fn with_exact_compatibility_a_stream_outlives_its_token() {
+#[tokio::test]
+async fn with_exact_compatibility_a_stream_outlives_its_token() {
     let exact = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
         config.compatibility.exact = true;
     };
-    with_fixture(false, exact, |fixture, provider| async move {
-        let end = outlived(&fixture, &provider, Duration::from_secs(1)).await;
-        assert!(end.is_none(), "{end:?}");
-    });
+    let (fixture, provider) = guarded(exact).await;
+    let end = outlived(&fixture, &provider, Duration::from_secs(1)).await;
+    assert!(end.is_none(), "{end:?}");
 }
 
-#[test]
-fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
-    with_fixture(
-        false,
-        |config, provider| provider.oidc(config),
-        |fixture, provider| async move {
-            let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("a URL");
-            let endpoint = endpoint.user_agent("grpc-node-js/1.14.0").expect("a header");
-            let fixture =
-                Fixture { channel: endpoint.connect().await.expect("connects"), ..fixture };
-            let token = short(&provider, 5);
-            let without_the_tenant = |name| {
-                let mut claims = claims(name);
-                claims["iss"] = json!(format!("{}/realm", provider.url));
-                claims["tenants"] = json!(["t2"]);
-                signer().token(&claims)
-            };
-            let mut stream = std::pin::pin!(fixture.stream(&token, TEST_TIMEOUT));
-            let another_user_calls = async {
-                while fixture.topology(&token).await.is_ok() {
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                }
-                fixture.topology(&without_the_tenant("other-user")).await.expect("valid");
-                tokio::time::sleep(Duration::from_millis(500)).await;
-            };
-            tokio::select! {
-                end = &mut stream => panic!("it did not wait for its caller: {end:?}"),
-                () = another_user_calls => {}
-            }
-            fixture.topology(&without_the_tenant("worker")).await.expect("valid");
-            let refused = stream.await.expect("an end").expect_err("an error");
-            assert!(refused.message().contains("tenant is not authorized"), "{refused}");
-        },
-    );
+#[tokio::test]
+async fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
+    let (fixture, provider) = guarded(oidc).await;
+    let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("a URL");
+    let endpoint = endpoint.user_agent("grpc-node-js/1.14.0").expect("a header");
+    let fixture = Guarded { channel: endpoint.connect().await.expect("connects"), ..fixture };
+    let token = short(&provider, 5);
+    let without_the_tenant = |name| {
+        let mut claims = claims(name);
+        claims["iss"] = json!(format!("{}/realm", provider.url));
+        claims["tenants"] = json!(["t2"]);
+        signer().token(&claims)
+    };
+    let mut stream = std::pin::pin!(fixture.stream(&token, TEST_TIMEOUT));
+    let another_user_calls = async {
+        while fixture.topology(&token).await.is_ok() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        fixture.topology(&without_the_tenant("other-user")).await.expect("valid");
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    };
+    tokio::select! {
+        end = &mut stream => panic!("it did not wait for its caller: {end:?}"),
+        () = another_user_calls => {}
+    }
+    fixture.topology(&without_the_tenant("worker")).await.expect("valid");
+    let refused = stream.await.expect("an end").expect_err("an error");
+    assert!(refused.message().contains("tenant is not authorized"), "{refused}");
 }
 
-#[test]
-fn a_connection_accepts_its_last_token_only_unchanged_and_while_its_key_is_published() {
+#[tokio::test]
+async fn a_connection_accepts_its_last_token_only_unchanged_and_while_its_key_is_published() {
     let oidc = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
         config.authentication.keys_refresh = Duration::from_millis(200);
         config.authentication.keys_cooldown = Duration::from_millis(100);
     };
-    with_fixture(false, oidc, |fixture, provider| async move {
-        let token = short(&provider, 3600);
-        fixture.topology(&token).await.expect("valid");
-        let (signed, signature) = token.rsplit_once('.').expect("three parts");
-        let forged = format!("{signed}.{}", "A".repeat(signature.len()));
-        assert_eq!(
-            fixture.topology(&forged).await.expect_err("forged").code(),
-            Code::Unauthenticated
-        );
-        provider.state.lock().unwrap().keys = tokens::jwks(&[&Signer::rsa("k2", RSA_2, "RS512")]);
-        let mut retry = harness::Retry::default();
-        while fixture.topology(&token).await.is_ok() {
-            retry.pause("the token outlives its key").await;
-        }
-    });
+    let (fixture, provider) = guarded(oidc).await;
+    let token = short(&provider, 3600);
+    fixture.topology(&token).await.expect("valid");
+    let (signed, signature) = token.rsplit_once('.').expect("three parts");
+    let forged = format!("{signed}.{}", "A".repeat(signature.len()));
+    assert_eq!(fixture.topology(&forged).await.expect_err("forged").code(), Code::Unauthenticated);
+    provider.state.lock().unwrap().keys = tokens::jwks(&[&Signer::rsa("k2", RSA_2, "RS512")]);
+    let mut retry = harness::Retry::default();
+    while fixture.topology(&token).await.is_ok() {
+        retry.pause("the token outlives its key").await;
+    }
 }

@@ -1,14 +1,13 @@
 //! Authentication by client certificate, and failed handshakes.
 
 use beegate::config::{AuthenticationMode, TenantRule};
-use beegate::metrics::Exposition;
 
 use harness::eventually;
 
 use super::*;
 
-#[test]
-fn a_certificate_authenticates_on_both_frontends_and_maps_to_tenants() {
+#[tokio::test]
+async fn a_certificate_authenticates_on_both_frontends_and_maps_to_tenants() {
     let clients = Authority::new("clients");
     let certificate = clients.certificate.clone();
     let configure = move |config: &mut Config| {
@@ -23,83 +22,70 @@ fn a_certificate_authenticates_on_both_frontends_and_maps_to_tenants() {
             ..TenantRule::default()
         }];
     };
-    with_stage(configure, |stage| async move {
-        let spiffe = rcgen::SanType::URI("spiffe://prod/worker".try_into().expect("ASCII"));
-        let worker = clients.issue_with("x", |params| params.subject_alt_names = vec![spiffe]);
-        let other = clients.issue_with("other", |_| {});
-        let as_client =
-            |identity: Option<&Issued>| Client::new(&stage.authority, identity, &[b"h2"]);
-        let publish = async |identity: Option<&Issued>| {
-            let mut client = as_client(identity).grpc(stage.grpc).await.expect("connects");
-            let message = pb::PublishMessageRequest {
-                name: "m".to_owned(),
-                tenant_id: "t1".to_owned(),
-                ..pb::PublishMessageRequest::default()
-            };
-            client.publish_message(message).await.map(|_| ()).map_err(|status| status.code())
+    let fixture = secured(configure).await;
+    let spiffe = rcgen::SanType::URI("spiffe://prod/worker".try_into().expect("ASCII"));
+    let worker = clients.issue_with("x", |params| params.subject_alt_names = vec![spiffe]);
+    let other = clients.issue_with("other", |_| {});
+    let as_client = |identity: Option<&Issued>| Client::new(&fixture.authority, identity, &[b"h2"]);
+    let publish = async |identity: Option<&Issued>| {
+        let mut client = as_client(identity).grpc(fixture.grpc).await.expect("connects");
+        let message = pb::PublishMessageRequest {
+            name: "m".to_owned(),
+            tenant_id: "t1".to_owned(),
+            ..pb::PublishMessageRequest::default()
         };
-        assert_eq!(publish(Some(&worker)).await, Ok(()));
-        assert_eq!(publish(Some(&other)).await, Err(tonic::Code::PermissionDenied));
-        assert_eq!(publish(None).await, Err(tonic::Code::Unauthenticated));
-        let me = async |identity: Option<&Issued>| {
-            let path = "/v2/authentication/me";
-            let response = as_client(identity).get(stage.rest, path).await.expect("a response");
-            let body: serde_json::Value = serde_json::from_slice(&response.body).expect("JSON");
-            (response.status, body["username"].clone(), body["tenants"].clone())
-        };
-        let tenants = serde_json::json!([{"tenantId": "t1", "name": "t1", "description": null}]);
-        assert_eq!(me(Some(&worker)).await, (200, "spiffe://prod/worker".into(), tenants));
-        assert_eq!(me(Some(&other)).await, (200, "other".into(), serde_json::json!([])));
-        assert_eq!(me(None).await.0, 401);
-    });
+        client.publish_message(message).await.map(|_| ()).map_err(|status| status.code())
+    };
+    assert_eq!(publish(Some(&worker)).await, Ok(()));
+    assert_eq!(publish(Some(&other)).await, Err(tonic::Code::PermissionDenied));
+    assert_eq!(publish(None).await, Err(tonic::Code::Unauthenticated));
+    let me = async |identity: Option<&Issued>| {
+        let path = "/v2/authentication/me";
+        let response = as_client(identity).get(fixture.rest, path).await.expect("a response");
+        let body: serde_json::Value = serde_json::from_slice(&response.body).expect("JSON");
+        (response.status, body["username"].clone(), body["tenants"].clone())
+    };
+    let tenants = serde_json::json!([{"tenantId": "t1", "name": "t1", "description": null}]);
+    assert_eq!(me(Some(&worker)).await, (200, "spiffe://prod/worker".into(), tenants));
+    assert_eq!(me(Some(&other)).await, (200, "other".into(), serde_json::json!([])));
+    assert_eq!(me(None).await.0, 401);
 }
 
-/// The value of a series, as it is exported now.
-fn exported(stage: &Stage, series: &str) -> Option<String> {
-    let mut out = Exposition::default();
-    stage.gateway.metrics().expose(&mut out);
-    let text = out.finish();
-    let value = |line: &str| line.strip_prefix(series)?.strip_prefix(' ').map(str::to_owned);
-    text.lines().find_map(value)
-}
-
-#[test]
-fn handshakes_that_fail_are_counted_on_every_port() {
+#[tokio::test]
+async fn handshakes_that_fail_are_counted_on_every_port() {
     let clients = Authority::new("clients");
     let configure = move |config: &mut Config| {
         config.rest.tls.client_certificates = ClientCertificates::Required;
         fs::write(&config.rest.tls.client_ca_file, &clients.certificate).expect("written");
     };
-    with_stage(configure, |stage| async move {
-        let refused = |surface: &str, reason: &str| {
-            let labels = format!("{{surface=\"{surface}\",reason=\"{reason}\"}}");
-            exported(&stage, &format!("beegate_tls_handshakes_refused_total{labels}"))
-        };
-        let distrustful = Client::new(&Authority::new("other"), None, &[]);
-        for (surface, at) in [
-            ("grpc", stage.grpc),
-            ("rest", stage.rest),
-            ("admin", stage.admin),
-            ("monitoring", stage.monitoring),
-        ] {
-            let series = format!(
-                "beegate_tls_certificate_expiry_timestamp_seconds{{surface=\"{surface}\"}}"
-            );
-            let expiry: i64 = exported(&stage, &series).expect("a time").parse().expect("a number");
-            assert!(expiry > 1_700_000_000, "{surface} {expiry}");
-            assert_eq!(refused(surface, "protocol").as_deref(), Some("0"), "{surface}");
-            send_plaintext(at, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
-            let counted = || refused(surface, "protocol").as_deref() == Some("1");
-            eventually(surface, counted).await;
-            assert!(distrustful.connect(at).await.is_err());
-            eventually(surface, || refused(surface, "alert").as_deref() == Some("1")).await;
-        }
-        // A connection that closes without sending anything is not a failed handshake.
-        drop(TcpStream::connect(stage.rest).await.expect("connects"));
-        let anonymous = Client::new(&stage.authority, None, &[b"h2"]);
-        assert!(anonymous.get(stage.rest, "/v2/topology").await.is_err());
-        let counted = || refused("rest", "client-certificate").as_deref() == Some("1");
-        eventually("a client without certificate", counted).await;
-        assert_eq!(refused("rest", "connection").as_deref(), Some("0"));
-    });
+    let fixture = secured(configure).await;
+    let refused = |surface: &str, reason: &str| {
+        let labels = format!("{{surface=\"{surface}\",reason=\"{reason}\"}}");
+        fixture.metric(&format!("beegate_tls_handshakes_refused_total{labels}"))
+    };
+    let distrustful = Client::new(&Authority::new("other"), None, &[]);
+    for (surface, at) in [
+        ("grpc", fixture.grpc),
+        ("rest", fixture.rest),
+        ("admin", fixture.admin),
+        ("monitoring", fixture.monitoring),
+    ] {
+        let series =
+            format!("beegate_tls_certificate_expiry_timestamp_seconds{{surface=\"{surface}\"}}");
+        let expiry = fixture.metric(&series).expect("a time");
+        assert!(expiry > 1_700_000_000, "{surface} {expiry}");
+        assert_eq!(refused(surface, "protocol"), Some(0), "{surface}");
+        send_plaintext(at, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+        let counted = || refused(surface, "protocol") == Some(1);
+        eventually(surface, counted).await;
+        assert!(distrustful.connect(at).await.is_err());
+        eventually(surface, || refused(surface, "alert") == Some(1)).await;
+    }
+    // A connection that closes without sending anything is not a failed handshake.
+    drop(TcpStream::connect(fixture.rest).await.expect("connects"));
+    let anonymous = Client::new(&fixture.authority, None, &[b"h2"]);
+    assert!(anonymous.get(fixture.rest, "/v2/topology").await.is_err());
+    let counted = || refused("rest", "client-certificate") == Some(1);
+    eventually("a client without certificate", counted).await;
+    assert_eq!(refused("rest", "connection"), Some(0));
 }

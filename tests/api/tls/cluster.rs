@@ -22,29 +22,28 @@ async fn dial(address: &Address, secured_by: Option<&tempfile::TempDir>) -> Resu
     endpoint.with_tls(tls).dial(address).await.map(drop)
 }
 
-#[test]
-fn gateway_and_broker_require_tls() {
+#[tokio::test]
+async fn gateway_and_broker_require_tls() {
     let secure = |config: &mut Config| config.cluster.tls.enabled = true;
-    with_stage(secure, |stage| async move {
-        let client = Client::new(&stage.authority, None, &[b"h2"]);
-        let mut client = client.grpc(stage.grpc).await.expect("connects");
-        let message = pb::PublishMessageRequest {
-            name: "m".to_owned(),
-            correlation_key: "k".to_owned(),
-            ..Default::default()
-        };
-        client.publish_message(message).await.expect("the broker's response");
-        let foreign = tempfile::tempdir().expect("a folder");
-        put(&foreign, &Authority::new("foreign").issue("gateway"));
-        let view = stage.gateway.view();
-        let broker = view.brokers.first().expect("a broker");
-        for address in [&broker.command_address, &broker.internal_address] {
-            let address: Address = address.parse().expect("an address");
-            dial(&address, Some(&stage.files)).await.expect("a member of the cluster");
-            let error = dial(&address, None).await.expect_err("no TLS");
-            assert!(matches!(error, DialError::Closed { .. }), "{error}");
-            let error = dial(&address, Some(&foreign)).await.expect_err("not trusted");
-            assert!(matches!(error, DialError::Tls { .. }), "{error}");
-        }
-    });
+    let fixture = secured(secure).await;
+    let client = Client::new(&fixture.authority, None, &[b"h2"]);
+    let mut client = client.grpc(fixture.grpc).await.expect("connects");
+    let message = pb::PublishMessageRequest {
+        name: "m".to_owned(),
+        correlation_key: "k".to_owned(),
+        ..Default::default()
+    };
+    client.publish_message(message).await.expect("the broker's response");
+    let foreign = tempfile::tempdir().expect("a folder");
+    put(&foreign, &Authority::new("foreign").issue("gateway"));
+    let view = fixture.gateway.view();
+    let broker = view.brokers.first().expect("a broker");
+    for address in [&broker.command_address, &broker.internal_address] {
+        let address: Address = address.parse().expect("an address");
+        dial(&address, Some(&fixture.files)).await.expect("a member of the cluster");
+        let error = dial(&address, None).await.expect_err("no TLS");
+        assert!(matches!(error, DialError::Closed { .. }), "{error}");
+        let error = dial(&address, Some(&foreign)).await.expect_err("not trusted");
+        assert!(matches!(error, DialError::Tls { .. }), "{error}");
+    }
 }

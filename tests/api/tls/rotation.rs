@@ -19,62 +19,55 @@ async fn keep_calling(mut client: GatewayClient<Channel>, stop: Arc<AtomicBool>)
 }
 
 /// Opens a connection for every call.
-async fn keep_connecting(stage: Arc<Stage>, stop: Arc<AtomicBool>, calls: Arc<AtomicU64>) {
+async fn keep_connecting(fixture: Arc<Secured>, stop: Arc<AtomicBool>, calls: Arc<AtomicU64>) {
     while !stop.load(Relaxed) {
-        let grpc = Client::new(&stage.authority, None, &[b"h2"]);
-        let mut client = grpc.grpc(stage.grpc).await.expect("connects while files change");
+        let grpc = Client::new(&fixture.authority, None, &[b"h2"]);
+        let mut client = grpc.grpc(fixture.grpc).await.expect("connects while files change");
         topology(&mut client).await.expect("a response");
-        let http = Client::new(&stage.authority, None, &[]);
-        let response = http.get(stage.rest, "/v2/topology").await.expect("a response");
+        let http = Client::new(&fixture.authority, None, &[]);
+        let response = http.get(fixture.rest, "/v2/topology").await.expect("a response");
         assert_eq!(response.status, 200);
         calls.fetch_add(1, Relaxed);
     }
 }
 
-#[test]
-fn rotation_disturbs_no_call() {
-    with_stage(
-        |_| {},
-        |stage| async move {
-            let (stage, stop) = (Arc::new(stage), Arc::new(AtomicBool::new(false)));
-            let calls = Arc::new(AtomicU64::new(0));
-            let grpc = Client::new(&stage.authority, None, &[b"h2"]);
-            let mut old = Vec::new();
-            for _ in 0..2 {
-                let client = grpc.grpc(stage.grpc).await.expect("connects");
-                old.push(tokio::spawn(keep_calling(client, Arc::clone(&stop))));
+#[tokio::test]
+async fn rotation_disturbs_no_call() {
+    let fixture = secured(|_| {}).await;
+    let (fixture, stop) = (Arc::new(fixture), Arc::new(AtomicBool::new(false)));
+    let calls = Arc::new(AtomicU64::new(0));
+    let grpc = Client::new(&fixture.authority, None, &[b"h2"]);
+    let mut old = Vec::new();
+    for _ in 0..2 {
+        let client = grpc.grpc(fixture.grpc).await.expect("connects");
+        old.push(tokio::spawn(keep_calling(client, Arc::clone(&stop))));
+    }
+    let connecting =
+        tokio::spawn(keep_connecting(Arc::clone(&fixture), Arc::clone(&stop), Arc::clone(&calls)));
+    for rotation in 0..ROTATIONS {
+        let next = fixture.authority.issue(&format!("gateway {rotation}"));
+        put(&fixture.files, &next);
+        for at in [fixture.grpc, fixture.rest, fixture.admin, fixture.monitoring] {
+            let mut retry = Retry::default();
+            while presented(&fixture, at).await != der(&next.chain) {
+                retry.pause(&format!("{at} presents an old certificate")).await;
             }
-            let connecting = tokio::spawn(keep_connecting(
-                Arc::clone(&stage),
-                Arc::clone(&stop),
-                Arc::clone(&calls),
-            ));
-            for rotation in 0..ROTATIONS {
-                let next = stage.authority.issue(&format!("gateway {rotation}"));
-                put(&stage.files, &next);
-                for at in [stage.grpc, stage.rest, stage.admin, stage.monitoring] {
-                    let mut retry = Retry::default();
-                    while presented(&stage, at).await != der(&next.chain) {
-                        retry.pause(&format!("{at} presents an old certificate")).await;
-                    }
-                }
-                let before = calls.load(Relaxed);
-                eventually("calls continue", || calls.load(Relaxed) > before).await;
-                let pair = stage.authority.issue("half of a pair");
-                fs::write(stage.files.path().join("key.pem"), pair.key).expect("written");
-            }
-            stop.store(true, Relaxed);
-            connecting.await.expect("no call failed");
-            for old in old {
-                assert!(old.await.expect("no call failed") > 0);
-            }
-        },
-    );
+        }
+        let before = calls.load(Relaxed);
+        eventually("calls continue", || calls.load(Relaxed) > before).await;
+        let pair = fixture.authority.issue("half of a pair");
+        fs::write(fixture.files.path().join("key.pem"), pair.key).expect("written");
+    }
+    stop.store(true, Relaxed);
+    connecting.await.expect("no call failed");
+    for old in old {
+        assert!(old.await.expect("no call failed") > 0);
+    }
 }
 
 /// The certificate presented to a new connection.
-async fn presented(stage: &Stage, at: SocketAddr) -> CertificateDer<'static> {
-    let client = Client::new(&stage.authority, None, &[]);
+async fn presented(fixture: &Secured, at: SocketAddr) -> CertificateDer<'static> {
+    let client = Client::new(&fixture.authority, None, &[]);
     let stream = client.connect(at).await.expect("a handshake");
     stream.get_ref().1.peer_certificates().expect("a certificate")[0].clone()
 }
