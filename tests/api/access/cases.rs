@@ -18,6 +18,8 @@ pub struct Case {
     pub needs: &'static str,
     /// The value that replaces the path's first variable, if not the one of that name.
     on: &'static str,
+    /// A value that the request uses up without naming it.
+    uses: &'static str,
     /// An error status that also shows that the caller was let through.
     also: u16,
     /// Whether all tenants share what it addresses.
@@ -25,7 +27,7 @@ pub struct Case {
 }
 
 pub const fn case(pattern: &'static str, input: &'static str, needs: &'static str) -> Case {
-    Case { pattern, input, needs, on: "", also: 0, is_shared: false }
+    Case { pattern, input, needs, on: "", uses: "", also: 0, is_shared: false }
 }
 
 const fn shared(pattern: &'static str, input: &'static str, needs: &'static str) -> Case {
@@ -35,6 +37,10 @@ const fn shared(pattern: &'static str, input: &'static str, needs: &'static str)
 impl Case {
     const fn on(self, on: &'static str) -> Self {
         Self { on, ..self }
+    }
+
+    const fn using(self, uses: &'static str) -> Self {
+        Self { uses, ..self }
     }
 
     const fn or(self, also: u16) -> Self {
@@ -129,8 +135,8 @@ static CASES: &[Case] = &[
     case("POST /v2/incidents/statistics/process-instances-by-definition", r#"{"filter": {"errorHashCode": {errorHashCode}}}"#, READ),
     case("read /v2/incidents/*", "", READ),
 
-    case("POST /v2/jobs/activation", POLL, UPDATE),
-    case("rpc ActivateJobs", POLL, UPDATE),
+    case("POST /v2/jobs/activation", POLL, UPDATE).using("{processInstanceKey}"),
+    case("rpc ActivateJobs", POLL, UPDATE).using("{processInstanceKey}"),
     case("POST /v2/jobs/{jobKey}/completion", "", UPDATE),
     case("POST /v2/jobs/{jobKey}/failure", r#"{"retries": 0}"#, UPDATE),
     case("POST /v2/jobs/{jobKey}/error", r#"{"errorCode": "e"}"#, UPDATE),
@@ -157,14 +163,14 @@ static CASES: &[Case] = &[
     case("PATCH /v2/user-tasks/*", r#"{"changeset": {"priority": 7}}"#, TASK),
     case("PATCH /v1/user-tasks/*", r#"{"changeset": {"priority": 7}}"#, TASK),
 
-    case("POST /v2/messages/publication", MESSAGE, "MESSAGE CREATE paid"),
-    case("rpc PublishMessage", MESSAGE, "MESSAGE CREATE paid"),
-    case("POST /v2/messages/correlation", MESSAGE, UPDATE),
+    case("POST /v2/messages/publication", MESSAGE, "MESSAGE CREATE paid").using("{subscription}"),
+    case("rpc PublishMessage", MESSAGE, "MESSAGE CREATE paid").using("{subscription}"),
+    case("POST /v2/messages/correlation", MESSAGE, UPDATE).using("{subscription}"),
     case("read /v2/message-subscriptions/*", "", READ),
     case("read /v2/correlated-message-subscriptions/*", "", READ),
     case("read /v2/published-messages/*", "", "MESSAGE READ lost"),
-    case("POST /v2/signals/broadcast", SIGNAL, UPDATE),
-    case("rpc BroadcastSignal", SIGNAL, UPDATE),
+    case("POST /v2/signals/broadcast", SIGNAL, UPDATE).using("{processInstanceKey}"),
+    case("rpc BroadcastSignal", SIGNAL, UPDATE).using("{processInstanceKey}"),
     case("POST /v2/conditionals/evaluation", CONDITION, CONDITIONAL),
     case("rpc EvaluateConditional", r#"{"processDefinitionKey": "{conditionalKey}", "tenantId": "{tenant}", "variables": "{\"go\": true}"}"#, CONDITIONAL),
     case("POST /v2/expression/evaluation", r#"{"expression": "=salary", "scopeKey": "{processInstanceKey}", "tenantId": "{tenant}"}"#, "EXPRESSION EVALUATE *, PROCESS_DEFINITION READ_PROCESS_INSTANCE order"),
@@ -315,9 +321,9 @@ impl Route {
         is_read(&self.name)
     }
 
-    /// The route, the request and the variable that replaces the route's, as one text.
+    /// A text that has every `{name}` that the request depends on.
     pub fn text(&self) -> String {
-        [&self.name, self.case.input, self.case.on].concat()
+        [&self.name, self.case.input, self.case.on, self.case.uses].concat()
     }
 
     /// Whether the request names the tenant `{tenant}`.

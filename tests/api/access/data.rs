@@ -1,6 +1,6 @@
 //! Data of every kind in the tenant `a`, and the values that address it in requests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use harness::Retry;
 use serde_json::{Value, json};
@@ -63,8 +63,45 @@ const DECISION: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191
 pub const FORM: &str = r#"{"id": "form", "type": "default", "components": []}"#;
 const SCRIPT: &str = r#"{"id": "robot", "script": "classified"}"#;
 
-/// The request that refers to everything.
-const ALL: &str = "*";
+/// What must be created to renew a value, in the order of creation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Directory,
+    Resources,
+    PlainInstance,
+    SuspendedInstance,
+    EndedInstance,
+    Document,
+    OrderInstance,
+    /// No request uses the value up.
+    Lasting,
+}
+
+/// The names of all values, except those of [`FOUND`].
+#[rustfmt::skip]
+const SOURCES: [(Source, &[&str]); 8] = [
+    (Source::Directory, &[
+        "tenantId", "username", "groupId", "roleId", "mappingRuleId", "name", "id", "authorizationKey", "ownerKey",
+    ]),
+    (Source::Resources, &["resourceKey", "conditionalKey"]),
+    (Source::PlainInstance, &["plainKey"]),
+    (Source::SuspendedInstance, &["suspendedKey"]),
+    (Source::EndedInstance, &["endedKey"]),
+    (Source::Document, &["documentId", "contentHash"]),
+    (Source::OrderInstance, &["processInstanceKey"]),
+    (Source::Lasting, &[
+        "order", "tenant", "entityId", "processDefinitionKey", "targetKey", "decisionDefinitionKey",
+        "decisionRequirementsKey", "formKey", "agentDefinitionKey", "batchOperationKey", "errorHashCode",
+    ]),
+];
+
+fn source(name: &str) -> Source {
+    if FOUND.iter().any(|row| row.2 == name) {
+        return Source::OrderInstance;
+    }
+    let row = SOURCES.iter().find(|(_, names)| names.contains(&name));
+    row.unwrap_or_else(|| panic!("`{name}` needs a row in SOURCES")).0
+}
 
 /// Where the keys within an instance of `order` are found: the collection, the element if it has
 /// several, the value's name and its field. The last row only waits for the subscription.
@@ -80,7 +117,7 @@ const FOUND: [(&str, &str, &str, &str); 11] = [
     ("decision-instances", "", "decisionEvaluationKey", "decisionEvaluationKey"),
     ("decision-instances", "", "decisionEvaluationInstanceKey", "decisionEvaluationInstanceKey"),
     ("element-instances", "tools", "adHocSubProcessInstanceKey", "elementInstanceKey"),
-    ("message-subscriptions", "paid", "paid", "messageName"),
+    ("message-subscriptions", "paid", "subscription", "messageName"),
 ];
 
 /// The values of path variables, and of the names in braces in the requests of the cases.
@@ -161,7 +198,8 @@ impl Values {
         ensure_entities(owner, "other").await;
         ensure(owner, "POST /v2/groups", json!({"groupId": "staff", "name": "Staff"})).await;
         owner.must("PUT /v2/groups/staff/users/ann", "").await;
-        values.renew(owner, ALL).await;
+        let names = SOURCES.iter().flat_map(|(_, names)| names.iter().copied());
+        values.replace(owner, &Vec::from_iter(names.chain(FOUND.map(|row| row.2)))).await;
         let request = json!({"filter": {"type": "work"}, "changeset": {"retries": 5}});
         values
             .take(&owner.must("POST /v2/jobs/batch-update", request).await, &["batchOperationKey"]);
@@ -200,44 +238,47 @@ impl Values {
         values
     }
 
-    /// Replaces the data that a request refers to, because an earlier one may have used it up.
+    /// Replaces the data behind each `{name}` of a request, because an earlier request may have used
+    /// it up.
     pub async fn renew(&mut self, owner: &Client<'_>, request: &str) {
-        let names = |all: &str| request == ALL || all.split(' ').any(|name| request.contains(name));
+        let in_braces = request.split('{').filter_map(|rest| Some(rest.split_once('}')?.0));
+        // The other braces are those of JSON.
+        let is_name = |text: &&str| text.starts_with(char::is_alphabetic);
+        self.replace(owner, &Vec::from_iter(in_braces.filter(is_name))).await;
+    }
+
+    async fn replace(&mut self, owner: &Client<'_>, names: &[&str]) {
         self.round += 1;
-        self.set("order", format!("order{}", self.round));
-        let order = self.fill("{order}");
-        if names("{tenantId} {username} {groupId} {roleId} {mappingRuleId} {name} {id} {ownerKey}")
-        {
-            self.renew_directory(owner).await;
-        }
-        if names("{resourceKey} {conditionalKey}") {
-            self.renew_resources(owner).await;
-        }
-        for (name, id) in [("plainKey", "plain"), ("suspendedKey", "plain"), ("endedKey", "quick")]
-        {
-            if names(name) {
-                self.set(name, start(owner, "a", id, &order).await);
+        let order = format!("order{}", self.round);
+        self.set("order", &order);
+        let start = async |process| start(owner, "a", process, &order).await;
+        for source in BTreeSet::from_iter(names.iter().map(|name| source(name))) {
+            match source {
+                Source::Directory => self.renew_directory(owner).await,
+                Source::Resources => self.renew_resources(owner).await,
+                Source::PlainInstance => self.set("plainKey", start("plain").await),
+                Source::SuspendedInstance => {
+                    let key = start("plain").await;
+                    owner.must(&format!("POST /v2/process-instances/{key}/suspension"), "").await;
+                    self.set("suspendedKey", key);
+                }
+                Source::EndedInstance => self.set("endedKey", start("quick").await),
+                Source::Document => {
+                    let file = [("file", "d.txt", SECRET)];
+                    let document = owner.upload("/v2/documents?tenantId=a", &file).await;
+                    self.take(&document.json(), &["documentId", "contentHash"]);
+                }
+                Source::OrderInstance => self.find_keys(owner, &start("order").await, names).await,
+                Source::Lasting => {}
             }
         }
-        if names("{suspendedKey}") {
-            owner
-                .must(&self.fill("POST /v2/process-instances/{suspendedKey}/suspension"), "")
-                .await;
-        }
-        if names("{documentId}") {
-            let document =
-                owner.upload("/v2/documents?tenantId=a", &[("file", "d.txt", SECRET)]).await;
-            self.take(&document.json(), &["documentId", "contentHash"]);
-        }
-        if !names(
-            "InstanceKey} {jobKey} {incidentKey} {userTaskKey} {timerKey} EvaluationKey} paid alarm maxJobs",
-        ) {
-            return;
-        }
-        let instance = start(owner, "a", "order", &order).await;
-        self.set("processInstanceKey", &instance);
+    }
+
+    /// Sets those of `names` that are within this instance of `order`.
+    async fn find_keys(&mut self, owner: &Client<'_>, instance: &str, names: &[&str]) {
+        self.set("processInstanceKey", instance);
         for (collection, element, name, field) in FOUND {
-            if names(name) {
+            if names.contains(&name) {
                 let filter = json!({"processInstanceKey": instance, "elementId": element});
                 let mut filter = filter.as_object().expect("a filter").clone();
                 filter.retain(|_, value| *value != "");
