@@ -85,7 +85,7 @@ fn require_tls(config: &mut Config, files: &tempfile::TempDir) {
             client_certificates: ClientCertificates::None,
             client_ca_file: name("ca.pem"),
             client_crl_file: String::new(),
-            reload_interval: Duration::from_millis(20),
+            ..tls.clone()
         };
     }
     config.cluster.tls.certificate_chain_file = name("chain.pem");

@@ -33,7 +33,12 @@ async fn keep_connecting(fixture: Arc<Secured>, stop: Arc<AtomicBool>, calls: Ar
 
 #[tokio::test]
 async fn rotation_disturbs_no_call() {
-    let fixture = secured(|_| {}).await;
+    let fixture = secured(|Config { grpc, rest, monitoring, admin, .. }| {
+        for tls in [&mut grpc.tls, &mut rest.tls, &mut monitoring.tls, &mut admin.tls] {
+            tls.reload_interval = Duration::from_millis(20);
+        }
+    })
+    .await;
     let (fixture, stop) = (Arc::new(fixture), Arc::new(AtomicBool::new(false)));
     let calls = Arc::new(AtomicU64::new(0));
     let grpc = Client::new(&fixture.authority, None, &[b"h2"]);
