@@ -149,6 +149,7 @@ async fn every_command_has_a_row_or_a_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "it runs `beegate verify` twice for each field; .ci/run includes it"]
 async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
     let broker = start_broker();
     let fields = Relayed::start(&broker).await.fields().await;
