@@ -16,12 +16,15 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
 
 /// An embedded file, served below `/page/`.
 #[derive(Debug)]
-pub(crate) struct File {
-    pub(crate) name: &'static str,
-    pub(crate) body: &'static str,
+pub struct File {
+    /// Its path below `/page/`.
+    pub name: &'static str,
+    /// Its content.
+    pub body: &'static str,
 }
 
 /// Embeds files from a folder next to the calling source file.
+#[macro_export]
 macro_rules! files {
     ($folder:literal: $($name:literal),+ $(,)?) => {
         &[$($crate::assets::File {
@@ -30,14 +33,14 @@ macro_rules! files {
         }),+]
     };
 }
-pub(crate) use files;
+pub use files;
 
 const SHARED: &[File] =
     files!("assets": "dom.js", "format.js", "icon.svg", "page.css", "theme.js", "token.js");
 
 /// The files of a page. The first is its HTML document.
 #[derive(Debug)]
-pub(crate) struct Page(pub(crate) &'static [File]);
+pub struct Page(pub &'static [File]);
 
 impl File {
     fn media_type(&self) -> &'static str {
@@ -52,18 +55,23 @@ impl File {
 
 impl Page {
     /// Finds the file for a path. The document is also served at `/` if the client accepts HTML.
-    pub(crate) fn find(&self, path: &str, headers: &HeaderMap) -> Option<&'static File> {
+    pub fn find(&self, path: &str, headers: &HeaderMap) -> Option<&'static File> {
         if path == "/" {
             let accept = headers.get(header::ACCEPT)?.to_str().ok()?;
             return self.0.first().filter(|_| accept.contains("text/html"));
         }
         let name = path.strip_prefix("/page/")?;
-        self.0.iter().chain(SHARED).find(|file| file.name == name)
+        self.files().find(|file| file.name == name)
+    }
+
+    /// Its own files, and those that all pages share.
+    pub fn files(&self) -> impl Iterator<Item = &'static File> {
+        self.0.iter().chain(SHARED)
     }
 }
 
 /// Responds with a file, or with 304 if the browser's copy is current.
-pub(crate) fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
+pub fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
     let tag = format!("\"{:016x}\"", fnv1a(file.body.as_bytes()));
     let known = request.headers().get(header::IF_NONE_MATCH).and_then(|known| known.to_str().ok());
     let unchanged = known.is_some_and(|known| {
@@ -95,35 +103,4 @@ const fn fnv1a(bytes: &[u8]) -> u64 {
         at += 1;
     }
     hash
-}
-
-/// Asserts that a page is small, references no other origin, and includes every file that it
-/// references.
-#[cfg(test)]
-pub(crate) fn check(page: &Page, size_max: usize) {
-    let files: Vec<&File> = page.0.iter().chain(SHARED).collect();
-    let size: usize = files.iter().map(|file| file.body.len()).sum();
-    assert!(size < size_max, "{size} bytes");
-    for File { name, body } in &files {
-        let body = body.replace("http://www.w3.org/2000/svg", "");
-        for foreign in ["http://", "https://", "innerHTML", "outerHTML", "eval(", "style=\""] {
-            assert!(!body.contains(foreign), "{name} has {foreign}");
-        }
-    }
-    let is_route =
-        |name: &str| name.starts_with("../v2") || name.starts_with("page/") || name == "links.json";
-    let named = files.iter().flat_map(|file| {
-        let folder = &file.name[..file.name.find('/').map_or(0, |slash| slash + 1)];
-        file.body.split(['"', '\'']).filter_map(move |word| {
-            match word.trim_start_matches('/').split_once('/')? {
-                (".", name) => Some(format!("{folder}{name}")),
-                (".." | "page", name) if !is_route(name) => Some(name.to_owned()),
-                _ => None,
-            }
-        })
-    });
-    let named: std::collections::BTreeSet<String> = named.collect();
-    let there =
-        files.iter().map(|file| file.name.to_owned()).filter(|name| name != "page.html").collect();
-    assert_eq!(named, there, "what is named, and what is there");
 }

@@ -39,7 +39,7 @@ impl Arrived {
 
 /// The policy for browser requests on one port. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct CrossOrigin {
+pub struct CrossOrigin {
     /// Origins that are treated like any other client.
     allowed: Arc<[String]>,
     /// Whether callers need credentials, which a third-party page does not have.
@@ -100,7 +100,7 @@ fn is_private(host: &str) -> bool {
 
 impl CrossOrigin {
     /// Creates the policy for a port. `guarded` says whether it requires credentials.
-    pub(crate) fn new(guarded: bool, allowed: &[String]) -> Self {
+    pub fn new(guarded: bool, allowed: &[String]) -> Self {
         let allowed = allowed.iter().map(|origin| origin.to_ascii_lowercase()).collect();
         Self { allowed, guarded }
     }
@@ -117,7 +117,7 @@ impl CrossOrigin {
 
     /// The error for a request from a page that is not allowed. `reads` says whether the request is
     /// read-only; the browser itself hides such responses from other origins.
-    pub(crate) fn refusal(&self, request: &HttpRequest, reads: bool) -> Option<Problem> {
+    pub fn refusal(&self, request: &HttpRequest, reads: bool) -> Option<Problem> {
         self.refusal_by(RequestOrigin::of(request), reads)
     }
 

@@ -24,7 +24,7 @@ pub struct Fleet {
 
 /// A client's fleet query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub(crate) struct FleetQuery {
+pub struct FleetQuery {
     /// Identifies the client. The same string always gets the same mapping.
     #[serde(default)]
     pub client: String,
@@ -38,8 +38,9 @@ pub(crate) struct FleetQuery {
 
 /// The response to a fleet query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct FleetResponse {
-    pub gateways: Vec<GatewayEntry>,
+pub struct FleetResponse {
+    pub(crate) gateways: Vec<GatewayEntry>,
+    /// The gateway that the client should use for each partition.
     pub mapping: Vec<PartitionEntry>,
 }
 
@@ -57,10 +58,10 @@ pub(crate) struct GatewayEntry {
 
 /// A partition in a response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct PartitionEntry {
-    pub partition: u16,
-    pub broker: Option<i32>,
-    pub gateway: String,
+pub struct PartitionEntry {
+    pub(crate) partition: u16,
+    pub(crate) broker: Option<i32>,
+    pub(crate) gateway: String,
 }
 
 impl FleetQuery {
@@ -68,7 +69,7 @@ impl FleetQuery {
     ///
     /// # Errors
     /// A message that describes the invalid parameter.
-    pub(crate) fn parse(query: &str) -> Result<Self, String> {
+    pub fn parse(query: &str) -> Result<Self, String> {
         let fleet_query = actix_web::web::Query::<Self>::from_query(query);
         let fleet_query = fleet_query.map_err(|error| error.to_string())?.into_inner();
         fleet_query.check()?;
@@ -89,7 +90,7 @@ impl FleetQuery {
     }
 
     /// Uses the peer's address as the client id if the query has none.
-    pub(crate) fn from(mut self, peer: Option<SocketAddr>) -> Self {
+    pub fn from(mut self, peer: Option<SocketAddr>) -> Self {
         if self.client.is_empty() {
             self.client = peer.map_or_else(String::new, |peer| peer.ip().to_string());
         }
@@ -115,17 +116,17 @@ impl Fleet {
     }
 
     /// The handle of the fleet actor.
-    pub(crate) fn handle(&self) -> &FleetHandle {
+    pub fn handle(&self) -> &FleetHandle {
         &self.handle
     }
 
     /// Whether all gateways are listed (internal load balancing).
-    pub(crate) fn is_internal(&self) -> bool {
+    pub fn is_internal(&self) -> bool {
         self.internal
     }
 
     /// Responds to a query.
-    pub(crate) fn respond(&self, fleet_query: &FleetQuery) -> FleetResponse {
+    pub fn respond(&self, fleet_query: &FleetQuery) -> FleetResponse {
         let view = self.handle.view();
         let mapping = self.handle.mapping(&fleet_query.client, fleet_query.rack());
         let own = view.own().map(|own| own.announcement.member_id.as_str());
@@ -140,7 +141,7 @@ impl Fleet {
     }
 
     /// The gRPC addresses that clients should currently use, one per line.
-    pub(crate) fn plain(&self, fleet_query: &FleetQuery) -> String {
+    pub fn plain(&self, fleet_query: &FleetQuery) -> String {
         let view = self.handle.view();
         let named = self.named(&view, fleet_query);
         let any = named.iter().any(|one| one.is_usable());

@@ -20,14 +20,17 @@ const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];
 
 /// The TLS acceptor of an HTTP port, and its handshake metrics.
 #[derive(Clone)]
-pub(super) struct HttpTls {
+pub struct HttpTls {
     acceptor: TlsAcceptor,
     surface: Arc<Surface>,
 }
 
 impl HttpTls {
     /// Loads the TLS settings of a configuration table for the named surface.
-    pub(super) fn load(
+    ///
+    /// # Errors
+    /// A certificate or key cannot be used.
+    pub fn load(
         name: &'static str,
         table: &'static str,
         tls: &config::ServerTls,

@@ -2,18 +2,21 @@
 
 mod addresses;
 pub mod admin;
-mod assets;
+pub mod assets;
 mod call;
 pub mod command_path;
-mod cross_origin;
+pub mod cross_origin;
 pub mod descriptors;
 pub mod fleet;
 pub mod grpc;
-mod handshakes;
+pub mod handshakes;
 pub mod http;
 pub mod lifecycle;
 pub mod limits;
 mod listeners;
+pub mod operator_port;
 mod physical_tenant;
-mod proxies;
+pub mod proxies;
 pub mod server;
+
+pub use call::topology::gateway_version;

@@ -85,7 +85,7 @@ impl Lifecycle {
     }
 
     /// Why the gateway has never been able to check credentials.
-    pub(crate) fn authentication_obstacle(&self, view: &ClusterView) -> Option<String> {
+    pub fn authentication_obstacle(&self, view: &ClusterView) -> Option<String> {
         self.0.authenticator.as_ref()?.obstacle_with(view)
     }
 

@@ -12,6 +12,7 @@ pub mod mock;
 pub mod models;
 #[cfg(feature = "openapi")]
 pub mod openapi;
+pub mod page;
 pub mod ports;
 #[cfg(feature = "process")]
 pub mod process;

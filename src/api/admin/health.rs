@@ -8,8 +8,9 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::isolation::Isolation;
 use super::testing::BrokerProblem;
-use crate::command_path::{CommandPath, Isolation};
+use crate::command_path::CommandPath;
 use crate::lifecycle::Phase;
 use beegate_config::Monitoring;
 use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};

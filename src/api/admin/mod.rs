@@ -19,11 +19,11 @@ mod fleet;
 mod gateway_metrics;
 mod health;
 mod history;
+mod isolation;
 mod job_streams;
 mod job_type;
 mod job_types;
 mod leaders;
-mod listen;
 mod listing;
 mod loggers;
 mod management;
@@ -65,6 +65,7 @@ use crate::fleet::Fleet;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 pub use crate::lifecycle::{Lifecycle, Phase};
+use crate::operator_port;
 use aliases::with_aliases;
 use beegate_actors::gateway::{Gateway, Reloadable};
 use beegate_config::{Config, SlowLog};
@@ -117,7 +118,7 @@ pub fn serve_admin_with(
     });
     let address = (config.admin.host.as_str(), config.admin.port);
     let tls = HttpTls::load("admin", "admin.tls", &config.admin.tls, &registry)?;
-    let listening = listen::serve(application, address, tls, &gateway)?;
+    let listening = operator_port::serve(application, address, tls, &gateway)?;
     if let Some(address) = listening.addresses.first() {
         gateway.workers().set_admin_port(*address, config.admin.tls.enabled);
     }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use super::process;
-use crate::call::topology::gateway_version;
+use crate::gateway_version;
 use beegate_actors::gateway::{Gateway, TopologyStatus};
 use beegate_config::Config;
 

@@ -24,6 +24,6 @@ pub(super) fn handle(request: &HttpRequest) -> Option<HttpResponse> {
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        crate::assets::check(&super::PAGE, 120_000);
+        harness::page::check(super::PAGE.files().map(|file| (file.name, file.body)), 120_000);
     }
 }

@@ -10,7 +10,7 @@ const EXACT_VERSION: &str = "8.6.0";
 ///
 /// While no partition has a leader, the oldest broker stands in, so that an election does not switch
 /// features off. A version that clients could not parse counts as the newest, as everywhere else.
-pub(crate) fn gateway_version(cluster: &ClusterView, emulate_8_6: bool) -> &str {
+pub fn gateway_version(cluster: &ClusterView, emulate_8_6: bool) -> &str {
     if emulate_8_6 {
         return EXACT_VERSION;
     }

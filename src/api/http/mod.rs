@@ -28,7 +28,7 @@ mod mcp;
 mod openapi;
 mod page;
 mod plain;
-pub(crate) mod problem;
+pub mod problem;
 mod request;
 mod response;
 mod router;
@@ -50,7 +50,7 @@ use actix_web::web::{self, ThinData};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
 pub use documents::store::Store as DocumentStore;
-pub(crate) use response::fallback::Miss;
+pub use response::fallback::Miss;
 use transport::accept::{Accepting, ConnectionContext};
 use transport::socket::ClientIo;
 

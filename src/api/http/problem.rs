@@ -15,7 +15,7 @@ use beegate_wire::msgpack::json::JsonError;
 
 /// A failed request, without its path (rest-v2 §3.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Problem {
+pub struct Problem {
     status: StatusCode,
     title: Cow<'static, str>,
     detail: Cow<'static, str>,
@@ -33,7 +33,7 @@ const BAD_REQUEST: &str = "Bad Request";
 
 impl Problem {
     /// A problem with this status.
-    pub(crate) fn new(
+    pub fn new(
         status: StatusCode,
         title: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
@@ -132,8 +132,8 @@ impl Problem {
         })
     }
 
-    /// The response with that document.
-    pub(crate) fn response(&self, path: &str) -> HttpResponse {
+    /// The response to a request for `path`.
+    pub fn response(&self, path: &str) -> HttpResponse {
         beegate_request_log::note(|note| note.fail(&self.detail));
         let mut response = HttpResponse::build(self.status);
         if let Some(seconds) = self.retry_after {

@@ -1,8 +1,8 @@
 //! Trusted proxies in front of the frontends, and the client addresses that they report.
 //!
-//! A connection may begin with a PROXY protocol header ([`header`], read by [`opening`]), and a
-//! request may carry addresses that proxies added ([`forwarded`]). Both count only from the
-//! networks in `proxies.trusted`. [`header`] and [`forwarded`] do no I/O.
+//! A connection may begin with a PROXY protocol header (`header`, read by `opening`), and a
+//! request may carry addresses that proxies added (`forwarded`). Both count only from the
+//! networks in `proxies.trusted`. `header` and `forwarded` do no I/O.
 
 mod forwarded;
 mod header;
@@ -10,4 +10,4 @@ mod opening;
 mod trusted;
 
 pub(crate) use opening::{Early, Opening, Refused, open, read_more};
-pub(crate) use trusted::Proxies;
+pub use trusted::Proxies;

@@ -14,7 +14,7 @@ const LINES_MAX: usize = 16;
 
 /// The trusted proxies. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Proxies {
+pub struct Proxies {
     trusted: Arc<[IpNet]>,
     header: ForwardedHeader,
     pub(super) mode: ProxyProtocol,
@@ -23,7 +23,7 @@ pub(crate) struct Proxies {
 impl Proxies {
     /// For a listener with this PROXY protocol mode. Configuration validation has already rejected
     /// invalid networks.
-    pub(crate) fn new(config: &Config, mode: ProxyProtocol) -> Self {
+    pub fn new(config: &Config, mode: ProxyProtocol) -> Self {
         let trusted = config.proxies.networks().unwrap_or_default().into();
         Self { trusted, header: config.proxies.header, mode }
     }
@@ -41,8 +41,8 @@ impl Proxies {
         })
     }
 
-    /// Like [`Self::client`], with a function that looks up header lines by name.
-    pub(crate) fn client_of<'a>(
+    /// Like `client`, with a function that looks up header lines by name.
+    pub fn client_of<'a>(
         &self,
         peer: Option<SocketAddr>,
         lines: impl FnOnce(&'static str) -> Vec<&'a [u8]>,

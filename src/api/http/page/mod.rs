@@ -57,6 +57,6 @@ pub(super) fn handle(
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        crate::assets::check(&super::PAGE, 340_000);
+        harness::page::check(super::PAGE.files().map(|file| (file.name, file.body)), 340_000);
     }
 }

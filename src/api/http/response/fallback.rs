@@ -13,7 +13,7 @@ const FORM_HINT: &str = "The Content-Type is that of a form. For JSON, send the 
 
 /// Why no endpoint matched.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Miss {
+pub enum Miss {
     /// No such path.
     NotFound,
     /// The path exists, but not with this method.
@@ -44,7 +44,7 @@ impl Miss {
     }
 
     /// Builds the response.
-    pub(crate) fn response(&self, request: &HttpRequest) -> HttpResponse {
+    pub fn response(&self, request: &HttpRequest) -> HttpResponse {
         let mut response = HttpResponse::build(self.status());
         match self {
             Self::NotFound => {}

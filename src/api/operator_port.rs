@@ -30,14 +30,14 @@ const GRACE: Duration = Duration::from_secs(30);
 
 /// One type for both ports and one for both kinds of stream, because actix-http is monomorphised
 /// for each.
-type Application = Arc<dyn Fn(&mut ServiceConfig) + Send + Sync>;
+pub type Application = Arc<dyn Fn(&mut ServiceConfig) + Send + Sync>;
 type Io = Either<TcpStream, tokio_rustls::server::TlsStream<TcpStream>>;
 
 /// Binds the port and serves the application there: HTTP/1.1, and HTTP/2 over TLS.
 ///
 /// # Errors
 /// No address can be bound.
-pub(super) fn serve(
+pub fn serve(
     application: Application,
     (host, port): (&str, u16),
     tls: Option<HttpTls>,
