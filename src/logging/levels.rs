@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use log::{Level, LevelFilter, Log as _, Metadata};
 
-use crate::format::module_of;
+use crate::format::{module_of, targets_of};
 
 /// The name of the root logger.
 const ROOT: &str = "ROOT";
@@ -150,8 +150,9 @@ impl Levels {
         for (module, level) in &self.modules {
             builder.filter_module(module, *level);
             // Records carry the crate's name as their target.
-            if let Some(inner) = module.strip_prefix("beegate::") {
-                builder.filter_module(&format!("beegate_{inner}"), *level);
+            // A parent sorts before its children, so a child replaces it on a shared target.
+            for target in targets_of(module) {
+                builder.filter_module(&target, *level);
             }
         }
         builder
@@ -237,6 +238,24 @@ mod tests {
         assert_eq!(levels.effective("beegate_request_log::sinks"), Debug);
         assert_eq!(levels.effective("beegate_request_log::lines"), Off);
         assert_eq!(levels.get("beegate::journal"), Some((Some(Debug), Debug)));
+    }
+
+    #[test]
+    fn the_admin_crate_logs_below_api() {
+        for (spec, drain, tap) in [
+            ("info,beegate=debug", Debug, Debug),
+            ("info,beegate_api=error", Error, Error),
+            ("info,io.camunda.zeebe.gateway=debug,beegate=off", Debug, Debug),
+            ("info,beegate::api::admin=warn,beegate::api=debug", Warn, Warn),
+            ("info,beegate.api.admin.tap=off,beegate.api=debug", Debug, Off),
+            ("info,beegate_api::admin::tap=off", Info, Off),
+            ("info,beegate::api::grpc=off,beegate::actors=off", Info, Info),
+        ] {
+            let levels = Levels::parse(spec).expect("valid");
+            let found =
+                ["beegate_admin::drain", "beegate_admin::tap"].map(|it| levels.effective(it));
+            assert_eq!(found, [drain, tap], "{spec}");
+        }
     }
 
     /// Fails when a module moves and leaves a listed logger without effect.
