@@ -17,7 +17,6 @@
 pub mod bootstrap;
 
 pub use beegate_actors as actors;
-pub use beegate_api as api;
 pub use beegate_auth as auth;
 #[cfg(feature = "broker")]
 pub use beegate_broker as broker;
@@ -38,6 +37,14 @@ pub use beegate_runtime::{clock, random};
 pub use beegate_tls as tls;
 pub use beegate_tools as tools;
 pub use beegate_wire as wire;
+
+/// The gateway's ports: gRPC and REST for clients, admin and monitoring for operators.
+pub mod api {
+    pub use beegate_admin as admin;
+    pub use beegate_api::{
+        command_path, descriptors, fleet, grpc, http, lifecycle, limits, server,
+    };
+}
 
 /// Partition selection, retries and leader health. It also has aliases for modules of other crates.
 pub mod routing {

@@ -6,6 +6,8 @@
 mod cycles;
 #[path = "architecture/manual.rs"]
 mod manual;
+#[path = "architecture/public_paths.rs"]
+mod public_paths;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,6 +15,8 @@ use std::path::{Path, PathBuf};
 
 /// A folder, a crate that it depends on, and the items of that crate that it may import.
 const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
+    ("admin/", "beegate_actors", &["gateway", "Gateway"]),
+    ("admin/", "beegate_auth", &["Authenticator", "caller_header"]),
     ("api/", "beegate_actors", &["gateway", "Gateway", "SessionHandle"]),
     (
         "api/",

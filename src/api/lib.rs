@@ -1,7 +1,6 @@
 //! The gateway's frontends. Each translates its protocol into commands for the actors.
 
 mod addresses;
-pub mod admin;
 pub mod assets;
 mod call;
 pub mod command_path;

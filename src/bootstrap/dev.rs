@@ -10,7 +10,7 @@ use futures::stream::BoxStream;
 
 use super::seed;
 use beegate_actors::gateway::{Gateway, SessionHandle};
-use beegate_api::admin::Lifecycle;
+use beegate_admin::Lifecycle;
 use beegate_broker::BrokerHandle;
 use beegate_config::Config;
 use beegate_error::GatewayError;

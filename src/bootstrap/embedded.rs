@@ -6,9 +6,7 @@ use std::time::Duration;
 use super::dev::{Dev, DevError};
 use super::seed::{Seed, SeedError};
 use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_api::admin::{
-    BrokerProblem, Components, EVENTS, Lifecycle, Observation, TestBroker, Time,
-};
+use beegate_admin::{BrokerProblem, Components, EVENTS, Lifecycle, Observation, TestBroker, Time};
 use beegate_api::command_path::CommandPath;
 use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};

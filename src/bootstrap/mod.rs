@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use beegate_actors::gateway::Fatal;
 use beegate_actors::gateway::Shutdown;
 use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
-use beegate_api::admin::{
+use beegate_admin::{
     AuthMetrics, Components, Diagnosis, Lifecycle, Observation, serve_admin_with,
     serve_monitoring_with,
 };

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_api::admin::{Components, Lifecycle, Observation, TestBroker};
+use beegate_admin::{Components, Lifecycle, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
 use beegate_config::Config;
 use beegate_tools::dev::{Addresses, DevArguments};

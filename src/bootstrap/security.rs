@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use beegate_api::admin::Observation;
+use beegate_admin::Observation;
 use beegate_auth::Authenticator;
 use beegate_config::Config;
 

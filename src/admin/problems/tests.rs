@@ -10,7 +10,7 @@ use super::facts::{Cluster, Facts};
 use super::kinds::Kind;
 use super::observers;
 use super::tracker::{Tracker, truncated};
-use crate::admin::history::Calls;
+use crate::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
 use beegate_fleet::{Announcement, FleetMember};

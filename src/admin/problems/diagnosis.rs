@@ -11,10 +11,10 @@ use super::kinds::{Definition, Kind};
 use super::observers;
 use super::probe::Probe;
 use super::tracker::{Tracker, is_same, merge, truncated};
-use crate::admin::backlog::Backlog;
-use crate::admin::history::History;
-use crate::admin::leaders;
-use crate::admin::listing::{Listing, job_type_of, name_of};
+use crate::backlog::Backlog;
+use crate::history::History;
+use crate::leaders;
+use crate::listing::{Listing, job_type_of, name_of};
 use beegate_actors::gateway::{Gateway, MemberOutcome, Report};
 use beegate_auth::Authenticator;
 use beegate_config::{Config, LiveConfig};
@@ -42,10 +42,10 @@ pub struct Components {
 
 /// The problems of a gateway, and the observations that its admin and monitoring ports share.
 pub struct Diagnosis {
-    pub(in crate::admin) gateway: Gateway,
-    pub(in crate::admin) backlog: Backlog,
-    pub(in crate::admin) history: History,
-    pub(in crate::admin) components: Components,
+    pub(crate) gateway: Gateway,
+    pub(crate) backlog: Backlog,
+    pub(crate) history: History,
+    pub(crate) components: Components,
     rest_api: Probe,
     identity_provider: Probe,
     tracker: Mutex<Tracker>,
@@ -98,7 +98,7 @@ impl Diagnosis {
     }
 
     /// The current problems of the fleet, or of this gateway, except those of other job types.
-    pub(in crate::admin) async fn problems(
+    pub(crate) async fn problems(
         &self,
         whole_fleet: bool,
         selects: impl Fn(&str) -> bool,
@@ -189,7 +189,7 @@ impl Diagnosis {
     }
 
     /// Writes one series for each kind, at its own severity and at each lower one.
-    pub(in crate::admin) fn expose(&self, out: &mut Exposition) {
+    pub(crate) fn expose(&self, out: &mut Exposition) {
         const PROBLEMS: &str = "beegate_problems";
         out.family(PROBLEMS, beegate_metrics::Kind::Gauge, "Current problems, by kind.");
         let problems = self.gateway.workers().problems().load();

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::management::{Refused, body};
 use super::responses::{ACTUATOR, path};
 use super::testing::{Pending, Time, not_stored};
-use crate::http::Miss;
+use beegate_api::http::Miss;
 use beegate_model::Millis;
 
 const PATH: &str = "/actuator/clock";

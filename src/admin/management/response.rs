@@ -6,9 +6,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::exporters;
-use crate::admin::responses::ACTUATOR;
-use crate::http::Miss;
+use crate::responses::ACTUATOR;
 use beegate_actors::gateway::{ManagementError, Refusal};
+use beegate_api::http::Miss;
 use beegate_model::ErrorCode;
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
 
@@ -18,7 +18,7 @@ const JSON: &str = "application/json";
 
 /// How an endpoint presents its outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::admin) enum Format {
+pub(crate) enum Format {
     /// As plain JSON.
     Plain,
     /// Only the exporters of a configuration.
@@ -38,7 +38,7 @@ impl Format {
 
 /// Why a request has no outcome.
 #[derive(Debug)]
-pub(in crate::admin) enum Refused {
+pub(crate) enum Refused {
     /// It matches no endpoint.
     Miss(Miss),
     /// It is malformed; the message says how.
@@ -66,12 +66,12 @@ pub(in crate::admin) enum Refused {
 
 impl Refused {
     /// A malformed request.
-    pub(in crate::admin) fn bad(detail: impl Into<String>) -> Self {
+    pub(crate) fn bad(detail: impl Into<String>) -> Self {
         Self::Bad(detail.into())
     }
 
     /// The response.
-    pub(in crate::admin) fn response(self, request: &HttpRequest) -> HttpResponse {
+    pub(crate) fn response(self, request: &HttpRequest) -> HttpResponse {
         match self {
             Self::Miss(miss) => miss.response(request),
             Self::Bad(detail) => framework(request, StatusCode::BAD_REQUEST, &detail),

@@ -4,7 +4,7 @@ use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
-use crate::http::problem::Problem;
+use beegate_api::http::problem::Problem;
 use beegate_config::BasePath;
 
 /// Media type of Spring's own endpoints.

@@ -2,7 +2,7 @@
 
 use actix_web::{HttpRequest, HttpResponse};
 
-use crate::assets::{Page, files, respond};
+use beegate_api::assets::{Page, files, respond};
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "main.js", "gateway.js", "cluster.js", "fleet.js", "clients.js", "requests.js",

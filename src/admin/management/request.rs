@@ -6,8 +6,8 @@ use serde::de::DeserializeOwned;
 
 use super::response::{Format, Refused};
 use super::{flow_control, patch};
-use crate::admin::actors::decoded;
-use crate::admin::responses::ACTUATOR;
+use crate::actors::decoded;
+use crate::responses::ACTUATOR;
 use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
 use beegate_model::{Key, MemberId};
 

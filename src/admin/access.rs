@@ -10,8 +10,8 @@ use tokio::sync::watch;
 
 use super::responses::problem;
 use super::tap;
-use crate::cross_origin::CrossOrigin;
 use beegate_actors::gateway::Reloadable;
+use beegate_api::cross_origin::CrossOrigin;
 use beegate_config as config;
 use beegate_model::event;
 

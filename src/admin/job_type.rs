@@ -12,8 +12,8 @@ use super::actors::decoded;
 use super::backlog::{Backlog, Count, State};
 use super::listing::{Listing, job_type_of, type_name};
 use super::responses::{json, path, problem};
-use crate::http::Miss;
 use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport};
+use beegate_api::http::Miss;
 use beegate_config::JobRule;
 use beegate_rest_model::admin::{JobType, Member, RuleReport};
 

@@ -1,6 +1,6 @@
 //! Whether this gateway alone has lost the leaders.
 
-use crate::command_path::CommandPath;
+use beegate_api::command_path::CommandPath;
 use beegate_model::{ClusterView, Millis};
 
 /// How long a leader must gossip, or serve another gateway, while no command port can be reached,

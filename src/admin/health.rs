@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 
 use super::isolation::Isolation;
 use super::testing::BrokerProblem;
-use crate::command_path::CommandPath;
-use crate::lifecycle::Phase;
+use beegate_api::command_path::CommandPath;
+use beegate_api::lifecycle::Phase;
 use beegate_config::Monitoring;
 use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};
 use beegate_runtime::clock::whole_millis;

@@ -14,8 +14,8 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::responses::{ACTUATOR, path};
-use crate::http::Miss;
-use crate::proxies::Proxies;
+use beegate_api::http::Miss;
+use beegate_api::proxies::Proxies;
 use beegate_model::Millis;
 
 /// How long a request waits for the engines: as long as an assertion of Camunda Process Test.

@@ -5,8 +5,8 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::responses::{json as json_response, problem};
-use crate::fleet::{Fleet, FleetQuery};
 use beegate_actors::gateway::Gateway;
+use beegate_api::fleet::{Fleet, FleetQuery};
 use beegate_fleet::FleetMember;
 
 /// The client name that the mapping at `/fleet` is computed for.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::facts::{Facts, Finding, qualified};
 use super::kinds::Kind;
-use crate::admin::backlog::Incident;
+use crate::backlog::Incident;
 
 /// Fewer at one element are faults of single instances.
 const INCIDENTS_MIN: usize = 3;

@@ -5,8 +5,8 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use super::process;
-use crate::gateway_version;
 use beegate_actors::gateway::{Gateway, TopologyStatus};
+use beegate_api::gateway_version;
 use beegate_config::Config;
 
 /// The facts that do not change at runtime.

@@ -2,7 +2,7 @@
 
 use super::facts::{Facts, Finding};
 use super::kinds::Kind;
-use crate::admin::history::Calls;
+use crate::history::Calls;
 use beegate_actors::gateway::{Cause, Failure, LimitUsage, PERSISTENT};
 use beegate_model::Millis;
 use beegate_rest_model::problems::Severity;

@@ -61,13 +61,13 @@ pub use problems::{Components, Diagnosis};
 pub use tap::EVENTS;
 pub use testing::{BrokerProblem, Pending, TestBroker, Time};
 
-use crate::fleet::Fleet;
-use crate::handshakes::HttpTls;
-use crate::http::{Listening, Miss};
-pub use crate::lifecycle::{Lifecycle, Phase};
-use crate::operator_port;
 use aliases::with_aliases;
 use beegate_actors::gateway::{Gateway, Reloadable};
+use beegate_api::fleet::Fleet;
+use beegate_api::handshakes::HttpTls;
+use beegate_api::http::{Listening, Miss};
+pub use beegate_api::lifecycle::{Lifecycle, Phase};
+use beegate_api::operator_port;
 use beegate_config::{Config, SlowLog};
 use responses::{json, problem};
 

@@ -5,8 +5,8 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
 use super::responses::problem;
-use crate::lifecycle::Lifecycle;
 use beegate_actors::gateway::Gateway;
+use beegate_api::lifecycle::Lifecycle;
 use beegate_config::Drain;
 use beegate_error::Limit;
 use beegate_metrics::{Exposition, Kind};

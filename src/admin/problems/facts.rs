@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::kinds::Kind;
-use crate::admin::backlog::Incident;
-use crate::admin::history::Calls;
+use crate::backlog::Incident;
+use crate::history::Calls;
 use beegate_actors::gateway::{Failure, LeaderStatus, LimitUsage, MemberOutcome};
 use beegate_fleet::FleetView;
 use beegate_model::{ActorSnapshot, ClusterView, DEFAULT_GROUP, Millis};

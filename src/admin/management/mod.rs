@@ -24,8 +24,8 @@ use response::BODY_MAX;
 pub(super) use response::Refused;
 
 use super::responses::path;
-use crate::http::Miss;
 use beegate_actors::gateway::Gateway;
+use beegate_api::http::Miss;
 
 /// Timeout for receiving a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);

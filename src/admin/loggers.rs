@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::actors::decoded;
 use super::management::{Refused, body};
 use super::responses::{ACTUATOR, path};
-use crate::http::Miss;
+use beegate_api::http::Miss;
 use beegate_logging::{Levels, level, logger};
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::event;
