@@ -9,12 +9,14 @@ use beegate_runtime::clock::wall;
 
 pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: Option<IpAddr>) {
     let (failures, now) = (gateway.failures(), gateway.now());
-    match refusal.reason() {
-        "no-keys" | "tenants" => {
+    match refusal {
+        Refusal::NoKeys | Refusal::Tenants => {
             return failures.record(Cause::IdentityProvider, "", &refusal, now);
         }
-        "unavailable" => return failures.record(Cause::RestApi, "", &refusal.rest_detail(), now),
-        "busy" => return,
+        Refusal::Busy => return,
+        _ if refusal.is_unavailable() => {
+            return failures.record(Cause::RestApi, "", &refusal.rest_detail(), now);
+        }
         _ => {}
     }
     let Some(Claimant { names, is_expired }) = Claimant::of(header, wall()) else { return };

@@ -132,7 +132,16 @@ impl Refusal {
     /// then UNAVAILABLE or 503 instead of UNAUTHENTICATED or 401.
     #[must_use]
     pub fn is_unavailable(self) -> bool {
-        matches!(self.reason(), "busy" | "no-keys" | "unavailable")
+        matches!(
+            self,
+            Self::Busy
+                | Self::NoKeys
+                | Self::ClusterUnavailable
+                | Self::NoUserEndpoint
+                | Self::Unprotected
+                | Self::Unverifiable
+                | Self::Undecided
+        )
     }
 
     /// The message of the gRPC status.
