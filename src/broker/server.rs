@@ -16,7 +16,7 @@ use super::commands::{CommandApi, Context, batches, history};
 use super::controls::{self, Controls};
 use super::data::{DataDirectory, SEARCH};
 use super::error::BrokerError;
-use super::export::{Exporters, ExportingMode, Subscribers};
+use super::export::{CurrentMode, Exporters, Subscribers};
 use super::jobs::Jobs;
 use super::limits::Limits;
 use super::outputs::{ClusterOutput, Sinks};
@@ -108,7 +108,7 @@ pub struct Components {
     /// The consumers of records.
     pub sinks: Arc<Sinks>,
     /// The mode of the exporters.
-    pub exporting: Arc<ExportingMode>,
+    pub exporting: Arc<CurrentMode>,
     /// The controls for process tests.
     pub controls: Controls,
     /// Holds this broker's lock, which must outlast its open logs.
@@ -126,7 +126,7 @@ impl Components {
         engines: &Engines<P>,
     ) -> Result<(Self, Started<P>), BrokerError> {
         let failover = Failover::start(config)?;
-        let exporting = Arc::new(ExportingMode::default());
+        let exporting = Arc::new(CurrentMode::default());
         let path = data.as_deref().map(DataDirectory::path);
         let exporters = Exporters::start(&config.export_to, path, &exporting)?;
         let Recovery { leaders, metadata, search, clock } =

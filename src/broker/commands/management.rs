@@ -10,9 +10,10 @@ use serde::Deserialize;
 
 use super::command_api::Refusal;
 use crate::cluster::Node;
-use crate::export::ExportingMode;
+use crate::export::CurrentMode;
 use crate::partition::Partition;
 use crate::reply;
+use beegate_model::management::ExportingMode;
 use beegate_model::{AdminRequestType, ErrorCode, event};
 use beegate_net::{Handler, Message, Responder};
 use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
@@ -67,7 +68,7 @@ pub struct Management {
     /// This broker.
     pub node: Arc<Node>,
     /// The mode of its exporters.
-    pub exporting: Arc<ExportingMode>,
+    pub exporting: Arc<CurrentMode>,
 }
 
 impl Handler for Management {
@@ -86,9 +87,9 @@ impl Management {
         let request: AdminRequest = read(payload)?;
         let payload = match request.kind {
             AdminRequestType::StepDownIfNotPrimary => self.step_down(),
-            AdminRequestType::PauseExporting => self.set_exporting(1),
-            AdminRequestType::ResumeExporting => self.set_exporting(0),
-            AdminRequestType::SoftPauseExporting => self.set_exporting(2),
+            AdminRequestType::PauseExporting => self.set_exporting(ExportingMode::Paused),
+            AdminRequestType::ResumeExporting => self.set_exporting(ExportingMode::Resumed),
+            AdminRequestType::SoftPauseExporting => self.set_exporting(ExportingMode::SoftPaused),
             AdminRequestType::GetFlowControl => self.flow_control(),
             AdminRequestType::BanInstance => {
                 return Err(Refusal::unsupported("The embedded broker cannot ban instances"));
@@ -111,7 +112,7 @@ impl Management {
         Bytes::new()
     }
 
-    fn set_exporting(&self, mode: u8) -> Bytes {
+    fn set_exporting(&self, mode: ExportingMode) -> Bytes {
         self.exporting.set(mode);
         event!(Info, "exporting_mode_set", mode = self.exporting.name());
         Bytes::new()

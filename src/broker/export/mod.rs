@@ -32,7 +32,7 @@ use beegate_config::SecretUrl;
 use beegate_engine::Record;
 use beegate_model::{PartitionId, event};
 use beegate_runtime::clock::Clock;
-pub use mode::ExportingMode;
+pub use mode::CurrentMode;
 use progress::Progress;
 pub use subscribers::Subscribers;
 use target::Target;
@@ -56,7 +56,7 @@ struct Exporter {
     name: String,
     /// The file with its progress, and the exported position of each partition at startup.
     stored: Option<(PathBuf, BTreeMap<PartitionId, u64>)>,
-    mode: Arc<ExportingMode>,
+    mode: Arc<CurrentMode>,
     queue: Mutex<Option<mpsc::Sender<Queued>>>,
     shared: Arc<Shared>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -70,7 +70,7 @@ impl Exporters {
     pub fn start(
         targets: &[SecretUrl],
         data: Option<&Path>,
-        mode: &Arc<ExportingMode>,
+        mode: &Arc<CurrentMode>,
     ) -> Result<Self, ExportError> {
         // One time for all exporters, so that a record has the same position in each.
         let now = Clock::system().now();

@@ -1,29 +1,38 @@
 //! The exporting mode, which operators can change at runtime.
 
-use std::sync::atomic::{AtomicU8, Ordering};
+use parking_lot::Mutex;
+
+use beegate_model::management::ExportingMode;
 
 /// Whether exporters run or are paused.
-#[derive(Debug, Default)]
-pub struct ExportingMode(AtomicU8);
+#[derive(Debug)]
+pub struct CurrentMode(Mutex<ExportingMode>);
 
-impl ExportingMode {
-    const NAMES: [&'static str; 3] = ["EXPORTING", "PAUSED", "SOFT_PAUSED"];
+impl Default for CurrentMode {
+    fn default() -> Self {
+        Self(Mutex::new(ExportingMode::Resumed))
+    }
+}
 
+impl CurrentMode {
     /// The mode's name.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        let mode = usize::from(self.0.load(Ordering::Relaxed));
-        Self::NAMES.get(mode).copied().unwrap_or(Self::NAMES[0])
+        match *self.0.lock() {
+            ExportingMode::Resumed => "EXPORTING",
+            ExportingMode::Paused => "PAUSED",
+            ExportingMode::SoftPaused => "SOFT_PAUSED",
+        }
     }
 
     /// Whether exporting is paused.
     #[must_use]
     pub fn is_paused(&self) -> bool {
-        self.0.load(Ordering::Relaxed) == 1
+        *self.0.lock() == ExportingMode::Paused
     }
 
-    /// Sets the mode by its index in [`Self::NAMES`].
-    pub fn set(&self, mode: u8) {
-        self.0.store(mode, Ordering::Relaxed);
+    /// Changes the mode.
+    pub fn set(&self, mode: ExportingMode) {
+        *self.0.lock() = mode;
     }
 }

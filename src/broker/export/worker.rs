@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-use super::mode::ExportingMode;
+use super::mode::CurrentMode;
 use super::progress::{self, Exported, Progress};
 use super::target::Target;
 use crate::backlog::{self, Backlog};
@@ -75,7 +75,7 @@ pub struct Worker {
     /// The directory in which the progress is saved.
     pub directory: Option<PathBuf>,
     /// Whether exporting is paused.
-    pub mode: Arc<ExportingMode>,
+    pub mode: Arc<CurrentMode>,
     /// The state shared with the broker.
     pub shared: Arc<Shared>,
 }

@@ -9,6 +9,7 @@ use super::recovery::{broker_with, compacted};
 use super::siblings::create;
 use super::*;
 use beegate_model::CommandKind;
+use beegate_model::management::ExportingMode;
 use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 
 #[tokio::test]
@@ -108,7 +109,7 @@ async fn at_the_backlog_limit_commands_are_refused_and_partitions_are_unhealthy(
         status["partitions"].as_array().unwrap().iter().filter(|it| it["healthy"] == true).count()
     };
     deploy(&broker).await;
-    broker.components.exporting.set(1);
+    broker.components.exporting.set(ExportingMode::Paused);
     let (created, message) = create_until_refused(&broker).await;
     let reason =
         format!("more than 50 records wait for the exporter `{target}`: exporting is paused");
@@ -116,7 +117,7 @@ async fn at_the_backlog_limit_commands_are_refused_and_partitions_are_unhealthy(
     eventually("no partition is healthy", || healthy() == 0).await;
     assert!(broker.controls().problem().is_some_and(|problem| problem.ends_with(&reason)));
     assert!(broker.controls().refuses_all());
-    broker.components.exporting.set(0);
+    broker.components.exporting.set(ExportingMode::Resumed);
     eventually("all partitions are healthy", || healthy() == 3).await;
     create(&broker, 1, "o").await;
     broker.stop();
@@ -130,7 +131,7 @@ async fn a_few_large_records_fill_the_backlog_too() {
     let limits = Limits { backlog_bytes: 100_000, ..Limits::default() };
     let broker = broker_with(dir.path(), limits, &[target]);
     deploy(&broker).await;
-    broker.components.exporting.set(1);
+    broker.components.exporting.set(ExportingMode::Paused);
     create(&broker, 1, &"x".repeat(100_000)).await;
     let (created, message) = create_until_refused(&broker).await;
     assert_eq!(created, 0);
@@ -138,7 +139,7 @@ async fn a_few_large_records_fill_the_backlog_too() {
         message.contains("more than 100000 bytes of records wait for the exporter"),
         "{message}"
     );
-    broker.components.exporting.set(0);
+    broker.components.exporting.set(ExportingMode::Resumed);
     eventually("commands are accepted", || broker.controls().problem().is_none()).await;
     create(&broker, 1, "o").await;
     broker.stop();
@@ -171,7 +172,7 @@ async fn a_snapshot_replaces_only_the_events_that_were_exported() {
     }
     create(&broker, 2, "o").await;
     // The broker stops with records that are not exported.
-    broker.components.exporting.set(1);
+    broker.components.exporting.set(ExportingMode::Paused);
     permit.send(false).unwrap();
     broker.stop();
     drop(permit);
