@@ -75,6 +75,16 @@ impl Outgoing {
     }
 }
 
+/// Deliveries that are sent together. All but the last fit into the client's window, so only the
+/// last can remain incomplete.
+struct Burst {
+    /// The delivery at the end of `messages`. Those before it already count as delivered.
+    last: Option<Outgoing>,
+    messages: Vec<u8>,
+    /// The bytes that are reserved of the client's flow-control window.
+    window: usize,
+}
+
 impl Jobs {
     /// Sends jobs until the call ends.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
@@ -117,57 +127,84 @@ impl Jobs {
         }
     }
 
-    /// Sends a delivery together with those that are ready after it. All but the last fit into the
-    /// client's window, so only the last can remain incomplete.
+    /// Sends a delivery together with those that are ready after it.
     async fn send_burst(
         &mut self,
         first: Result<JobDelivery, GatewayError>,
         response: &mut Response,
     ) -> Result<(), Stop> {
+        let mut burst = self.begin_burst(first, response).await?;
+        // If this fails, the deliveries before the error are still sent.
+        let outcome = self.fill_window(&mut burst);
+        let is_empty = burst.messages.is_empty();
+        self.hand_to_http2(&mut burst, response).await?;
+        burst.last.into_iter().for_each(Outgoing::delivered);
+        if !is_empty {
+            self.must_succeed = self.is_poll();
+            unless(|| self.stalled(None), response.flush(&self.socket)).await?;
+        }
+        outcome
+    }
+
+    /// Encodes the first delivery and waits for the client's window to open. If the jobs run out of
+    /// time meanwhile, they are returned and the burst starts empty.
+    async fn begin_burst(
+        &self,
+        first: Result<JobDelivery, GatewayError>,
+        response: &mut Response,
+    ) -> Result<Burst, Stop> {
         let failed = |error| status(&error, self.encoder.compatibility);
         let first = self.encoder.clone().first(first.map_err(failed)?).await;
         let (first, mut messages) = first.map_err(failed)?;
         let window = unless(|| self.stalled(Some(&first)), response.window(BURST)).await?;
-        let mut last = Some(first).filter(|first| !first.delivery.time_left().is_zero());
+        let last = Some(first).filter(|first| !first.delivery.time_left().is_zero());
         if last.is_none() {
             messages.clear();
         }
-        let is_poll = matches!(self.encoder.form, Form::Poll);
-        let mut outcome = Ok(());
+        Ok(Burst { last, messages, window })
+    }
+
+    /// Appends the deliveries that are ready, until the window is full. A delivery that another one
+    /// follows lies within the window, so it counts as delivered.
+    fn fill_window(&mut self, burst: &mut Burst) -> Result<(), Stop> {
+        let Burst { last, messages, window } = burst;
         // The last delivery may exceed the window, and is probably as large as the first.
-        let burst_capacity = window + messages.capacity();
-        while messages.len() < window
+        let burst_capacity = *window + messages.capacity();
+        while messages.len() < *window
             && let Some(delivery) = self.deliveries.try_next()
         {
             let complete = messages.len();
-            self.must_succeed |= is_poll && complete > 0;
+            self.must_succeed |= self.is_poll() && complete > 0;
             messages.reserve(burst_capacity - complete);
-            match delivery.and_then(|delivery| self.encoder.write(delivery, &mut messages)) {
+            match delivery.and_then(|delivery| self.encoder.write(delivery, messages)) {
                 Ok(written) => last.replace(written).into_iter().for_each(Outgoing::delivered),
                 Err(error) => {
                     messages.truncate(complete);
-                    outcome = Err(failed(error).into());
-                    break;
+                    return Err(status(&error, self.encoder.compatibility).into());
                 }
             }
         }
-        let is_empty = messages.is_empty();
-        let is_cut = messages.len() > window;
-        let sending = response.send_unless(|| self.stalled(last.as_ref()), messages.into());
-        match &last {
+        Ok(())
+    }
+
+    /// Takes the burst's messages, and waits until HTTP/2 has their last byte. A poll that may still
+    /// fail does so if the jobs beyond the window run out of time first.
+    async fn hand_to_http2(&self, burst: &mut Burst, response: &mut Response) -> Result<(), Stop> {
+        let is_cut = burst.messages.len() > burst.window;
+        let (messages, last) = (std::mem::take(&mut burst.messages), burst.last.as_ref());
+        let sending = response.send_unless(|| self.stalled(last), messages.into());
+        match last {
             // Other calls finish their message instead, because they cannot skip it.
-            Some(last) if is_cut && is_poll && !self.must_succeed => {
+            Some(last) if is_cut && self.is_poll() && !self.must_succeed => {
                 let sent = tokio::time::timeout(last.delivery.time_left(), sending).await;
-                sent.map_err(|_| Status::unavailable(NOT_READ))??;
+                sent.map_err(|_| Status::unavailable(NOT_READ))?
             }
-            _ => sending.await?,
+            _ => sending.await,
         }
-        last.into_iter().for_each(Outgoing::delivered);
-        if !is_empty {
-            self.must_succeed = is_poll;
-            unless(|| self.stalled(None), response.flush(&self.socket)).await?;
-        }
-        outcome
+    }
+
+    fn is_poll(&self) -> bool {
+        matches!(self.encoder.form, Form::Poll)
     }
 
     /// Resolves when the call must fail to free the memory of its `current` or queued deliveries.

@@ -6,11 +6,12 @@
 
 use std::future::poll_fn;
 use std::io::{self, Read as _};
-use std::task::{Poll, ready};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
 use flate2::bufread::GzDecoder;
+use futures::future::LocalBoxFuture;
 use h2::RecvStream;
 use tonic::Status;
 
@@ -39,47 +40,77 @@ pub struct BodyRules {
 
 /// Reads a body to its end. The message's memory is reserved in `bytes`.
 pub fn read(
-    mut body: RecvStream,
+    body: RecvStream,
     bytes: &RequestBytes,
     rules: BodyRules,
 ) -> impl Future<Output = Result<Bytes, Stop>> {
-    let mut reader = Reader::new(bytes, rules);
-    // Most messages arrive with their headers and need no timer.
-    let mut timer = None;
-    let (mut room, mut inflating) = (None, None);
-    poll_fn(move |cx| {
+    let reader = Reader::new(bytes, rules);
+    let mut reading = Reading { reader, inflating: None, room: None, body, timer: None };
+    poll_fn(move |cx| reading.poll(cx))
+}
+
+/// A body that is being read. Each wait is allocated when it begins, because most messages arrive
+/// with their headers and need none.
+struct Reading<'a> {
+    reader: Reader<'a>,
+    /// The decompression of the message, once the body has ended.
+    inflating: Option<LocalBoxFuture<'a, Result<Bytes, Status>>>,
+    /// The wait for the budget to take the whole message.
+    room: Option<LocalBoxFuture<'a, Result<(), GatewayError>>>,
+    body: RecvStream,
+    /// The timeout of the body's current pause.
+    timer: Option<LocalBoxFuture<'a, ()>>,
+}
+
+impl Reading<'_> {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes, Stop>> {
         loop {
-            if let State::Compressed(message) = &mut reader.state {
-                let start = || Box::pin(inflate(std::mem::take(message), bytes, rules));
-                return inflating.get_or_insert_with(start).as_mut().poll(cx).map_err(Stop::from);
+            if let Some(inflating) = &mut self.inflating {
+                return inflating.as_mut().poll(cx).map_err(Stop::from);
             }
-            if !reader.has_room {
-                let start = || Box::pin(bytes.reserve(reader.total));
-                let waited = ready!(room.get_or_insert_with(start).as_mut().poll(cx));
-                waited.map_err(|error| status(&error, rules.compatibility))?;
-                reader.has_room = true;
+            ready!(self.poll_room(cx))?;
+            match self.body.poll_data(cx)? {
+                Poll::Ready(Some(data)) => self.receive(data)?,
+                Poll::Ready(None) if self.reader.is_compressed => self.start_inflating()?,
+                Poll::Ready(None) => return Poll::Ready(Ok(self.reader.finish()?)),
+                Poll::Pending => return self.poll_timeout(cx).map(|status| Err(status.into())),
             }
-            let Poll::Ready(data) = body.poll_data(cx)? else { break };
-            let Some(data) = data else {
-                let message = reader.finish()?;
-                if !reader.is_compressed {
-                    return Poll::Ready(Ok(message));
-                }
-                reader.state = State::Compressed(message);
-                continue;
-            };
-            body.flow_control().release_capacity(data.len())?;
-            if !data.is_empty() {
-                timer = None;
-            }
-            reader.take(data)?;
         }
-        ready!(
-            timer.get_or_insert_with(|| Box::pin(bytes.paused(rules.timeout))).as_mut().poll(cx)
-        );
-        let text = "the rest of the request did not arrive in time";
-        Poll::Ready(Err(Status::deadline_exceeded(text).into()))
-    })
+    }
+
+    /// If the budget did not take the last chunk, waits until it has room for the whole message.
+    fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        if !self.reader.has_room {
+            let Reader { bytes, rules, total, .. } = self.reader;
+            let room = self.room.get_or_insert_with(|| Box::pin(bytes.reserve(total)));
+            ready!(room.as_mut().poll(cx)).map_err(|error| status(&error, rules.compatibility))?;
+            self.reader.has_room = true;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Takes a chunk, and lets the client send as much again. An empty chunk does not end a pause.
+    fn receive(&mut self, data: Bytes) -> Result<(), Stop> {
+        self.body.flow_control().release_capacity(data.len())?;
+        if !data.is_empty() {
+            self.timer = None;
+        }
+        Ok(self.reader.take(data)?)
+    }
+
+    fn start_inflating(&mut self) -> Result<(), Status> {
+        let message = self.reader.finish()?;
+        self.inflating = Some(Box::pin(inflate(message, self.reader.bytes, self.reader.rules)));
+        Ok(())
+    }
+
+    /// Resolves when the body has paused for too long.
+    fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
+        let Reader { bytes, rules, .. } = self.reader;
+        let timer = self.timer.get_or_insert_with(|| Box::pin(bytes.paused(rules.timeout)));
+        ready!(timer.as_mut().poll(cx));
+        Poll::Ready(Status::deadline_exceeded("the rest of the request did not arrive in time"))
+    }
 }
 
 /// Assembles a message from chunks of any size.
@@ -100,8 +131,6 @@ enum State {
     Prefix([u8; PREFIX], usize),
     Plain(Vec<u8>),
     Whole(Bytes),
-    /// The body has ended, and this message is being decompressed.
-    Compressed(Bytes),
 }
 
 impl<'a> Reader<'a> {
@@ -142,7 +171,7 @@ impl<'a> Reader<'a> {
                 message.reserve(self.bytes.held().saturating_sub(message.len()));
                 message.extend_from_slice(&data);
             }
-            State::Prefix(..) | State::Whole(_) | State::Compressed(_) => {}
+            State::Prefix(..) | State::Whole(_) => {}
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ use super::request::multipart::Part;
 use super::request::user_agent;
 use super::response::evictable::evictable;
 use super::response::jobs_body::JobsBody;
-use super::transport::connection::Connection;
+use super::transport::connection::{Connection, HalfClose};
 use super::unknown_fields::Circumstances;
 use super::v2;
 use crate::call::{
@@ -33,7 +33,7 @@ use crate::call::{
 };
 use crate::command_path::CommandPath;
 use crate::fleet::FleetQuery;
-use beegate_actors::gateway::{Charge, Gateway, JobDelivery, SessionHandle};
+use beegate_actors::gateway::{Charge, Gateway, JobDeliveries, JobDelivery, SessionHandle};
 use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
@@ -394,16 +394,38 @@ impl Call<'_> {
         Ok(())
     }
 
-    /// Collects the jobs of one poll. The JVM gateway aborts every request after 30 s; here a poll
-    /// lasts until its own timeout, or until the response holds `grpc.max_message_size` of jobs.
-    /// Jobs that arrive later are returned to the broker.
+    /// Responds with the jobs of one poll. They count as delivered only when [`JobsBody`] has been
+    /// sent; a delivery that is dropped before that returns its jobs to the broker.
     async fn activate_jobs(&self) -> Result<HttpResponse, Problem> {
         let poll = self.translate(CommandKind::ActivateJobs, v2::jobs::activation).await?;
         let mut poll_stream = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
-        let (mut deliveries, mut capacity) = (Vec::new(), self.frontend.jobs_max);
         let half_close = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));
         let half_close = half_close.unwrap_or_default();
         let may_wait = half_close.is_supported(self.request.version());
+        let mut deliveries = self.collect_jobs(&mut poll_stream, &half_close, may_wait).await?;
+        // Jobs that arrive later are returned to the broker.
+        drop(poll_stream);
+        deliveries.retain(|delivery| !delivery.time_left().is_zero());
+        let json = self.write_jobs(&mut deliveries).await?;
+        // The client has gone, or it is impossible to tell, so do not risk losing jobs.
+        if half_close.is_eof() && !may_wait {
+            return self.json(|fields| fields.array("jobs", |_| Ok(())));
+        }
+        let charge = deliveries.first().and_then(|delivery| delivery.charge.clone());
+        let body = JobsBody::new(json, deliveries, half_close.is_eof());
+        Ok(self.ok(evictable(body, charge, self.request)))
+    }
+
+    /// Collects deliveries. The JVM gateway aborts every request after 30 s; here a poll lasts until
+    /// its own timeout, or until the response holds `grpc.max_message_size` of jobs. It also ends
+    /// when the client closes its side of the connection, unless such a client `may_wait`.
+    async fn collect_jobs(
+        &self,
+        poll_stream: &mut JobDeliveries,
+        half_close: &HalfClose,
+        may_wait: bool,
+    ) -> Result<Vec<JobDelivery>, GatewayError> {
+        let (mut deliveries, mut capacity) = (Vec::new(), self.frontend.jobs_max);
         while capacity > 0 {
             // The jobs at hand must not run out of time while a slow partition is awaited.
             let cutoff = deliveries.first().map(JobDelivery::time_left).map(|left| left / 2);
@@ -414,12 +436,10 @@ impl Call<'_> {
                 delivery = poll_stream.next() => delivery,
                 Some(()) = cutoff => break,
             };
-            let Some(delivery) = delivery else { break };
             match delivery {
-                Ok(mut delivery) => {
-                    for job in &delivery.jobs {
-                        capacity = capacity.saturating_sub(job.record.variables.as_msgpack().len());
-                    }
+                None => break,
+                Some(Ok(mut delivery)) => {
+                    capacity = capacity.saturating_sub(variable_bytes(&delivery));
                     // The poll does not complete until the delivery is taken.
                     if capacity > 0 {
                         delivery.take();
@@ -427,24 +447,25 @@ impl Call<'_> {
                     deliveries.push(delivery);
                 }
                 // Jobs that have already arrived are more useful to the client than the error.
-                Err(error) if deliveries.is_empty() => return Err(error.into()),
-                Err(error) => event!(Debug, "poll_ended_early", error = format!("{error:?}")),
+                Some(Err(error)) if deliveries.is_empty() => return Err(error),
+                Some(Err(error)) => event!(Debug, "poll_ended_early", error = format!("{error:?}")),
             }
         }
-        drop(poll_stream);
-        deliveries.retain(|delivery| !delivery.time_left().is_zero());
+        Ok(deliveries)
+    }
+
+    /// Takes the jobs out of their deliveries and writes them as JSON, on another thread if they
+    /// are large.
+    async fn write_jobs(&self, deliveries: &mut [JobDelivery]) -> Result<Vec<u8>, Problem> {
         let batches: Vec<_> =
             deliveries.iter_mut().map(|it| std::mem::take(&mut it.jobs)).collect();
         let bytes = batches.iter().map(|jobs| call::job_bytes(jobs)).sum();
         let (style, tenant) = (self.style(), Arc::clone(self.gateway().group()));
         let write = move || v2::jobs::activation_result(&batches, style, &tenant);
-        let json = call::offload_if_large(bytes, write).await?;
-        // The client has gone, or it is impossible to tell, so do not risk losing jobs.
-        if half_close.is_eof() && !may_wait {
-            return self.json(|fields| fields.array("jobs", |_| Ok(())));
-        }
-        let charge = deliveries.first().and_then(|delivery| delivery.charge.clone());
-        let body = JobsBody::new(json, deliveries, half_close.is_eof());
-        Ok(self.ok(evictable(body, charge, self.request)))
+        call::offload_if_large(bytes, write).await
     }
+}
+
+fn variable_bytes(delivery: &JobDelivery) -> usize {
+    delivery.jobs.iter().map(|job| job.record.variables.as_msgpack().len()).sum()
 }
