@@ -5,7 +5,7 @@
 
 use tokio::net::TcpStream;
 
-use beegate_model::event;
+use beegate_model::{Significance, event};
 use beegate_runtime::os;
 
 /// Who connects to a port.
@@ -39,7 +39,7 @@ pub(crate) fn admits(stream: &TcpStream, peer: Peer) -> bool {
     };
     let fits = os::descriptor(stream).is_none_or(|number| number < end);
     if !fits {
-        event!(Warn, "file_limit_reached", limit);
+        event!(Warn as Significance::Fault, "file_limit_reached", limit);
     }
     fits
 }

@@ -13,7 +13,7 @@ use crate::secret::{MASK, is_secret, printable};
 use crate::sources::encoding;
 use crate::sources::layers::Loaded;
 use crate::sources::loader::Loader;
-use beegate_model::event;
+use beegate_model::{Significance, event};
 
 /// The result of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -204,7 +204,13 @@ fn log_outcome(outcome: &Reloaded, state: &State, cause: &str) {
         }
         Reloaded::Refused(errors) => {
             let errors = errors.join("; ");
-            event!(Error, "configuration_refused", cause, kept = "old", mistakes = quoted(errors));
+            event!(
+                Error as Significance::Ignored,
+                "configuration_refused",
+                cause,
+                kept = "old",
+                mistakes = quoted(errors)
+            );
             return;
         }
     }

@@ -19,7 +19,7 @@ use crate::quota::{
 use beegate_config::{self as config, Config};
 use beegate_error::GatewayError;
 use beegate_metrics::{Exposition, Kind, Source as MetricsSource};
-use beegate_model::{CommandKind, event};
+use beegate_model::{CommandKind, Significance, event};
 use beegate_routing::Class;
 use beegate_runtime::clock::instant;
 
@@ -227,7 +227,7 @@ impl Quotas {
             return;
         }
         event!(
-            Warn,
+            Warn as Significance::Ignored,
             "quota_exceeded",
             of = of.name(),
             name = escaped(account.name()),

@@ -6,8 +6,8 @@ use log::kv::{self, Key, Value, VisitSource};
 use log::{Level, Record};
 
 use beegate_config::LogFormat;
-use beegate_model::Millis;
 use beegate_model::text::controls_terminal;
+use beegate_model::{Millis, Significance};
 use beegate_request_log::{iso_time, json_string};
 
 /// Key of a record's count of earlier lines that the rate limit dropped.
@@ -53,6 +53,11 @@ pub(crate) fn targets_of(module: &str) -> impl Iterator<Item = String> {
     own.into_iter().chain(in_admin.map(|rest| format!("{ADMIN_CRATE}{rest}")))
 }
 
+/// The name of the event that a message reports. The messages of libraries have none.
+pub(crate) fn event_name(message: &str) -> Option<&str> {
+    message.strip_prefix("event=")?.split(' ').next()
+}
+
 fn text_line(now: Millis, level: Level, target: &str, message: &str, suppressed: u64) -> String {
     let mut line = format!("[{} {level:<5} {target}] ", iso_time(now));
     for char in message.chars() {
@@ -84,7 +89,7 @@ fn json_line(
         iso_time(now)
     );
     json_string(&mut line, target);
-    let event = message.strip_prefix("event=").and_then(|rest| rest.split(' ').next());
+    let event = event_name(message);
     for (name, value) in [("event", event), ("message", Some(message))] {
         if let Some(value) = value {
             line.push_str(&format!(",\"{name}\":"));
@@ -105,7 +110,7 @@ struct JsonMembers<'a>(&'a mut String);
 impl<'kv> VisitSource<'kv> for JsonMembers<'_> {
     fn visit_pair(&mut self, key: Key<'kv>, value: Value<'kv>) -> Result<(), kv::Error> {
         let name = match key.as_str() {
-            SUPPRESSED => return Ok(()),
+            SUPPRESSED | Significance::KEY => return Ok(()),
             name if RESERVED.contains(&name) => &format!("field_{name}"),
             name => name,
         };
@@ -127,8 +132,8 @@ impl<'kv> VisitSource<'kv> for JsonMembers<'_> {
 mod tests {
     use super::*;
 
-    /// Passes each record on as a line of JSON.
-    struct Capture(std::sync::mpsc::Sender<String>);
+    /// Passes each record on as a line of JSON, with the significance that an observer would see.
+    struct Capture(std::sync::mpsc::Sender<(String, Option<Significance>)>);
 
     impl log::Log for Capture {
         fn enabled(&self, _: &log::Metadata<'_>) -> bool {
@@ -137,7 +142,10 @@ mod tests {
 
         fn log(&self, record: &Record<'_>) {
             if record.target() == module_path!() {
-                self.0.send(line(LogFormat::Json, Millis(0), record)).expect("the test listens");
+                let message = record.args().to_string();
+                let significance = crate::Warning::of(record, &message).map(|it| it.significance);
+                let line = line(LogFormat::Json, Millis(0), record);
+                self.0.send((line, significance)).expect("the test listens");
             }
         }
 
@@ -145,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_members_beside_the_message() {
+    fn fields_are_members_beside_the_message_but_the_significance_is_not() {
         let (sender, lines) = std::sync::mpsc::channel();
         log::set_logger(Box::leak(Box::new(Capture(sender)))).expect("the only logger");
         log::set_max_level(log::LevelFilter::Info);
@@ -159,7 +167,8 @@ mod tests {
             worker = escaped("w\"\n"),
             level = "DEBUG",
         );
-        let line = lines.try_recv().expect("a line");
+        let (line, significance) = lines.try_recv().expect("a line");
+        assert_eq!(significance, Some(Significance::ByLevel));
         let expected = serde_json::json!({
             "time": "1970-01-01T00:00:00.000Z", "level": "WARN", "severity": "WARNING",
             "logger": "beegate::logging::format::tests", "event": "odd",
@@ -168,6 +177,18 @@ mod tests {
             "field_level": "DEBUG",
         });
         assert_eq!(serde_json::from_str::<serde_json::Value>(&line).expect("JSON"), expected);
+
+        beegate_model::event!(Warn, "odd", key);
+        let (unmarked, _) = lines.try_recv().expect("a line");
+        use Significance::{Fault, Handshake, Ignored, Reminder};
+        for significance in [Ignored, Handshake, Fault, Reminder] {
+            beegate_model::event!(Warn as significance, "odd", key);
+            assert_eq!(lines.try_recv(), Ok((unmarked.clone(), Some(significance))));
+        }
+        beegate_request_log::log_event(Level::Warn, module_path!(), "odd", &[("key", "7".into())]);
+        assert_eq!(lines.try_recv(), Ok((unmarked, Some(Ignored))));
+        log::warn!("a library's message");
+        assert_eq!(lines.try_recv().expect("a line").1, None);
     }
 
     #[test]

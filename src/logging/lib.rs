@@ -9,7 +9,9 @@ mod levels;
 mod limit;
 mod logger;
 mod output;
+mod warning;
 
 pub use levels::{LevelError, Levels, level};
 pub use logger::{LogError, Logger, init, logger, observe};
 pub use output::{FlushOnDrop, queue_panics};
+pub use warning::Warning;

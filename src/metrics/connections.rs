@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use super::text::{Exposition, Kind, Source};
-use beegate_model::event;
+use beegate_model::{Significance, event};
 
 /// Why a connection was refused or closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +94,15 @@ impl Reason {
         }
     }
 
+    fn significance(self) -> Significance {
+        match self {
+            // These have a kind of problem of their own.
+            Self::Http1 | Self::Full | Self::AddressFull => Significance::Ignored,
+            Self::Tls => Significance::Handshake,
+            _ => Significance::ByLevel,
+        }
+    }
+
     fn is_fault(self) -> bool {
         !matches!(self, Self::Age | Self::Idle | Self::FleetBalance | Self::Operator)
     }
@@ -135,7 +144,15 @@ impl Connections {
             counter.count.fetch_add(1, Relaxed);
             event!(Debug, "connection_ended", frontend, reason = label, peer);
         } else if let Some(since) = counter.count_and_log(self.started_at.elapsed()) {
-            event!(Warn, "connection_ended", frontend, reason = label, peer, suppressed = since);
+            let significance = reason.significance();
+            event!(
+                Warn as significance,
+                "connection_ended",
+                frontend,
+                reason = label,
+                peer,
+                suppressed = since
+            );
         }
     }
 

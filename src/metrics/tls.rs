@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::connections::LoggedCounter;
 use super::text::{Exposition, Kind};
-use beegate_model::event;
+use beegate_model::{Significance, event};
 
 /// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +45,15 @@ impl Refusal {
             Self::Connection => "connection",
         }
     }
+
+    fn significance(self) -> Significance {
+        match self {
+            Self::ClientCertificate | Self::Alert | Self::Protocol => Significance::Handshake,
+            Self::Timeout => Significance::ByLevel,
+            // Health checks reset their connections.
+            Self::Connection => Significance::Ignored,
+        }
+    }
 }
 
 /// A listener that uses TLS.
@@ -72,7 +81,16 @@ impl Surface {
         if let Some(suppressed) = self.failures.count_and_log(self.started_at.elapsed()) {
             let (surface, reason) = (self.name, refusal.label());
             let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-            event!(Warn, "tls_refused", surface, reason, peer, cause = quoted(cause), suppressed);
+            let significance = refusal.significance();
+            event!(
+                Warn as significance,
+                "tls_refused",
+                surface,
+                reason,
+                peer,
+                cause = quoted(cause),
+                suppressed
+            );
         }
     }
 }

@@ -19,6 +19,7 @@ pub mod management;
 pub mod principal;
 pub mod protocol;
 pub mod release;
+mod significance;
 pub mod text;
 pub mod time;
 pub mod token_bucket;
@@ -41,6 +42,7 @@ pub use protocol::{
     PartitionRole, RecordType, RejectionType, StreamErrorCode, ValueType,
 };
 pub use release::{CamundaVersion, Release};
+pub use significance::Significance;
 pub use time::Millis;
 
 /// Partition group of all brokers before 8.10, and of calls that name no physical tenant.

@@ -8,33 +8,39 @@
 /// | `key = quoted(value)` | `key="value"` |
 /// | `key = escaped(value)` | as `Debug` prints it; for strings that clients choose |
 ///
-/// The key-value pair always has the plain value. The calling crate must depend on `log`.
+/// The key-value pair always has the plain value. `event!(Warn as Significance::Fault, …)` adds a
+/// [`Significance`](crate::Significance). The calling crate must depend on `log`.
 #[macro_export]
 macro_rules! event {
     ($level:ident, $name:literal) => {
         ::log::log!(::log::Level::$level, concat!("event=", $name))
     };
-    ($level:ident, $name:literal, $($fields:tt)+) => {
+    ($level:ident $(as $significance:expr)?, $name:literal, $($fields:tt)+) => {
         if ::log::Level::$level <= ::log::max_level() {
-            $crate::event!(@next $level ["event=", $name] [] $($fields)+)
+            $crate::event!(@next [$level $($significance)?] ["event=", $name] [] $($fields)+)
         }
     };
-    (@next $level:ident [$($text:tt)*] [$($key:ident $value:ident)*]) => {
-        ::log::log!(::log::Level::$level, $($key:% = $value),*; concat!($($text)*), $($value),*)
+    (@next [$level:ident $($significance:expr)?] [$($text:tt)*] [$($key:ident $value:ident)*]) => {
+        ::log::log!(
+            ::log::Level::$level,
+            $(($crate::Significance::KEY) = $crate::Significance::code($significance),)?
+            $($key:% = $value),*;
+            concat!($($text)*), $($value),*
+        )
     };
-    (@next $level:ident $text:tt $done:tt $key:ident = quoted($value:expr) $(, $($rest:tt)*)?) => {
+    (@next $level:tt $text:tt $done:tt $key:ident = quoted($value:expr) $(, $($rest:tt)*)?) => {
         $crate::event!(@add $level $text $done $key "=\"{}\"" $value; $($($rest)*)?)
     };
-    (@next $level:ident $text:tt $done:tt $key:ident = escaped($value:expr) $(, $($rest:tt)*)?) => {
+    (@next $level:tt $text:tt $done:tt $key:ident = escaped($value:expr) $(, $($rest:tt)*)?) => {
         $crate::event!(@add $level $text $done $key "={:?}" $value; $($($rest)*)?)
     };
-    (@next $level:ident $text:tt $done:tt $key:ident = $value:expr $(, $($rest:tt)*)?) => {
+    (@next $level:tt $text:tt $done:tt $key:ident = $value:expr $(, $($rest:tt)*)?) => {
         $crate::event!(@add $level $text $done $key "={}" $value; $($($rest)*)?)
     };
-    (@next $level:ident $text:tt $done:tt $key:ident $(, $($rest:tt)*)?) => {
+    (@next $level:tt $text:tt $done:tt $key:ident $(, $($rest:tt)*)?) => {
         $crate::event!(@add $level $text $done $key "={}" $key; $($($rest)*)?)
     };
-    (@add $level:ident [$($text:tt)*] [$($done:tt)*] $key:ident $form:tt $value:expr; $($rest:tt)*) => {
+    (@add $level:tt [$($text:tt)*] [$($done:tt)*] $key:ident $form:tt $value:expr; $($rest:tt)*) => {
         // Evaluates the value once, and keeps its temporaries alive.
         match &$value {
             value => $crate::event!(

@@ -27,7 +27,7 @@ use spans::Traced;
 
 use beegate_config as config;
 use beegate_metrics::{Exposition, Kind, Source};
-use beegate_model::event;
+use beegate_model::{Significance, event};
 use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, HttpClient, TlsError};
 
@@ -229,7 +229,12 @@ impl Worker {
                     if expired {
                         break reason;
                     }
-                    event!(Warn, "spans_sent_again", attempt, cause = quoted(reason));
+                    event!(
+                        Warn as Significance::Reminder,
+                        "spans_sent_again",
+                        attempt,
+                        cause = quoted(reason)
+                    );
                     self.wait(backoff(attempt, after)).await;
                     attempt += 1;
                 }

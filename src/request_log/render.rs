@@ -5,7 +5,7 @@ use std::panic::Location;
 
 use super::entry::Entry;
 use beegate_model::text::controls_terminal;
-use beegate_model::{Frontend, Millis};
+use beegate_model::{Frontend, Millis, Significance};
 
 /// The value of a field.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -59,7 +59,8 @@ pub fn plain_text(out: &mut String, text: &str) {
     }
 }
 
-/// Like [`beegate_model::event`], for fields that are only known at run time.
+/// Like [`beegate_model::event`], for fields that are only known at run time. It is for events
+/// that the diagnosis of problems knows by other means, so they are [`Significance::Ignored`].
 #[track_caller]
 pub fn log_event(level: log::Level, target: &str, event: &str, fields: &[(&str, String)]) {
     if !log::log_enabled!(target: target, level) {
@@ -71,6 +72,8 @@ pub fn log_event(level: log::Level, target: &str, event: &str, fields: &[(&str, 
         plain_text(&mut message, value);
     }
     let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let significance = (Significance::KEY, Significance::Ignored.code());
+    let fields: [&dyn log::kv::Source; 2] = [&fields.as_slice(), &significance];
     // The rate limit applies per call site.
     let site = Location::caller();
     log::logger().log(
@@ -80,7 +83,7 @@ pub fn log_event(level: log::Level, target: &str, event: &str, fields: &[(&str, 
             .file_static(Some(site.file()))
             .line(Some(site.line()))
             .args(format_args!("{message}"))
-            .key_values(&fields.as_slice())
+            .key_values(&fields)
             .build(),
     );
 }

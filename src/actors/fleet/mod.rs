@@ -26,7 +26,7 @@ use crate::runtime::policy::FLEET;
 use crate::runtime::supervise;
 use crate::shared::Shared;
 use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, seal_context};
-use beegate_model::{MemberId, Millis, event};
+use beegate_model::{MemberId, Millis, Significance, event};
 use beegate_net::membership::Membership;
 use beegate_runtime::clock::{wall, whole_millis};
 use board::FleetState;
@@ -171,7 +171,12 @@ impl FleetActor {
         } else if now >= *self.duplicate_warning_at.get_or_insert(now + DUPLICATE_DELAY) {
             self.duplicate_warning_at = Some(now + DUPLICATE_INTERVAL);
             let hint = "give each gateway its own fleet.member_id";
-            event!(Warn, "fleet_name_taken_twice", count, hint = quoted(hint));
+            event!(
+                Warn as Significance::Fault,
+                "fleet_name_taken_twice",
+                count,
+                hint = quoted(hint)
+            );
         }
     }
 

@@ -12,7 +12,7 @@ use rand::seq::IteratorRandom as _;
 use super::actor::Topology;
 use crate::runtime::mailbox::Mail;
 use beegate_gossip::SyncReply;
-use beegate_model::{BrokerId, event};
+use beegate_model::{BrokerId, Significance, event};
 use beegate_net::{Message, RequestError, Responder};
 use beegate_runtime::{random, task};
 use beegate_wire::Address;
@@ -84,7 +84,7 @@ impl Topology {
 /// Logs a configuration that could not be used, or only for the default partition group.
 fn log_refusal(from: &Address, payload: &[u8], result: &Result<(), ConfigurationError>) {
     if let Err(error) = result {
-        event!(Warn, "configuration_refused", from, cause = quoted(error));
+        event!(Warn as Significance::Ignored, "configuration_refused", from, cause = quoted(error));
     } else if let Err(error) = decode_groups(payload) {
         event!(Warn, "group_configuration_refused", cause = quoted(error));
     }

@@ -79,7 +79,9 @@ impl Diagnosis {
     /// Also runs it periodically, for as long as the operator thread runs.
     pub fn watch(self: Arc<Self>) {
         let (failures, clock) = (Arc::clone(self.gateway.failures()), self.gateway.clock());
-        beegate_logging::observe(move |record| observers::log_line(&failures, record, clock.now()));
+        beegate_logging::observe(move |warning| {
+            observers::warning(&failures, warning, clock.now())
+        });
         self.gateway.thread_for_operator().executor.spawn(move || async move {
             tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run());
         });

@@ -3,10 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use log::{Level, Record};
-
 use beegate_actors::gateway::{Cause, Failures};
-use beegate_model::Millis;
+use beegate_logging::Warning;
+use beegate_model::{Millis, Significance};
 use beegate_request_log::{Blame, Entry, Status};
 use beegate_rest_model::workers::VERIFY;
 
@@ -85,31 +84,15 @@ impl fmt::Display for Example<'_> {
 }
 
 /// Counts a warning or error of the log.
-pub(super) fn log_line(failures: &Failures, record: &Record<'_>, now: Millis) {
-    let line = record.args().to_string();
-    let Some(event) = line.strip_prefix("event=").and_then(|rest| rest.split(' ').next()) else {
-        return;
+pub(super) fn warning(failures: &Failures, warning: &Warning<'_>, now: Millis) {
+    let Warning { is_error, significance, event, message } = *warning;
+    let (cause, subject) = match significance {
+        Significance::Ignored => return,
+        Significance::Handshake => (Cause::Handshake, ""),
+        Significance::Reminder => (Cause::LoggedReminder, event),
+        Significance::Fault => (Cause::LoggedError, event),
+        Significance::ByLevel if is_error => (Cause::LoggedError, event),
+        Significance::ByLevel => (Cause::LoggedWarning, event),
     };
-    let reason = record.key_values().get("reason".into()).map(|reason| reason.to_string());
-    let (cause, subject) = match (event, reason.as_deref().unwrap_or_default()) {
-        // These have a kind of their own.
-        ("problem_began" | "slow_request" | "quota_exceeded" | "configuration_refused", _)
-        | (
-            "connection_ended",
-            "HTTP/1.1" | "limits.connections" | "limits.connections_per_address",
-        ) => return,
-        // Health checks reset their connections.
-        ("tls_refused", "connection") => return,
-        ("tls_refused", "alert" | "protocol" | "client-certificate")
-        | ("connection_ended", "tls_on_plaintext_port") => (Cause::Handshake, ""),
-        ("fleet_name_taken_twice", _) => (Cause::LoggedError, event),
-        // Warnings that mean a lost job or connection.
-        ("job_too_large_for_a_message" | "file_limit_reached", _) => (Cause::LoggedError, event),
-        ("spans_sent_again" | "job_stream_without_brokers" | "job_stream_backlog_blocked", _) => {
-            (Cause::LoggedReminder, event)
-        }
-        _ if record.level() == Level::Error => (Cause::LoggedError, event),
-        _ => (Cause::LoggedWarning, event),
-    };
-    failures.record(cause, subject, &line, now);
+    failures.record(cause, subject, &message, now);
 }

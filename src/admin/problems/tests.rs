@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
 
-use log::{Level, Record};
+use log::Level;
 use serde_json::json;
 
 use super::facts::{Cluster, Facts};
@@ -17,7 +17,7 @@ use beegate_fleet::{Announcement, FleetMember};
 use beegate_model::{
     ActorSnapshot, ActorState, BrokerId, BrokerView, ClusterView, ErrorCode, Frontend, MemberId,
     MemberState, MemberView, Millis, PartitionHealth, PartitionId, PartitionRole, PartitionView,
-    ReplicaView,
+    ReplicaView, Significance,
 };
 use beegate_request_log::{Blame, Client, Entry, Headers, Operation, RequestLog, Status, iso_time};
 use beegate_rest_model::admin::State;
@@ -148,13 +148,10 @@ impl Stage<'_> {
         (0..10).for_each(|_| observers::call(self.failures, &call, || self.facts.now));
     }
 
-    fn log(&self, level: Level, line: &str) {
-        let line = format_args!("{line}");
-        observers::log_line(
-            self.failures,
-            &Record::builder().level(level).args(line).build(),
-            self.facts.now,
-        );
+    fn log(&self, level: Level, significance: Significance, event: &str) {
+        let (is_error, message) = (level == Level::Error, &format!("event={event} cause=disk"));
+        let warning = beegate_logging::Warning { is_error, significance, event, message };
+        observers::warning(self.failures, &warning, self.facts.now);
     }
 
     fn exhaust(&mut self, message: &str) {
@@ -327,9 +324,9 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("address_unreachable", "a:1", |stage| stage.facts.unprobed_address = Some("a:1".into())),
     ("job_rules_awaited", "job rules", |stage| stage.facts.awaits_job_rules = true),
     ("cpu_starved", "CPU", |stage| stage.refuse(Cause::Starved, "")),
-    ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, "event=new cause=disk")),
+    ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, Significance::ByLevel, "new")),
     ("errors_logged", "taken_twice", |stage| {
-        stage.log(Level::Warn, "event=fleet_name_taken_twice")
+        stage.log(Level::Warn, Significance::Fault, "fleet_name_taken_twice")
     }),
     ("jobs_failing", "'billing'", |stage| stage.worker().last_minute.incidents = 300),
     ("incidents_raised", "check: CONDITION", |stage| {
@@ -520,7 +517,9 @@ fn without_harm_there_is_only_a_notice() {
             stage.calls(Status::Http(504), |call| call.note.waits = true)
         }),
         ("certificate_expiring", 900, |stage| stage.facts.certificates[0].1 = 0..DAY),
-        ("errors_logged", 900, |stage| stage.log(Level::Warn, "event=unknown_field")),
+        ("errors_logged", 900, |stage| {
+            stage.log(Level::Warn, Significance::ByLevel, "unknown_field")
+        }),
     ];
     for (kind, seconds, scenario) in situations {
         let problems = Gateway::new().after(seconds, scenario);

@@ -22,7 +22,7 @@ use crate::call::{self, unread};
 use beegate_actors::gateway::{ActivatedJob, EndReason, JobDeliveries, JobDelivery, Returned};
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
-use beegate_model::{Millis, event};
+use beegate_model::{Millis, Significance, event};
 use beegate_wire::record::JobRecord;
 
 /// Ready deliveries are sent together, up to this many bytes.
@@ -319,7 +319,7 @@ fn too_large(job: &ActivatedJob, bytes: usize, variables: usize, limit: usize) -
     let JobRecord { job_type: r#type, bpmn_process_id, element_id, .. } = &job.record;
     let (key, instance) = (job.key, job.record.process_instance_key);
     event!(
-        Warn,
+        Warn as Significance::Fault,
         "job_too_large_for_a_message",
         key,
         type = r#type,

@@ -1,7 +1,7 @@
 //! Warnings about streams that lack jobs.
 
 use beegate_jobs::job_streams::StreamInfo;
-use beegate_model::{Millis, event};
+use beegate_model::{Millis, Significance, event};
 
 /// Why a stream may not get the jobs that it could.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,14 +16,14 @@ impl Warning {
         let StreamInfo { id, params, clients, .. } = stream;
         match self {
             Self::WithoutBrokers => event!(
-                Warn,
+                Warn as Significance::Reminder,
                 "job_stream_without_brokers",
                 stream = id,
                 type = params.job_type,
                 clients
             ),
             Self::BacklogBlocked(_) => event!(
-                Warn,
+                Warn as Significance::Reminder,
                 "job_stream_backlog_blocked",
                 type = escaped(&params.job_type),
                 worker = escaped(&params.worker),
