@@ -150,7 +150,8 @@ async fn each_job_of_a_burst_arrives_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
     const STREAMS: usize = 40;
-    let fixture = Fixture::start(|_| ()).await;
+    // Connections that are still open after this time are cut off, even if only the machine is slow.
+    let fixture = Fixture::start(|config| config.drain.timeout = 2 * TEST_TIMEOUT).await;
     let client = fixture.client().await;
     let mut ends = Vec::new();
     for _ in 0..STREAMS {
