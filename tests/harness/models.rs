@@ -2,14 +2,24 @@
 
 /// A process around `body`.
 pub fn process(id: &str, body: &str) -> String {
-    definitions(&format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#))
+    process_with(id, body, "")
 }
 
 /// A process around `body`, with the root elements it refers to.
 pub fn process_with(id: &str, body: &str, beside: &str) -> String {
-    definitions(&format!(
-        r#"{beside}<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#
-    ))
+    definitions(&(beside.to_owned() + &executable(id, body)))
+}
+
+/// The element of a process, for a document that has several.
+pub fn executable(id: &str, body: &str) -> String {
+    format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#)
+}
+
+/// Gives a name to the element of `xml` that has this id.
+pub fn with_name(xml: &str, id: &str, name: &str) -> String {
+    let id = format!(r#" id="{id}""#);
+    assert!(xml.contains(&id), "no{id} in {xml}");
+    xml.replacen(&id, &format!(r#"{id} name="{}""#, escape(name).replace('\n', "&#10;")), 1)
 }
 
 /// An element with these extension elements.
@@ -33,6 +43,11 @@ pub fn definitions(body: &str) -> String {
 /// A start event without a trigger.
 pub fn start(id: &str) -> String {
     format!(r#"<bpmn:startEvent id="{id}"/>"#)
+}
+
+/// A start event with an event definition.
+pub fn triggered_start(id: &str, definition: &str) -> String {
+    format!(r#"<bpmn:startEvent id="{id}">{definition}</bpmn:startEvent>"#)
 }
 
 /// An end event without a result.
@@ -84,6 +99,33 @@ pub fn mapped_task(id: &str, job_type: &str, extensions: &str) -> String {
     )
 }
 
+/// A script task that stores the value of a FEEL expression, given without `=`, in `variable`.
+pub fn script_task(id: &str, expression: &str, variable: &str) -> String {
+    let expression = escape(expression);
+    let script =
+        format!(r#"<zeebe:script expression="={expression}" resultVariable="{variable}"/>"#);
+    element("scriptTask", id, &script)
+}
+
+/// A user task that the engine manages, with further extension elements.
+pub fn user_task(id: &str, extensions: &str) -> String {
+    element("userTask", id, &format!("<zeebe:userTask/>{extensions}"))
+}
+
+/// A receive task for the message of this name.
+pub fn receive_task(id: &str, message: &str) -> String {
+    format!(r#"<bpmn:receiveTask id="{id}" messageRef="{message}-id"/>"#)
+}
+
+/// A call activity for the latest version of a process.
+pub fn call_activity(id: &str, called: &str) -> String {
+    element(
+        "callActivity",
+        id,
+        &format!(r#"<zeebe:calledElement processId="{}"/>"#, escape(called)),
+    )
+}
+
 /// `zeebe:ioMapping` with these inputs and outputs.
 pub fn io(inputs: &[(&str, &str)], outputs: &[(&str, &str)]) -> String {
     let line = |kind: &str, (source, target): &(&str, &str)| {
@@ -103,6 +145,11 @@ pub fn message(name: &str, correlation_key: &str) -> String {
     )
 }
 
+/// A message for start events, which needs no correlation key. Its id is `<name>-id`.
+pub fn start_message(name: &str) -> String {
+    format!(r#"<bpmn:message id="{name}-id" name="{name}"/>"#)
+}
+
 /// An event definition for the message of this name.
 pub fn on_message(name: &str) -> String {
     format!(r#"<bpmn:messageEventDefinition messageRef="{name}-id"/>"#)
@@ -113,6 +160,14 @@ pub fn on_timer(kind: &str, text: &str) -> String {
     format!(
         r#"<bpmn:timerEventDefinition><bpmn:{kind} xsi:type="bpmn:tFormalExpression">{}</bpmn:{kind}></bpmn:timerEventDefinition>"#,
         escape(text)
+    )
+}
+
+/// A conditional event definition.
+pub fn on_condition(condition: &str) -> String {
+    format!(
+        "<bpmn:conditionalEventDefinition><bpmn:condition>{}</bpmn:condition></bpmn:conditionalEventDefinition>",
+        escape(condition)
     )
 }
 
@@ -220,6 +275,12 @@ pub fn for_each(items: &str, sequential: bool) -> String {
     )
 }
 
+/// Like [`for_each`], and collects the values of the expression `output` in `collection`.
+pub fn collecting(items: &str, sequential: bool, collection: &str, output: &str) -> String {
+    let outputs = format!(r#" outputCollection="{collection}" outputElement="={output}"/>"#);
+    for_each(items, sequential).replacen("/>", &outputs, 1)
+}
+
 /// An element with loop characteristics. It must have no children but extension elements.
 pub fn repeated(element: &str, characteristics: &str) -> String {
     element.replacen(
@@ -233,5 +294,15 @@ pub fn repeated(element: &str, characteristics: &str) -> String {
 pub fn ad_hoc(id: &str, extensions: &str, body: &str) -> String {
     format!(
         r#"<bpmn:adHocSubProcess id="{id}"><bpmn:extensionElements>{extensions}</bpmn:extensionElements>{body}</bpmn:adHocSubProcess>"#
+    )
+}
+
+/// A DMN document with one decision, whose result is the value of a FEEL expression.
+pub fn literal_decision(id: &str, expression: &str) -> String {
+    format!(
+        r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="{id}-graph" name="{id}"
+  namespace="test"><decision id="{id}" name="{id}"><variable name="{id}"/>
+<literalExpression><text>{}</text></literalExpression></decision></definitions>"#,
+        escape(expression)
     )
 }

@@ -16,7 +16,7 @@ use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::{Retry, TEST_TIMEOUT, eventually, ports, soon, web};
+use crate::{Retry, TEST_TIMEOUT, eventually, ports, soon, web, models};
 
 /// One mebibyte.
 pub const MIB: usize = 1 << 20;
@@ -325,23 +325,17 @@ impl Process {
         self.memory("VmHWM")
     }
 
-    /// Deploys a process with one service task whose job type is the process id.
-    pub async fn deploy(&self, id: &str) {
-        let xml = format!(
-            r#"<?xml version="1.0" encoding="UTF-8"?>
-<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
-  <process id="{id}" isExecutable="true"><startEvent id="start"/>
-    <sequenceFlow id="f1" sourceRef="start" targetRef="task"/>
-    <serviceTask id="task"><extensionElements><zeebe:taskDefinition type="{id}"/>
-    </extensionElements></serviceTask>
-    <sequenceFlow id="f2" sourceRef="task" targetRef="end"/><endEvent id="end"/></process>
-</definitions>"#
-        );
+    /// Deploys a process, which may not have reached every partition when this returns.
+    pub async fn deploy_model(&self, id: &str, xml: String) {
         let resource = pb::Resource { name: format!("{id}.bpmn"), content: xml.into() };
         let request =
             pb::DeployResourceRequest { resources: vec![resource], tenant_id: String::new() };
         self.client().await.deploy_resource(request).await.expect("deploys");
+    }
+
+    /// Deploys a process with one service task whose job type is the process id.
+    pub async fn deploy(&self, id: &str) {
+        self.deploy_model(id, models::one_task(id, id)).await;
         // Creations are round-robin, so three successes in a row cover all partitions.
         let mut client = self.client().await;
         let begin = Instant::now();

@@ -50,7 +50,7 @@ fn check_applies_the_rules_of_the_chosen_release() {
 async fn dev_follows_the_newest_release_unless_another_is_chosen() {
     let folder = Folder::new();
     let extended = folder.write("extended.bpmn", &script("extended", "1e3"));
-    let blank = folder.write("blank.bpmn", &script("blank", "string([is blank(&quot;&quot;)])"));
+    let blank = folder.write("blank.bpmn", &script("blank", r#"string([is blank("")])"#));
     for (arguments, version, deploys, result) in [
         (&[][..], "8.10.0", false, "[true]"),
         (&["--camunda", "8.6"], "8.6.0", false, "[null]"),

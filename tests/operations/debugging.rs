@@ -3,19 +3,21 @@
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
+use harness::models::{
+    call_activity, flows, for_each, on_message, process_with, repeated, start_message, task,
+    triggered_start, with_name,
+};
 use serde_json::json;
 
-use crate::dev_process::{Dev, Folder, Running, assert_has, failing, loan, model, script, service};
+use crate::dev_process::{
+    Dev, Folder, Running, assert_has, failing, loan, model, one_step, script, service,
+};
 use crate::process::{address, beegate, run};
 
 /// `parent` calls `child` once for each of its `items`, and `child` has a job.
 pub fn family() -> [(&'static str, String); 2] {
-    let each = r#"</extensionElements><multiInstanceLoopCharacteristics><extensionElements>
-        <zeebe:loopCharacteristics inputCollection="=items" inputElement="item"/>
-        </extensionElements></multiInstanceLoopCharacteristics>"#;
-    let parent = model("parent", "callActivity", r#"<zeebe:calledElement processId="child"/>"#)
-        .replace("</extensionElements>", each)
-        .replace(r#"id="step""#, r#"id="step" name="Pick""#);
+    let calls = repeated(&call_activity("step", "child"), &for_each("items", false));
+    let parent = one_step("parent", &with_name(&calls, "step", "Pick"));
     [("parent.bpmn", parent), ("child.bpmn", service("child"))]
 }
 
@@ -102,11 +104,11 @@ fn jobs_are_selected_by_instance() {
 #[test]
 fn user_tasks_of_both_kinds_are_listed_and_completed() {
     let assignee = r#"<zeebe:assignmentDefinition assignee="kim"/>"#;
-    let named = |xml: String| xml.replace(r#"id="step""#, r#"id="step" name="Review""#);
+    let named = |xml: String| with_name(&xml, "step", "Review");
     let (dev, _folder) = Dev::with(&[
         ("a.bpmn", named(model("engine", "userTask", &format!("<zeebe:userTask/>{assignee}")))),
         ("b.bpmn", named(model("job", "userTask", assignee))),
-        ("c.bpmn", model("caller", "callActivity", r#"<zeebe:calledElement processId="job"/>"#)),
+        ("c.bpmn", one_step("caller", &call_activity("step", "job"))),
         ("d.bpmn", service("d")),
     ]);
     let instances = ["engine", "caller"].map(|process| dev.instance(process, "{}"));
@@ -375,10 +377,8 @@ fn the_oldest_jobs_of_all_partitions_are_listed() {
 
 #[test]
 fn a_dead_end_names_the_way_out() {
-    let start = r#"<startEvent id="start"><messageEventDefinition messageRef="m"/></startEvent>"#;
-    let by_message = service("order")
-        .replace(r#"<startEvent id="start"/>"#, start)
-        .replace("</process>", r#"</process><message id="m" name="placed"/>"#);
+    let body = [triggered_start("s", &on_message("placed")), task("t", "order"), flows("s>t")];
+    let by_message = process_with("order", &body.concat(), &start_message("placed"));
     let (dev, folder) = Dev::with(&[("a.bpmn", by_message)]);
     assert_has(&dev.fails("start order", 2), "beegate publish 'placed'");
     for list in ["instances", "incidents", "tasks", "timers"] {

@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Read};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 
+use harness::models::{element, end, flows, process, script_task, start, task};
 use harness::{Retry, TEST_TIMEOUT};
 use serde_json::Value;
 
@@ -177,33 +178,30 @@ impl Folder {
     }
 }
 
-/// A process with one step, whose id is `step` and which is on line 5.
-pub fn model(id: &str, element: &str, extension: &str) -> String {
-    format!(
-        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
-  <process id="{id}" isExecutable="true"><startEvent id="start"/>
-    <sequenceFlow id="to-step" sourceRef="start" targetRef="step"/>
-    <{element} id="step"><extensionElements>{extension}</extensionElements></{element}>
-    <sequenceFlow id="to-end" sourceRef="step" targetRef="end"/><endEvent id="end"/></process>
-</definitions>"#
-    )
+/// A process whose only step has the id `step`, and is on line 6.
+pub fn one_step(id: &str, step: &str) -> String {
+    let body = [&start("start"), "\n", step, &end("end"), &flows("start>step>end")];
+    process(id, &body.concat())
+}
+
+/// [`one_step`] with this tag and these extension elements.
+pub fn model(id: &str, tag: &str, extensions: &str) -> String {
+    one_step(id, &element(tag, "step", extensions))
 }
 
 /// A process with one job, whose type is the process id.
 pub fn service(id: &str) -> String {
-    model(id, "serviceTask", &format!(r#"<zeebe:taskDefinition type="{id}"/>"#))
+    one_step(id, &task("step", id))
 }
 
 /// A process that stores the value of an expression in `result`.
 pub fn script(id: &str, expression: &str) -> String {
-    let script = format!(r#"<zeebe:script expression="={expression}" resultVariable="result"/>"#);
-    model(id, "scriptTask", &script)
+    one_step(id, &script_task("step", expression, "result"))
 }
 
 /// A process that gets an incident, because its job type is not a string.
 pub fn failing(id: &str) -> String {
-    model(id, "serviceTask", r#"<zeebe:taskDefinition type="=missing"/>"#)
+    one_step(id, &task("step", "=missing"))
 }
 
 /// The process `loan` without its overlapping conditions, and its decision `risk`.

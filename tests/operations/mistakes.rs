@@ -152,9 +152,9 @@ fn check_notes_what_the_files_use_but_lack() {
     folder.write("d.bpmn", &model("d", "callActivity", &call("child")));
     let check = |path: &str| run(beegate().args(["check", "--strict", path]));
     let misspelt = format!(
-        "beegate: note: {caller}:5: the process chlid is not in these files; did you mean child?\n"
+        "beegate: note: {caller}:6: the process chlid is not in these files; did you mean child?\n"
     );
-    let lacks_form = format!("beegate: note: {child}:5: the form review is not in these files\n");
+    let lacks_form = format!("beegate: note: {child}:6: the form review is not in these files\n");
     assert_eq!(check(&child), (0, format!("{child} can be deployed\n"), lacks_form));
     folder.write("e.form", r#"{"id": "review", "components": []}"#);
     assert_eq!(check(folder.path()), (0, "5 files can be deployed\n".to_owned(), misspelt));

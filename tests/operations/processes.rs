@@ -163,14 +163,14 @@ fn deploy_and_check_take_the_same_folders_and_locate_errors() {
         let mut lines = output.lines().map(str::trim).skip_while(|line| !line.contains("Element"));
         let element = lines.next().expect("an element");
         assert!(
-            element.starts_with(&format!("'{broken}'")) && element.ends_with("(line 5)"),
+            element.starts_with(&format!("'{broken}'")) && element.ends_with("(line 6)"),
             "{output}"
         );
         assert!(lines.next().is_some_and(|line| line.starts_with("- ERROR: ")), "{output}");
     }
 
     let watching = Running::start(&mut dev.command(&format!("{deploy} --watch")));
-    watching.err.until("(line 5)");
+    watching.err.until("(line 6)");
     folder.write("x/a.bpmn", &script("c", "1"));
     watching.out.until("process c, version 1");
 }

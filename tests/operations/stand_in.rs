@@ -1,27 +1,32 @@
 //! Standing in for connectors and agents. The expected values follow Camunda's page on using
 //! connectors, and the behaviour of its connector runtime.
 
+use harness::models::{boundary, element, end, error, flows, io, on_error, process_with, start};
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, assert_has, model, service};
+use crate::dev_process::{Dev, Folder, assert_has, service};
 use crate::process::{beegate, run};
 
 const HTTP: &str = "io.camunda:http-json:1";
 const AGENT: &str = "io.camunda.agenticai:aiagent-job-worker:1";
 
-/// A process whose task has these headers, and catches the error `GONE`.
+/// A process whose task is on line 6, has these headers, and catches the error `GONE`.
 fn connector(job_type: &str, headers: &[(&str, &str)]) -> String {
     let headers = headers.iter().map(|(k, v)| format!("<zeebe:header key='{k}' value='{v}'/>"));
     let task = format!(
         "<zeebe:taskDefinition type='{job_type}'/><zeebe:taskHeaders>{}</zeebe:taskHeaders>",
         String::from_iter(headers)
     );
-    let catch = r#"<boundaryEvent id="gone" attachedToRef="step"><extensionElements>
-        <zeebe:ioMapping><zeebe:output source="=why" target="caught"/></zeebe:ioMapping>
-        </extensionElements><errorEventDefinition errorRef="e"/></boundaryEvent>
-        <sequenceFlow id="to-caught" sourceRef="gone" targetRef="end"/></process>
-        <error id="e" errorCode="GONE"/>"#;
-    model("p", "serviceTask", &task).replace("</process>", catch)
+    let output = io(&[], &[("=why", "caught")]);
+    let caught = format!("<bpmn:extensionElements>{output}</bpmn:extensionElements>");
+    let body = [
+        start("start") + "\n",
+        element("serviceTask", "step", &task),
+        boundary("gone", "step", true, &(caught + &on_error("GONE"))),
+        end("end"),
+        flows("start>step>end, gone>end"),
+    ];
+    process_with("p", &body.concat(), &error("GONE"))
 }
 
 /// Starts an instance, acts on its job, and returns its description and the command's notes.
@@ -146,7 +151,7 @@ fn check_parses_the_expressions_of_connectors() {
     ] {
         let file = folder.write("p.bpmn", &connector(job_type, &[(name, expression)]));
         let (code, out, _) = run(beegate().args(["check", &file]));
-        let is_named = out.contains(&format!("p.bpmn:5: the connector's {name} is invalid"));
+        let is_named = out.contains(&format!("p.bpmn:6: the connector's {name} is invalid"));
         assert_eq!((code == 0, !is_named), (is_valid, is_valid), "{out}");
     }
 }

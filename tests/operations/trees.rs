@@ -2,45 +2,51 @@
 
 use std::collections::BTreeSet;
 
+use harness::models::{
+    ad_hoc, boundary, call_activity, collecting, element, end, error, flows, gateway, io,
+    mapped_task, message, on_error, on_signal, on_timer, process, process_with, receive_task,
+    repeated, signal, start, task, user_task, with_name,
+};
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder};
 use crate::process::{beegate, run};
 
 /// Picks each item and calls `pay` in parallel, and then waits for a user and a message.
-const ORDER: &str = r#"
-  <startEvent id="start"/><parallelGateway id="fork"/><parallelGateway id="join" name="Both"/>
-  <serviceTask id="pick" name="Pick&#10;item">
-    <extensionElements><z:taskDefinition type="pick"/></extensionElements>
-    <multiInstanceLoopCharacteristics><extensionElements><z:loopCharacteristics
-      inputCollection="=items" inputElement="item" outputCollection="bins" outputElement="=bin"/>
-    </extensionElements></multiInstanceLoopCharacteristics>
-  </serviceTask>
-  <callActivity id="call" name="Take payment">
-    <extensionElements><z:calledElement processId="pay"/></extensionElements>
-  </callActivity>
-  <userTask id="check"><extensionElements><z:userTask/></extensionElements></userTask>
-  <boundaryEvent id="remind" attachedToRef="check" cancelActivity="false">
-    <timerEventDefinition><timeCycle>R2/P1D</timeCycle></timerEventDefinition>
-  </boundaryEvent>
-  <boundaryEvent id="stop" attachedToRef="check"><signalEventDefinition signalRef="halt"/></boundaryEvent>
-  <receiveTask id="receive" messageRef="shipped"/>
-  <boundaryEvent id="late" name="Too late" attachedToRef="receive">
-    <timerEventDefinition><timeDuration>PT2H</timeDuration></timerEventDefinition>
-  </boundaryEvent>
-  <endEvent id="done" name="Done"/><endEvent id="lost"/><endEvent id="reminded"/><endEvent id="stopped"/>"#;
-const ORDER_FLOWS: &str = "start>fork fork>pick fork>call pick>join call>join join>check \
-    check>receive receive>done late>lost remind>reminded stop>stopped";
+fn order() -> String {
+    let pick = repeated(&task("pick", "pick"), &collecting("items", false, "bins", "bin"));
+    let body = [
+        start("start"),
+        gateway("parallel", "fork"),
+        with_name(&gateway("parallel", "join"), "join", "Both"),
+        with_name(&pick, "pick", "Pick\nitem"),
+        with_name(&call_activity("call", "pay"), "call", "Take payment"),
+        user_task("check", ""),
+        boundary("remind", "check", false, &on_timer("timeCycle", "R2/P1D")),
+        boundary("stop", "check", true, &on_signal("halt")),
+        receive_task("receive", "shipped"),
+        boundary("late", "receive", true, &on_timer("timeDuration", "PT2H")),
+        ["done", "lost", "reminded", "stopped"].map(end).concat(),
+        flows("start>fork>pick>join, fork>call>join>check>receive>done"),
+        flows("late>lost, remind>reminded, stop>stopped"),
+    ];
+    let body = with_name(&with_name(&body.concat(), "late", "Too late"), "done", "Done");
+    process_with("order", &body, &(message("shipped", "=order") + &signal("halt")))
+}
 
-const PAY: &str = r#"
-  <startEvent id="start"/><endEvent id="paid"/><endEvent id="unpaid"/>
-  <serviceTask id="charge"><extensionElements><z:taskDefinition type="charge"/><z:ioMapping>
-    <z:input source="=count(items)" target="amount"/><z:output source="=id + amount" target="receipt"/>
-  </z:ioMapping></extensionElements></serviceTask>
-  <boundaryEvent id="declined" attachedToRef="charge"><extensionElements>
-    <z:ioMapping><z:output source="=why" target="reason"/></z:ioMapping>
-  </extensionElements><errorEventDefinition errorRef="no"/></boundaryEvent>"#;
-const PAY_FLOWS: &str = "start>charge charge>paid declined>unpaid";
+fn pay() -> String {
+    let amounts = io(&[("=count(items)", "amount")], &[("=id + amount", "receipt")]);
+    let reason = io(&[], &[("=why", "reason")]);
+    let reason = format!("<bpmn:extensionElements>{reason}</bpmn:extensionElements>");
+    let body = [
+        start("start"),
+        end("paid") + &end("unpaid"),
+        mapped_task("charge", "charge", &amounts),
+        boundary("declined", "charge", true, &(reason + &on_error("DECLINED"))),
+        flows("start>charge>paid, declined>unpaid"),
+    ];
+    process_with("pay", &body.concat(), &error("DECLINED"))
+}
 
 const DISCOUNT: &str = r##"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/"
     id="discounts" name="Discounts" namespace="test">
@@ -61,24 +67,6 @@ const DISCOUNT: &str = r##"<definitions xmlns="https://www.omg.org/spec/DMN/2019
   </decision>
 </definitions>"##;
 
-fn model(id: &str, elements: &str, flows: &str) -> String {
-    let flow = |flow: &str| {
-        let (from, to) = flow.split_once('>').expect("an arrow");
-        format!(r#"<sequenceFlow id="{from}-{to}" sourceRef="{from}" targetRef="{to}"/>"#)
-    };
-    let flows: String = flows.split_whitespace().map(flow).collect();
-    format!(
-        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-            xmlns:z="http://camunda.org/schema/zeebe/1.0" targetNamespace="test">
-          <message id="shipped" name="shipped">
-            <extensionElements><z:subscription correlationKey="=order"/></extensionElements>
-          </message>
-          <signal id="halt" name="halt"/><error id="no" errorCode="DECLINED"/>
-          <process id="{id}" isExecutable="true">{elements}{flows}</process>
-        </definitions>"#
-    )
-}
-
 struct Shop {
     dev: Dev,
     folder: Folder,
@@ -88,8 +76,8 @@ impl Shop {
     /// One partition, so that subscriptions open in the transaction of their instance.
     fn start() -> Self {
         let (dev, folder) = (Dev::start(&["--set", "broker.partitions=1"]), Folder::new());
-        folder.write("order.bpmn", &model("order", ORDER, ORDER_FLOWS));
-        folder.write("pay.bpmn", &model("pay", PAY, PAY_FLOWS));
+        folder.write("order.bpmn", &order());
+        folder.write("pay.bpmn", &pay());
         folder.write("discount.dmn", DISCOUNT);
         dev.ok(&format!("deploy {}", folder.path()));
         Self { dev, folder }
@@ -246,9 +234,12 @@ async fn a_tree_has_iterations_called_instances_and_their_waits() {
 #[tokio::test]
 async fn an_idle_ad_hoc_sub_process_waits_for_an_activation() {
     let shop = Shop::start();
-    let elements = r#"<startEvent id="start"/>
-        <adHocSubProcess id="tools"><userTask id="ask"/></adHocSubProcess>"#;
-    let file = shop.folder.write("help.bpmn", &model("help", elements, "start>tools"));
+    let body = [
+        start("start"),
+        ad_hoc("tools", "", &element("userTask", "ask", "")),
+        flows("start>tools"),
+    ];
+    let file = shop.folder.write("help.bpmn", &process("help", &body.concat()));
     shop.dev.ok(&format!("deploy {file}"));
     let help = shop.dev.ok("start help").trim().to_owned();
     assert_eq!(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use harness::models::{collecting, repeated};
 use serde_json::value::RawValue;
 
 use crate::dev_process::{Dev, assert_has, model, script, service};
@@ -31,11 +32,8 @@ fn at(json: &str, path: &str) -> String {
 
 /// A script that runs 1,000 times, and collects its results in `outs`.
 fn iterations() -> String {
-    let each = r#"</extensionElements><multiInstanceLoopCharacteristics><extensionElements>
-        <zeebe:loopCharacteristics inputCollection="=for i in 1..1000 return i" inputElement="item"
-            outputCollection="outs" outputElement="=result"/>
-        </extensionElements></multiInstanceLoopCharacteristics>"#;
-    script("many", "item").replace("</extensionElements>", each)
+    let each = collecting("for i in 1..1000 return i", false, "outs", "result");
+    repeated(&script("many", "item"), &each)
 }
 
 #[tokio::test]

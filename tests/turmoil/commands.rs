@@ -11,25 +11,16 @@ use beegate::wire::record::{
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record,
 };
 use bytes::Bytes;
+use harness::models::{self, end, flows, mapped_task, start};
 
 /// A process with one task whose job type is the process id.
 fn process(id: &str, tag: u64) -> String {
-    format!(
-        r#"<?xml version="1.0" encoding="UTF-8"?>
-<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
-  <process id="{id}" isExecutable="true">
-    <startEvent id="start"/>
-    <sequenceFlow id="f1" sourceRef="start" targetRef="task"/>
-    <serviceTask id="task"><extensionElements>
-      <zeebe:taskDefinition type="{id}"/>
-      <zeebe:taskHeaders><zeebe:header key="tag" value="{tag}"/></zeebe:taskHeaders>
-    </extensionElements></serviceTask>
-    <sequenceFlow id="f2" sourceRef="task" targetRef="end"/>
-    <endEvent id="end"/>
-  </process>
-</definitions>"#
-    )
+    let headers = format!(
+        r#"<zeebe:taskHeaders><zeebe:header key="tag" value="{tag}"/></zeebe:taskHeaders>"#
+    );
+    let body =
+        [start("start"), mapped_task("task", id, &headers), end("end"), flows("start>task>end")];
+    models::process(id, &body.concat())
 }
 
 fn command(kind: CommandKind, key: Key, route: Route, record: &impl Record) -> Command {

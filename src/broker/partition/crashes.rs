@@ -184,12 +184,9 @@ mod tests {
     use beegate_wire::record::{
         Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord, Record,
     };
+    use harness::models::{catch, flows, on_timer, process, triggered_start};
 
     const ONE: PartitionId = PartitionId(1);
-    const TIMER: &str =
-        "<timerEventDefinition><timeDuration>PT1S</timeDuration></timerEventDefinition>";
-    const CYCLE: &str =
-        "<timerEventDefinition><timeCycle>R/PT1S</timeCycle></timerEventDefinition>";
 
     /// Stands for a defect of the engine: panics in some of the work that its guard admits.
     #[derive(Debug)]
@@ -217,12 +214,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("partition-1.db");
         Store::create(&file, ONE, 1).unwrap();
-        let xml = format!(
-            r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="n">
-            <process id="p" isExecutable="true"><startEvent id="s">{start_event}</startEvent>
-            <sequenceFlow id="f" sourceRef="s" targetRef="t"/>
-            <intermediateCatchEvent id="t">{TIMER}</intermediateCatchEvent></process></definitions>"#
-        );
+        let wait = catch("t", &on_timer("timeDuration", "PT1S"));
+        let xml = process("p", &[triggered_start("s", start_event), wait, flows("s>t")].concat());
         let resource =
             DeploymentResource { resource_name: "p.bpmn".to_owned(), resource: Binary(xml.into()) };
         let deployment = DeploymentRecord { resources: vec![resource], ..Default::default() };
@@ -266,7 +259,7 @@ mod tests {
 
     #[test]
     fn an_instance_that_crashed_twice_is_suspended_with_an_incident() {
-        let (waiting, started) = (directory(""), directory(CYCLE));
+        let (waiting, started) = (directory(""), directory(&on_timer("timeCycle", "R/PT1S")));
         let survivors = [
             first_survivor(waiting.path(), |work| matches!(work, Work::Instance(_))),
             first_survivor(started.path(), |work| matches!(work, Work::NewInstance { .. })),
@@ -309,7 +302,7 @@ mod tests {
 
     #[test]
     fn a_start_timer_that_crashed_twice_is_dropped() {
-        let dir = directory(CYCLE);
+        let dir = directory(&on_timer("timeCycle", "R/PT1S"));
         let (run, engine) = first_survivor(dir.path(), |work| matches!(work, Work::StartTimer(_)));
         assert_eq!((run, engine.observe().process_instances, engine.next_due()), (3, 0, None));
     }

@@ -10,27 +10,20 @@ use beegate_wire::record::{
     ProcessInstanceCreationRecord, ProcessInstanceResultRecord, Record,
 };
 use beegate_wire::sbe::stream::PushStreamRequest;
+use harness::models::{self, catch, end, flows, message, on_message, process_with, task};
 
-pub const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
-<bpmn:definitions xmlns:bpmn="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="test">
-  <bpmn:process id="order" isExecutable="true">
-    <bpmn:startEvent id="start" />
-    <bpmn:sequenceFlow id="f1" sourceRef="start" targetRef="charge" />
-    <bpmn:serviceTask id="charge">
-      <bpmn:extensionElements><zeebe:taskDefinition type="charge" /></bpmn:extensionElements>
-    </bpmn:serviceTask>
-    <bpmn:sequenceFlow id="f2" sourceRef="charge" targetRef="paid" />
-    <bpmn:intermediateCatchEvent id="paid">
-      <bpmn:messageEventDefinition messageRef="payment" />
-    </bpmn:intermediateCatchEvent>
-    <bpmn:sequenceFlow id="f3" sourceRef="paid" targetRef="end" />
-    <bpmn:endEvent id="end" />
-  </bpmn:process>
-  <bpmn:message id="payment" name="payment">
-    <bpmn:extensionElements><zeebe:subscription correlationKey="=order" /></bpmn:extensionElements>
-  </bpmn:message>
-</bpmn:definitions>"#;
+/// The process `order`, which has a job of the type `charge` and then waits for `payment`.
+pub fn order() -> String {
+    order_with(&task("charge", "charge"))
+}
+
+/// [`order`] with another activity, whose id must be `charge`.
+pub fn order_with(charge: &str) -> String {
+    let paid = catch("paid", &on_message("payment"));
+    let body =
+        [&models::start("start"), charge, &paid, &end("end"), &flows("start>charge>paid>end")];
+    process_with("order", &body.concat(), &message("payment", "=order"))
+}
 
 pub async fn send_to(
     broker: &BrokerHandle,
@@ -79,7 +72,7 @@ pub async fn deploy(broker: &BrokerHandle) {
     let deployment = DeploymentRecord {
         resources: vec![DeploymentResource {
             resource_name: "order.bpmn".to_owned(),
-            resource: Binary(Bytes::from_static(PROCESS.as_bytes())),
+            resource: Binary(order().into()),
         }],
         ..DeploymentRecord::default()
     };

@@ -10,12 +10,7 @@ use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, ProcessInstanceCreationRecord,
     Record as _,
 };
-
-const REVIEW: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="review" isExecutable="true">
-    <startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="t"/>
-    <userTask id="t"><extensionElements><zeebe:userTask/></extensionElements></userTask>
-    </process></definitions>"#;
+use harness::models::{self, flows, user_task};
 
 fn record(listener: &Json) -> Bytes {
     json_to_msgpack(&listener.to_string(), JsonDialect::Strict).expect("JSON")
@@ -45,7 +40,8 @@ async fn global_listeners_run_on_every_partition_and_after_a_restart() {
     let (mut config, cluster) = broker_config();
     config.data = dir.path().display().to_string();
     let broker = start(&config, &cluster).unwrap();
-    let resource = Binary(Bytes::from_static(REVIEW.as_bytes()));
+    let body = [models::start("s"), user_task("t", ""), flows("s>t")].concat();
+    let resource = Binary(models::process("review", &body).into());
     let resources = vec![DeploymentResource { resource_name: "review.bpmn".to_owned(), resource }];
     let deployment = DeploymentRecord { resources, ..DeploymentRecord::default() };
     send_to(&broker, 1, Kind::Deploy, -1, deployment.to_bytes()).await;

@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Mutex};
 
-use beegate::api::grpc::proto as pb;
 use harness::mock::{self, Request, Response};
 use harness::process::{Process, complete, creation, take};
 use serde_json::{Value, json};
 
 use super::support::{DEPLOYED, change, create, get, send, until};
+use crate::dev_process::model;
 
 const FAST: &str = "[workers.backlog]\ninterval = \"50ms\"";
 
@@ -89,9 +89,9 @@ async fn a_misspelled_type_gets_a_suggestion() {
     }
 }
 
-/// A cluster's job search and its identity provider.
+/// A mock of a cluster's job search and of its identity provider.
 #[derive(Default)]
-struct Cluster {
+struct JobSearch {
     /// The type and the year of creation of each open job, in the order of their keys.
     jobs: Vec<(String, i32)>,
     authorization: &'static str,
@@ -99,7 +99,7 @@ struct Cluster {
     searches: usize,
 }
 
-impl Cluster {
+impl JobSearch {
     /// Elasticsearch stops counting at 10,000.
     const CAP: usize = 10_000;
 
@@ -161,11 +161,11 @@ impl Cluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clusters_count_says_when_it_is_capped_or_stale() {
     // The oldest job is in the last partition.
-    let mut jobs = vec![("mail".to_owned(), 2020); Cluster::CAP];
+    let mut jobs = vec![("mail".to_owned(), 2020); JobSearch::CAP];
     jobs.extend([("mail".to_owned(), 2000), ("rare".to_owned(), 2020)]);
-    let cluster = Cluster { jobs, authorization: "Basic dTpw", ..Cluster::default() };
+    let cluster = JobSearch { jobs, authorization: "Basic dTpw", ..JobSearch::default() };
     let (cluster, gateway) = cluster.start(&["interval=50ms", "user=u", "password=p"]).await;
-    let body = until(&gateway, "/job-types/mail", |body| body["open"] == Cluster::CAP).await;
+    let body = until(&gateway, "/job-types/mail", |body| body["open"] == JobSearch::CAP).await;
     let since_2000 = beegate::clock::wall().0 - 946_684_800_000;
     let oldest = body["oldest_age_ms"].as_i64().unwrap();
     assert!(body["capped"] == true && (oldest - since_2000).abs() < 3_600_000, "{body}");
@@ -186,7 +186,7 @@ async fn a_clusters_count_says_when_it_is_capped_or_stale() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_reused_until_the_cluster_rejects_it() {
     let jobs = vec![("mail".to_owned(), 2020)];
-    let cluster = Cluster { jobs, ..Cluster::default() };
+    let cluster = JobSearch { jobs, ..JobSearch::default() };
     let settings = ["interval=50ms", "client_id=gate", "client_secret=a&b", "token_url=URL/token"];
     let (cluster, gateway) = cluster.start(&settings).await;
     // The broken address has rejected the first token.
@@ -198,7 +198,7 @@ async fn a_token_is_reused_until_the_cluster_rejects_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn searches_and_series_are_bounded_and_need_credentials() {
     let jobs: Vec<_> = (0..250).map(|number| (format!("t{number:03}"), 2020)).collect();
-    let many = || Cluster { jobs: jobs.clone(), ..Cluster::default() };
+    let many = || JobSearch { jobs: jobs.clone(), ..JobSearch::default() };
     let (cluster, gateway) = many().start(&[]).await;
     let body = get(&gateway, "/job-types/t000").await;
     assert!(
@@ -235,7 +235,7 @@ async fn reaches(gateway: &Process, job_type: &str, open: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_autoscaler_costs_two_searches_per_interval() {
     let jobs = (0..2_400).map(|number| (format!("t{}", number / 60), 2020)).collect();
-    let cluster = Cluster { jobs, ..Cluster::default() };
+    let cluster = JobSearch { jobs, ..JobSearch::default() };
     let (cluster, gateway) = cluster.start(&["anonymous=true", "interval=1h"]).await;
     for (job_type, open, searches) in [("t39", 60, 2), ("t39", 60, 2), ("other", 0, 4)] {
         reaches(&gateway, job_type, open).await;
@@ -243,21 +243,12 @@ async fn an_autoscaler_costs_two_searches_per_interval() {
     }
 }
 
-const NO_RETRIES: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
- xmlns:z="http://camunda.org/schema/zeebe/1.0" targetNamespace="t"><process id="once" isExecutable="true">
- <startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="t"/><serviceTask id="t">
- <extensionElements><z:taskDefinition type="once" retries="=retries"/></extensionElements>
- </serviceTask></process></definitions>"#;
-
 #[tokio::test(flavor = "multi_thread")]
 async fn jobs_without_retries_count_until_they_fail_or_are_suspended() {
     let gateway = Process::embedded(FAST).await;
-    let mut client = gateway.client().await;
-    let resources = vec![pb::Resource { name: "once.bpmn".to_owned(), content: NO_RETRIES.into() }];
-    client
-        .deploy_resource(pb::DeployResourceRequest { resources, ..Default::default() })
-        .await
-        .unwrap();
+    let client = gateway.client().await;
+    let task = r#"<zeebe:taskDefinition type="once" retries="=retries"/>"#;
+    gateway.deploy_model("once", model("once", "serviceTask", task)).await;
     let start = async |retries: u8| {
         let mut retry = harness::Retry::default();
         loop {

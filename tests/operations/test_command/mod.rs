@@ -9,6 +9,7 @@ use std::process::Command;
 
 use beegate::api::grpc::proto::StreamActivatedJobsRequest;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::models::{collecting, element, for_each, repeated, start};
 use harness::{Retry, web};
 use serde_json::{Value, json};
 
@@ -197,11 +198,12 @@ fn each_file_gets_its_nearest_model_and_a_broken_model_fails_only_its_cases() {
     assert_eq!(err.matches("'c/q.bpmn'").count(), 1, "{err}");
 }
 
-/// Some of Camunda's tutorials have public start forms, which 8.10 no longer accepts.
 #[test]
 fn a_model_in_utf16_is_covered_and_its_errors_have_lines() {
     let folder = Folder::new();
     let write = |model: String| {
+        // Only the byte order mark tells the encoding.
+        let (_declaration, model) = model.split_once("?>").expect("a declaration");
         let bytes =
             Vec::from_iter(format!("\u{feff}{model}").encode_utf16().flat_map(u16::to_le_bytes));
         std::fs::write(format!("{}/p.bpmn", folder.path()), bytes).expect("written");
@@ -212,15 +214,16 @@ fn a_model_in_utf16_is_covered_and_its_errors_have_lines() {
     assert_eq!(code, 0, "{out}{err}");
     write(script("p", "1 +"));
     let (_, out, err) = run(beegate().current_dir(folder.path()).args(["check", "p.bpmn"]));
-    assert_has(&(out + &err), &["step (line 5)"]);
+    assert_has(&(out + &err), &["step (line 6)"]);
 }
 
+/// Some of Camunda's tutorials have public start forms, which 8.10 no longer accepts.
 #[test]
 fn the_release_decides_which_models_are_accepted() {
     let folder = Folder::new();
-    let public = r#"<startEvent id="start"><extensionElements><zeebe:properties>
-        <zeebe:property name="publicAccess" value="true"/></zeebe:properties></extensionElements></startEvent>"#;
-    folder.write("p.bpmn", &service("p").replace(r#"<startEvent id="start"/>"#, public));
+    let public = r#"<zeebe:properties><zeebe:property name="publicAccess" value="true"/></zeebe:properties>"#;
+    let public = element("startEvent", "start", public);
+    folder.write("p.bpmn", &service("p").replace(&start("start"), &public));
     folder.write("p.json", &case("starts", &[create("p")]));
     assert_eq!(run(&mut test_in(folder.path(), &[])).0, 1);
     assert_eq!(run(&mut test_in(folder.path(), &["--camunda", "8.9"])).0, 0);
@@ -326,10 +329,8 @@ async fn dev_can_look_like_the_container() {
 #[test]
 fn a_step_waits_for_work_that_the_engine_spreads_over_many_turns() {
     let folder = Folder::new();
-    let many = r#"<multiInstanceLoopCharacteristics isSequential="true"><extensionElements>
-        <zeebe:loopCharacteristics inputCollection="=for i in 1..3000 return i"/>
-        </extensionElements></multiInstanceLoopCharacteristics></scriptTask>"#;
-    folder.write("p.bpmn", &script("p", "1").replace("</scriptTask>", many));
+    let many = for_each("for i in 1..3000 return i", true);
+    folder.write("p.bpmn", &repeated(&script("p", "1"), &many));
     let selector = json!({"processDefinitionId": "p"});
     let ended = json!({"type": "ASSERT_PROCESS_INSTANCE", "processInstanceSelector": selector, "state": "IS_COMPLETED"});
     folder.write("p.json", &case("ends", &[create("p"), ended]));
@@ -366,10 +367,8 @@ fn the_recorder_writes_what_the_library_can_read() {
 
 #[test]
 fn a_loop_that_collects_its_updated_items_can_be_recorded() {
-    let each = r#"<multiInstanceLoopCharacteristics><extensionElements><zeebe:loopCharacteristics
-        inputCollection="=[1]" inputElement="item" outputCollection="all" outputElement="=item"/>
-        </extensionElements></multiInstanceLoopCharacteristics></serviceTask>"#;
-    let (dev, folder) = Dev::with(&[("p.bpmn", service("p").replace("</serviceTask>", each))]);
+    let each = collecting("[1]", false, "all", "item");
+    let (dev, folder) = Dev::with(&[("p.bpmn", repeated(&service("p"), &each))]);
     let key = dev.instance("p", "{}");
     dev.ok(r#"jobs p --complete {"item":10}"#);
     let recorded = dev.ok(&format!("instances test-case {key}"));
@@ -395,7 +394,7 @@ fn check_and_test_warn_of_a_function_that_the_release_lacks() {
     ] {
         let (code, _, err) = check(&folder.write("p.bpmn", &script("p", expression)), release);
         assert_eq!(code, i32::from(unknown.is_some()), "{expression}: {err}");
-        unknown.inspect(|name| assert_has(&err, &["p.bpmn:5: No function found", name]));
+        unknown.inspect(|name| assert_has(&err, &["p.bpmn:6: No function found", name]));
     }
     let typo = json!({"variableName": "result", "satisfiesExpression": "absolute(result) != 2"});
     folder.write("p.test.json", &case("c", &[create("p"), assertion("VARIABLE", typo)]));

@@ -238,10 +238,10 @@ fn models_are_found_around_the_cases() {
 fn a_case_gets_the_process_that_is_called() {
     let folder = project("0");
     let tagged = |tag: &str, result| {
-        let tag = format!(
-            r#"<extensionElements><zeebe:versionTag value="{tag}"/></extensionElements><startEvent"#
-        );
-        script("child", result).replace("<startEvent", &tag)
+        let tag = format!(r#"<zeebe:versionTag value="{tag}"/>"#);
+        let tagged =
+            format!("<bpmn:extensionElements>{tag}</bpmn:extensionElements><bpmn:startEvent");
+        script("child", result).replace("<bpmn:startEvent", &tagged)
     };
     folder.write("src/1.bpmn", &tagged("v1", "1"));
     folder.write("src/2.bpmn", &tagged("v2", "10"));

@@ -1,5 +1,6 @@
 //! Cases that pass without checking what they seem to.
 
+use harness::models::{end, flows, gateway, process, start, when, with_name};
 use serde_json::{Value, json};
 
 use super::{CASES, assert_has, assertion, case, cases, create, report, test_in};
@@ -9,8 +10,7 @@ use crate::process::{beegate, run};
 #[test]
 fn each_warning_is_in_every_report_and_fails_a_strict_run() {
     let folder = Folder::new();
-    folder
-        .write("p.bpmn", &service("p").replace(r#"id="step""#, r#"id="step" name="Pay&#10;back""#));
+    folder.write("p.bpmn", &with_name(&service("p"), "step", "Pay\nback"));
     folder.write("stuck.bpmn", &failing("stuck"));
     folder.write("charge.bpmn", &service("charge"));
     let table = std::fs::read_to_string(format!("{CASES}/fee.dmn")).expect("a table");
@@ -47,7 +47,7 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
             [1, 500].map(|it| decided(it, "matchedRules", json!([1]))).concat(),
         ),
         ("no element `setp`; did you mean step?", never(json!([{"elementId": "setp"}]))),
-        ("no element `to-step`", never(json!([{"elementId": "to-step"}]))),
+        ("no element `start-step`", never(json!([{"elementId": "start-step"}]))),
         ("step 2, line 1: the assertion has nothing", never(json!([]))),
         ("no message `m`", asserted("PROCESS_INSTANCE_MESSAGE_SUBSCRIPTION", message)),
         ("`varaibles` is ignored", asserted("VARIABLES", json!({"varaibles": {"a": 1}}))),
@@ -103,34 +103,32 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
 fn a_path_that_depends_on_the_order_of_conditions_is_a_warning() {
     let folder = Folder::new();
     let write = |kind, conditions: [&str; 2]| {
-        let [first, last] = conditions.map(|feel| {
-            format!(r#"sourceRef="step" targetRef="end"><conditionExpression>={feel}</conditionExpression></sequenceFlow>"#)
-        });
-        let flows = format!(r#"{first}<sequenceFlow id="last" {last}"#);
-        let xml = model("p", kind, "").replace(r#"sourceRef="step" targetRef="end"/>"#, &flows);
-        folder.write("p.bpmn", &xml)
+        let [first, last] = conditions.map(|feel| when("step", "end", &format!("={feel}")));
+        let choice = [gateway(kind, "step"), first, last.replace("step-end", "last")].concat();
+        let body = [start("start"), flows("start>step"), choice, end("end")];
+        folder.write("p.bpmn", &process("p", &body.concat()))
     };
     folder.write("p.json", &case("starts", &[create("p")]));
     for (kind, conditions, option, warns, missed) in [
-        ("exclusiveGateway", ["true", "true"], "--camunda=8.8", true, json!(["to-end"])),
+        ("exclusive", ["true", "true"], "--camunda=8.8", true, json!(["step-end"])),
         (
-            "exclusiveGateway",
+            "exclusive",
             ["true", "true"],
             "--set=broker.conditions_in_file_order=true",
             true,
             json!(["last"]),
         ),
-        ("exclusiveGateway", ["null", "true"], "--camunda=8.8", true, json!(["to-end"])),
-        ("exclusiveGateway", ["null", "true"], "--camunda=8.6", false, json!(["to-end"])),
-        ("exclusiveGateway", ["true", "false"], "--camunda=8.8", false, json!(["last"])),
-        ("inclusiveGateway", ["true", "true"], "--camunda=8.8", false, json!([])),
+        ("exclusive", ["null", "true"], "--camunda=8.8", true, json!(["step-end"])),
+        ("exclusive", ["null", "true"], "--camunda=8.6", false, json!(["step-end"])),
+        ("exclusive", ["true", "false"], "--camunda=8.8", false, json!(["last"])),
+        ("inclusive", ["true", "true"], "--camunda=8.8", false, json!([])),
     ] {
         write(kind, conditions);
         let (_, all) = report(folder.path(), &[option]);
         assert_eq!(all.to_string().contains("decided the path at `step`"), warns, "{all:#}");
         assert_eq!(all["coverage"]["models"][0]["flows"]["missed"], missed, "{all:#}");
     }
-    let file = write("exclusiveGateway", ["true", "true"]);
+    let file = write("exclusive", ["true", "true"]);
     let mut command = test_in(folder.path(), &["--strict", "--"]);
     let (code, _, err) =
         run(command.arg(beegate().get_program()).args(["run", &file, "--timeout", "90s"]));
@@ -147,6 +145,6 @@ fn what_check_refuses_is_a_warning() {
     folder.write("p.json", &case("starts", &[create("p")]));
     for arguments in [&[][..], &["--", "true"]] {
         let (_, out, err) = run(&mut test_in(folder.path(), arguments));
-        assert_has(&(out + &err), &["warning: p.bpmn:6: the connector's", "q.bpmn was rejected"]);
+        assert_has(&(out + &err), &["warning: p.bpmn:7: the connector's", "q.bpmn was rejected"]);
     }
 }

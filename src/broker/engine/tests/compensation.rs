@@ -4,15 +4,14 @@ use serde_json::json;
 
 use super::harness::Cluster;
 use super::models::{
-    ad_hoc, associations_last, definitions, end, event_sub_process, flows, for_each, gateway,
-    on_timer, repeated, start, sub_process, task, throw, throwing_end, when,
+    ad_hoc, associations_last, end, event_sub_process, flows, for_each, gateway, on_timer, process,
+    repeated, start, sub_process, task, throw, throwing_end, when,
 };
 
 pub const ALL: &str = "<bpmn:compensateEventDefinition/>";
 
 fn model(body: &[String]) -> String {
-    let body = associations_last(&body.concat());
-    definitions(&format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#))
+    process("p", &associations_last(&body.concat()))
 }
 
 /// A service task with a compensation handler.

@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, done, json as to_json, rejected};
 use super::models::{
-    boundary, catch, end, event_sub_process, flows, for_each, process, repeated, start,
-    sub_process, task,
+    boundary, catch, end, event_sub_process, flows, for_each, on_condition, process, repeated,
+    start, sub_process, task, triggered_start,
 };
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
@@ -69,14 +69,8 @@ fn a_condition_is_checked_when_its_variables_change() {
 #[test]
 fn conditional_start_events_are_evaluated_on_request() {
     let mut cluster = Cluster::new(2);
-    let on = |id: &str, condition: &str| {
-        format!(
-            r#"<bpmn:startEvent id="{id}"><bpmn:conditionalEventDefinition><bpmn:condition>{condition}
-            </bpmn:condition></bpmn:conditionalEventDefinition></bpmn:startEvent>"#
-        )
-    };
-    let body =
-        [on("low", "=x &lt; 5"), on("odd", "=odd(x)"), task("t", "t"), flows("low>t, odd>t")];
+    let on = |id, condition| triggered_start(id, &on_condition(condition));
+    let body = [on("low", "=x < 5"), on("odd", "=odd(x)"), task("t", "t"), flows("low>t, odd>t")];
     let deployed = cluster.deploy(&process("p", &body.concat()));
     cluster.deploy_as(
         "q.bpmn",

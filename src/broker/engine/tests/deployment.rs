@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::harness::{Cluster, creation, deployment, done, rejected};
-use super::models::{end, flows, one_task, process, start};
+use super::models::{end, flows, one_task, process, start, triggered_start};
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::{
@@ -157,7 +157,7 @@ fn deployment_rejections_match_the_recordings() {
 fn a_timer_start_event_that_cannot_be_evaluated_is_refused() {
     let mut cluster = Cluster::new(1);
     let timer = super::models::on_timer("timeDate", "tomorrow");
-    let event = format!(r#"<bpmn:startEvent id="s">{timer}</bpmn:startEvent>"#);
+    let event = triggered_start("s", &timer);
     let model = process("p", &[event, end("e"), flows("s>e")].concat());
     let response = deploy(&mut cluster, &[("p.bpmn", &model)]);
     let (kind, reason) = rejected(&response);

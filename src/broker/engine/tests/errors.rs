@@ -4,14 +4,13 @@ use serde_json::json;
 
 use super::harness::{Cluster, done, json as to_json, rejected};
 use super::models::{
-    boundary, definitions, end, error, flows, io, on_error, start, sub_process, task,
+    boundary, end, error, flows, io, on_error, process_with, start, sub_process, task,
 };
 use beegate_model::RejectionType;
 use beegate_wire::record::JobRecord;
 
 fn model(body: &str) -> String {
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(&[error("E1"), error("E2"), process].concat())
+    process_with("p", body, &(error("E1") + &error("E2")))
 }
 
 #[test]

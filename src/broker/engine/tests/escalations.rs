@@ -4,16 +4,14 @@ use serde_json::json;
 
 use super::harness::Cluster;
 use super::models::{
-    boundary, definitions, end, escalation, event_sub_process, flows, on_escalation, start,
+    boundary, end, escalation, event_sub_process, flows, on_escalation, process_with, start,
     sub_process, task, throw, throwing_end,
 };
 
 const ANY: &str = "<bpmn:escalationEventDefinition/>";
 
 fn model(body: &[String]) -> String {
-    let body = body.concat();
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(&[escalation("late"), escalation("other"), process].concat())
+    process_with("p", &body.concat(), &(escalation("late") + &escalation("other")))
 }
 
 fn around(interrupting: bool, code: &str) -> String {

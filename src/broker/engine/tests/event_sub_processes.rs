@@ -4,14 +4,13 @@ use serde_json::json;
 
 use super::harness::{Cluster, json as to_json};
 use super::models::{
-    boundary, catch, definitions, element, end, error, event_sub_process, flows, message, on_error,
-    on_message, on_timer, start, sub_process, task, throwing_end,
+    boundary, catch, element, end, error, event_sub_process, flows, message, on_error, on_message,
+    on_timer, process_with, start, sub_process, task, throwing_end,
 };
 
 fn model(body: &[String]) -> String {
-    let body = body.concat();
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(&[message("paid", "=id"), message("stop", "=id"), error("E1"), process].concat())
+    let beside = [message("paid", "=id"), message("stop", "=id"), error("E1")];
+    process_with("p", &body.concat(), &beside.concat())
 }
 
 fn handler(id: &str, interrupting: bool, definition: &str) -> String {

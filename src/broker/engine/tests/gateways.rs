@@ -164,21 +164,17 @@ fn an_inclusive_gateway_takes_every_flow_that_holds() {
     cluster.take(1, "c");
 }
 
-fn inclusive(id: &str) -> String {
-    format!(r#"<bpmn:inclusiveGateway id="{id}"/>"#)
-}
-
 #[test]
 fn an_inclusive_join_waits_for_tokens_that_can_still_arrive() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
-        inclusive("split"),
+        gateway("inclusive", "split"),
         task("a", "a"),
         task("b", "b"),
         task("b2", "b2"),
         task("c", "c"),
-        inclusive("join"),
+        gateway("inclusive", "join"),
         task("after", "after"),
         flows("s>split, a>join, b>b2>join, c>join, join>after"),
         when("split", "a", "=list contains(take, \"a\")"),
@@ -211,7 +207,7 @@ fn an_inclusive_join_counts_paths_over_boundary_events() {
         task("b", "b"),
         boundary("late", "b", false, &on_timer("timeDuration", "PT1M")),
         task("c", "c"),
-        inclusive("join"),
+        gateway("inclusive", "join"),
         task("after", "after"),
         end("e"),
         flows("s>fork>a>join>after, fork>b>e, late>c>join"),
@@ -234,8 +230,8 @@ fn inclusive_joins_that_wait_for_each_other_do_not_deadlock() {
     let body = [
         start("s"),
         gateway("parallel", "fork"),
-        inclusive("x"),
-        inclusive("y"),
+        gateway("inclusive", "x"),
+        gateway("inclusive", "y"),
         gateway("exclusive", "xe"),
         gateway("exclusive", "ye"),
         end("e"),

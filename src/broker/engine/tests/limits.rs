@@ -4,7 +4,9 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::harness::{Cluster, creation, rejected};
-use super::models::{element, end, flows, gateway, on_timer, one_task, process, start, task};
+use super::models::{
+    element, end, flows, gateway, on_timer, one_task, process, start, task, triggered_start,
+};
 use crate::{Access, CommandInput, Input, RequestId, Response};
 use beegate_model::{CommandKind, ErrorCode, Key, RejectionType, ValueType};
 
@@ -204,7 +206,7 @@ fn the_elements_of_a_process_instance_are_limited() {
 fn a_repeating_timer_pauses_at_the_limit() {
     let mut cluster = Cluster::configured(1, |config| config.max_instance_elements = 10);
     let every = |kind: &str| on_timer("timeCycle", kind);
-    let begin = format!(r#"<bpmn:startEvent id="s">{}</bpmn:startEvent>"#, every("R/PT0.001S"));
+    let begin = triggered_start("s", &every("R/PT0.001S"));
     cluster.deploy(&process("p", &[begin, task("t", "work"), flows("s>t")].concat()));
     cluster.advance(30_000);
     assert_eq!((cluster.running(), cluster.incidents(1).len()), (10, 1));

@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, Network, done, json as to_json, rejected};
 use super::models::{
-    boundary, catch, definitions, end, flows, message, on_message, start, sub_process, task,
+    boundary, catch, definitions, end, executable, flows, message, on_message, process_with, start,
+    start_message, sub_process, task, triggered_start,
 };
 use crate::{Response, partition_of_correlation_key};
 use beegate_model::{CommandKind, Key, PartitionId, RejectionType, Release};
@@ -12,8 +13,7 @@ use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, ProcessInsta
 
 fn waiting() -> String {
     let body = [start("s"), catch("c", &on_message("paid")), end("e"), flows("s>c>e")].concat();
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(&(message("paid", "=order") + &process))
+    process_with("p", &body, &message("paid", "=order"))
 }
 
 /// A key whose partition is `wanted` of `partitions`.
@@ -280,8 +280,7 @@ fn boundary_messages_are_interrupting_or_not() {
             flows("s>t>e, b>after"),
         ]
         .concat();
-        let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-        definitions(&(message("paid", "=order") + &process))
+        process_with("p", &body, &message("paid", "=order"))
     };
     let mut cluster = Cluster::new(2);
     let key = key_for(2, 2);
@@ -317,9 +316,8 @@ fn an_event_based_gateway_continues_with_the_first_event() {
         flows("s>g>m>by-message, g>t>by-timer"),
     ]
     .concat();
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
     let mut cluster = Cluster::new(1);
-    cluster.deploy(&definitions(&(message("paid", "=order") + &process)));
+    cluster.deploy(&process_with("p", &body, &message("paid", "=order")));
     cluster.create(1, "p", json!({"order": "a"}));
     cluster.publish(1, "paid", "a", 0, json!({"n": 1}));
     let (job, record) = cluster.take(1, "by-message");
@@ -345,7 +343,7 @@ fn with_a_release_the_last_flow_wins_among_buffered_messages() {
         flows("s>g>m>first, g>n>last"),
     ]
     .concat();
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
+    let process = executable("p", &body);
     let outgoing = "><bpmn:outgoing>g-m</bpmn:outgoing><bpmn:outgoing>g-n</bpmn:outgoing>";
     let process =
         process.replace(r#"id="g"/>"#, &format!(r#"id="g"{outgoing}</bpmn:eventBasedGateway>"#));
@@ -361,15 +359,8 @@ fn with_a_release_the_last_flow_wins_among_buffered_messages() {
 }
 
 fn started_by_message() -> String {
-    let body = [
-        format!(r#"<bpmn:startEvent id="s">{}</bpmn:startEvent>"#, on_message("order")),
-        task("t", "work"),
-        flows("s>t"),
-    ]
-    .concat();
-    let message = r#"<bpmn:message id="order-id" name="order"/>"#;
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(&(message.to_owned() + &process))
+    let body = [triggered_start("s", &on_message("order")), task("t", "work"), flows("s>t")];
+    process_with("p", &body.concat(), &start_message("order"))
 }
 
 #[test]
@@ -420,9 +411,8 @@ fn a_message_is_not_correlated_to_a_finished_sub_process() {
         flows("s>sub, b>after"),
     ]
     .concat();
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
     let mut cluster = Cluster::new(1);
-    cluster.deploy(&definitions(&(message("paid", "=order") + &process)));
+    cluster.deploy(&process_with("p", &body, &message("paid", "=order")));
     cluster.create(1, "p", json!({"order": "a"}));
     cluster.advance(1_000);
     assert_eq!(cluster.engines[0].observe().message_subscriptions, 0);

@@ -24,12 +24,7 @@ const COLLECT: &str = r#"inputElement="item" outputCollection="results" outputEl
 
 /// A process with one multi-instance activity.
 fn process(activity: &str, marker: &str, more: &str) -> String {
-    let marked = activity.replacen(
-        "</bpmn:extensionElements>",
-        &format!("</bpmn:extensionElements>{marker}"),
-        1,
-    );
-    let body = [start("s"), marked, end("e"), flows("s>t>e"), more.to_owned()];
+    let body = [start("s"), repeated(activity, marker), end("e"), flows("s>t>e"), more.to_owned()];
     process_with("p", &body.concat(), &[error("E"), message("stop", "=key")].concat())
 }
 

@@ -10,8 +10,8 @@ use serde_json::json;
 use super::harness::{Cluster, Network, creation, document, partition_of};
 use super::models::{
     boundary, catch, choice, definitions, element, end, error, escalation, event_sub_process,
-    flows, gateway, message, on_error, on_escalation, on_message, on_signal, on_timer, signal,
-    start, sub_process, task, throwing_end, when,
+    executable, flows, gateway, message, on_error, on_escalation, on_message, on_signal, on_timer,
+    signal, start, sub_process, task, throwing_end, when,
 };
 use crate::{Access, CommandInput, Input, RequestId};
 use beegate_model::{CommandKind, Key, ValueType};
@@ -73,8 +73,7 @@ fn everything() -> String {
         flows("g>g-message>join2, g>g-timer>join2, join2>join>e"),
         r#"<bpmn:association id="handler" sourceRef="undo" targetRef="undo-work"/>"#.to_owned(),
     ];
-    let process =
-        format!(r#"<bpmn:process id="p" isExecutable="true">{}</bpmn:process>"#, body.concat());
+    let process = executable("p", &body.concat());
     let parts = [
         message("paid", "=key"),
         message("stop", "=key"),
@@ -99,7 +98,7 @@ fn child() -> String {
         element("userTask", "cu", "<zeebe:userTask/>"),
         flows("cs>ct>cu"),
     ];
-    format!(r#"<bpmn:process id="child" isExecutable="true">{}</bpmn:process>"#, body.concat())
+    executable("child", &body.concat())
 }
 
 #[derive(Clone, Debug)]

@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, json as shown};
 use super::models::{
-    ad_hoc, associations_last, boundary, catch, definitions, element, end, error, escalation,
-    event_sub_process, flows, for_each, gateway, message, on_error, on_escalation, on_message,
-    on_signal, on_timer, signal, start, sub_process, task, throw, throwing_end, when,
+    ad_hoc, associations_last, boundary, catch, element, end, error, escalation, event_sub_process,
+    flows, for_each, gateway, message, on_error, on_escalation, on_message, on_signal, on_timer,
+    process_with, signal, start, sub_process, task, throw, throwing_end, when,
 };
 use crate::state::{ElementInstance, State};
 use beegate_model::{CommandKind, Key};
@@ -282,11 +282,8 @@ fn model(block: &Block) -> String {
     let mut body = start("s") + &end("e");
     let (first, last) = Writer::default().write(block, &mut body);
     body.push_str(&flows(&format!("s>{first}, {last}>e")));
-    let body = associations_last(&body);
-    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(
-        &[message("paid", "=key"), signal("go"), error("E1"), escalation("late"), process].concat(),
-    )
+    let beside = [message("paid", "=key"), signal("go"), error("E1"), escalation("late")];
+    process_with("p", &associations_last(&body), &beside.concat())
 }
 
 /// Whether an element instance waits for something identifiable.

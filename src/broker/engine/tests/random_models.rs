@@ -7,7 +7,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, deployment, done};
 use super::models::{
-    boundary, definitions, element, end, event_sub_process, flows, gateway, on_timer, start, when,
+    boundary, definitions, element, end, event_sub_process, executable, flows, gateway, on_timer,
+    start, when,
 };
 use beegate_model::{CommandKind, Key};
 use beegate_wire::record::{DeploymentRecord, UserTaskRecord};
@@ -89,8 +90,7 @@ impl Author {
     }
 
     fn process(&mut self, id: &str, blocks: &[Block]) -> String {
-        let body = self.scope(blocks);
-        format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#)
+        executable(id, &self.scope(blocks))
     }
 
     /// The content of a scope: the blocks between a start and an end event.

@@ -4,16 +4,14 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, json as to_json};
 use super::models::{
-    boundary, catch, definitions, end, event_sub_process, flows, gateway, io, on_signal, on_timer,
-    signal, start, task, throw,
+    boundary, catch, end, event_sub_process, flows, gateway, io, on_signal, on_timer, process_with,
+    signal, start, task, throw, triggered_start,
 };
 use beegate_model::{CommandKind, Key};
 use beegate_wire::record::SignalRecord;
 
 fn model(id: &str, body: &[String]) -> String {
-    let body = body.concat();
-    let process = format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#);
-    definitions(&[signal("go"), process].concat())
+    process_with(id, &body.concat(), &signal("go"))
 }
 
 fn broadcast(cluster: &mut Cluster, partition: u16, name: &str, variables: serde_json::Value) {
@@ -44,7 +42,7 @@ fn a_signal_reaches_all_instances_on_all_partitions() {
 fn it_starts_one_instance_of_the_newest_version() {
     let mut cluster = Cluster::new(3);
     let started = |job: &str| {
-        let begin = format!(r#"<bpmn:startEvent id="s">{}</bpmn:startEvent>"#, on_signal("go"));
+        let begin = triggered_start("s", &on_signal("go"));
         model("p", &[begin, task("t", job), flows("s>t")])
     };
     cluster.deploy(&started("old"));

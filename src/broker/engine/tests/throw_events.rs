@@ -3,14 +3,13 @@
 use serde_json::json;
 
 use super::harness::Cluster;
-use super::models::{catch, definitions, end, flows, start, task, throw, throwing_end};
+use super::models::{catch, end, flows, process, start, task, throw, throwing_end};
 
 const JOB: &str = r#"<bpmn:extensionElements><zeebe:taskDefinition type="send"/></bpmn:extensionElements><bpmn:messageEventDefinition/>"#;
 const LINK: &str = r#"<bpmn:linkEventDefinition name="on"/>"#;
 
 fn model(body: &[String]) -> String {
-    let body = body.concat();
-    definitions(&format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#))
+    process("p", &body.concat())
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::harness::{Cluster, START, rejected};
-use super::models::{boundary, catch, end, flows, on_timer, process, start, task};
+use super::models::{boundary, catch, end, flows, on_timer, process, start, task, triggered_start};
 use beegate_model::{CommandKind, Key, Millis, RejectionType};
 use beegate_wire::record::{ClockRecord, ProcessInstanceRecord};
 
@@ -106,7 +106,7 @@ fn a_timer_start_event_starts_instances_of_the_newest_version_on_one_partition()
     let mut cluster = Cluster::new(3);
     let model = |job: &str| {
         let timer = on_timer("timeCycle", "R/PT10S");
-        let event = format!(r#"<bpmn:startEvent id="s">{timer}</bpmn:startEvent>"#);
+        let event = triggered_start("s", &timer);
         process("p", &[event, task("t", job), flows("s>t")].concat())
     };
     cluster.deploy(&model("old"));
@@ -148,7 +148,7 @@ fn a_pinned_clock_does_not_advance_and_can_be_moved() {
 fn a_cron_expression_repeats_by_the_calendar() {
     let mut cluster = Cluster::new(1);
     let timer = on_timer("timeCycle", "0 0 9 * * MON-FRI");
-    let event = format!(r#"<bpmn:startEvent id="s">{timer}</bpmn:startEvent>"#);
+    let event = triggered_start("s", &timer);
     cluster.deploy(&process("p", &[event, task("t", "work"), flows("s>t")].concat()));
     // The first day is a Friday, 8 o'clock.
     cluster.advance(7 * 24 * 3_600_000);

@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, deployment, rejected};
 use super::models::{
-    catch, element, end, error, flows, gateway, io, mapped_task, message, on_error, on_message,
-    on_timer, process, process_with, start, task,
+    catch, element, end, error, flows, gateway, io, mapped_task, message, on_condition, on_error,
+    on_message, on_timer, process, process_with, start, task, triggered_start,
 };
 use crate::Response;
 use beegate_model::{CommandKind, Key, Release};
@@ -19,12 +19,6 @@ fn assert_only_loads(body: &str, expected: &str) {
     let reason = rejected(&response).1;
     assert!(reason.contains(expected), "{reason}");
     beegate_bpmn::load(xml.as_bytes()).expect(expected);
-}
-
-fn condition(text: &str) -> String {
-    format!(
-        r#"<bpmn:conditionalEventDefinition><bpmn:condition xsi:type="bpmn:tFormalExpression">{text}</bpmn:condition></bpmn:conditionalEventDefinition>"#
-    )
 }
 
 #[test]
@@ -68,8 +62,7 @@ fn invalid_extensions_are_rejected() {
 
 #[test]
 fn invalid_events_are_rejected() {
-    let by_message =
-        |id| format!(r#"<bpmn:startEvent id="{id}">{}</bpmn:startEvent>"#, on_message("m"));
+    let by_message = |id| triggered_start(id, &on_message("m"));
     let both = [by_message("a"), by_message("b")].concat();
     assert_only_loads(&both, "with the same name 'm'");
     assert_only_loads(&both, "referred by more than one start event");
@@ -77,7 +70,7 @@ fn invalid_events_are_rejected() {
     let throwing = element("endEvent", "e", listener);
     let throwing = throwing.replace("</bpmn:endEvent>", &(on_error("E") + "</bpmn:endEvent>"));
     assert_only_loads(&[start("s"), throwing, flows("s>e")].concat(), "[error] end events");
-    let same = [catch("a", &condition("=x")), catch("b", &condition("=x"))].concat();
+    let same = [catch("a", &on_condition("=x")), catch("b", &on_condition("=x"))].concat();
     let body = [start("s"), gateway("eventBased", "g"), same, flows("s>g>a, g>b")];
     assert_only_loads(&body.concat(), "the same condition expression");
 }
@@ -87,7 +80,7 @@ fn a_condition_can_follow_an_event_based_gateway() {
     let body = [
         start("s"),
         gateway("eventBased", "g"),
-        catch("ready", &condition("=x = 1")),
+        catch("ready", &on_condition("=x = 1")),
         catch("late", &on_timer("timeDuration", "PT1H")),
         task("t", "work"),
         end("e"),

@@ -10,22 +10,14 @@ use beegate_wire::record::{
     JobRecord, JobResult, MessageRecord, ProcessInstanceCreationRecord, Record as _,
     UserTaskRecord, property_bytes, with_properties,
 };
+use harness::models::{
+    call_activity, end, flows, on_message, process, process_with, start, start_message,
+    sub_process, triggered_start, user_task,
+};
 
 /// A process whose start event is followed by `element`, which has the id `<id>-step`.
 pub fn model(id: &str, element: &str) -> String {
-    format!(
-        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" id="d" targetNamespace="n"
-        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="{id}" isExecutable="true">
-        <startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="{id}-step"/>{element}
-        </process></definitions>"#
-    )
-}
-
-pub fn call(id: &str, called: &str) -> String {
-    format!(
-        r#"<callActivity id="{id}"><extensionElements><zeebe:calledElement processId="{called}"/>
-        </extensionElements></callActivity>"#
-    )
+    process(id, &[&start("s"), element, &flows(&format!("s>{id}-step"))].concat())
 }
 
 pub fn key(item: &Json, name: &str) -> Key {
@@ -53,11 +45,9 @@ impl Fixture {
 #[tokio::test]
 async fn an_incident_marks_everything_that_it_blocks() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy(&model("middle", &call("middle-step", "order")));
-    let inside = r#"<startEvent id="in"/><sequenceFlow id="g" sourceRef="in" targetRef="call"/>"#;
-    let around =
-        format!(r#"<subProcess id="top-step">{inside}{}</subProcess>"#, call("call", "middle"));
-    fixture.deploy(&model("top", &around));
+    fixture.deploy(&model("middle", &call_activity("middle-step", "order")));
+    let inside = [start("in"), call_activity("call", "middle"), flows("in>call")].concat();
+    fixture.deploy(&model("top", &sub_process("top-step", &inside)));
     fixture.start_tagged("top", "o-1");
     fixture.fail_jobs("Expected an answer, but got none").await;
     fixture.start_tagged("top", "o-2");
@@ -113,12 +103,11 @@ async fn an_incident_marks_everything_that_it_blocks() {
 #[tokio::test]
 async fn a_user_task_is_found_by_its_tags_lists_dates_and_pending_change() {
     let mut fixture = Fixture::new(10);
-    let task = r#"<userTask id="ask-step"><extensionElements><zeebe:userTask/>
-        <zeebe:assignmentDefinition candidateGroups='=if order = "none" then [] else ["hr", order]'/>
+    let extensions = r#"<zeebe:assignmentDefinition candidateGroups='=if order = "none" then [] else ["hr", order]'/>
         <zeebe:taskSchedule dueDate='=date and time("2030-01-01T17:00:00@Europe/Berlin")'/>
         <zeebe:taskListeners><zeebe:taskListener eventType="completing" type="check"/>
-        </zeebe:taskListeners></extensionElements></userTask>"#;
-    fixture.deploy(&model("ask", task));
+        </zeebe:taskListeners>"#;
+    fixture.deploy(&model("ask", &user_task("ask-step", extensions)));
     fixture.start_tagged("ask", "it");
     fixture.start_tagged("ask", "none");
     let all = json!({"tags": ["vip"], "dueDate": "2030-01-01T16:00:00Z", "state": "CREATED"});
@@ -167,11 +156,8 @@ async fn only_a_shortened_value_is_marked_as_truncated() {
 #[tokio::test]
 async fn a_message_that_starts_an_instance_is_a_correlation() {
     let mut fixture = Fixture::new(10);
-    let start = r#"<startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent>"#;
-    let process = model("mail", r#"<endEvent id="mail-step"/>"#)
-        .replace(r#"<startEvent id="s"/>"#, start)
-        .replace("<process ", r#"<message id="m" name="letter"/><process "#);
-    fixture.deploy(&process);
+    let body = [triggered_start("s", &on_message("letter")), end("e"), flows("s>e")].concat();
+    fixture.deploy(&process_with("mail", &body, &start_message("letter")));
     let (name, correlation_key) = ("letter".to_owned(), "k".to_owned());
     let message = MessageRecord { name, correlation_key, ..MessageRecord::default() };
     fixture.command(CommandKind::PublishMessage, Key::NONE, message.to_bytes());

@@ -7,6 +7,7 @@ use futures::future::join_all;
 
 use super::*;
 use crate::search::readers::{CONNECTIONS, FOR_LOOKUPS};
+use harness::models::call_activity;
 
 /// A query that never ends by itself.
 const ENDLESS: &str =
@@ -197,21 +198,15 @@ fn a_database_error_shows_no_sql() {
     assert_eq!(response, ApiResponse::Problem(500, "INTERNAL", detail.to_owned()));
 }
 
-const CALLER: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
- xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="caller" isExecutable="true"><startEvent id="s"/>
- <parallelGateway id="f"/><sequenceFlow id="f0" sourceRef="s" targetRef="f"/>
- <sequenceFlow id="f1" sourceRef="f" targetRef="a"/><sequenceFlow id="f2" sourceRef="f" targetRef="b"/>
- <callActivity id="a"><extensionElements><zeebe:calledElement processId="order"/></extensionElements></callActivity>
- <callActivity id="b"><extensionElements><zeebe:calledElement processId="all"/></extensionElements></callActivity>
- </process></definitions>"#;
-
 /// This many versions of a process, and instances with incidents and waits of every kind.
 async fn filled(size: usize) -> Fixture {
     let mut fixture = Fixture::new(10_000);
-    fixture.deploy(waits::MODEL);
-    fixture.deploy(CALLER);
+    fixture.deploy(&waits::model());
+    let calls = call_activity("a", "order") + &call_activity("b", "all");
+    let body = [start("s"), gateway("parallel", "f"), calls, flows("s>f>a, f>b")];
+    fixture.deploy(&process("caller", &body.concat()));
     for number in 0..size {
-        fixture.deploy(&format!("{PROCESS}<!-- {number} -->"));
+        fixture.deploy(&format!("{}<!-- {number} -->", order()));
         let record = ProcessInstanceCreationRecord {
             bpmn_process_id: "caller".to_owned(),
             variables: document("order", &format!("o-{number}")),

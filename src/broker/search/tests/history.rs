@@ -2,10 +2,7 @@
 
 use super::*;
 use beegate_wire::record::DecisionEvaluationRecord;
-
-const ECHO: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="g"
-    name="G" namespace="n"><decision id="echo" name="Echo"><literalExpression><text>x</text>
-    </literalExpression></decision></definitions>"#;
+use harness::models::literal_decision;
 
 impl Fixture {
     fn evaluation(&mut self, value: &str) -> Vec<beegate_engine::Record> {
@@ -21,7 +18,7 @@ impl Fixture {
 #[tokio::test]
 async fn only_the_newest_evaluations_and_job_failures_stay() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", ECHO);
+    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", &literal_decision("echo", "x"));
     fixture.create("o-1");
     let job = fixture.items("jobs/search", json!({})).await.remove(0);
     let job = combinations::key(&job, "jobKey");
@@ -44,7 +41,7 @@ async fn only_the_newest_evaluations_and_job_failures_stay() {
 async fn old_evaluations_make_room_for_an_instance_that_has_just_ended() {
     let mut fixture = Fixture::new(1_000);
     fixture.search = Search::open(None, Retention { finished: 1_000, bytes: 2 << 20 }).unwrap();
-    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", ECHO);
+    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", &literal_decision("echo", "x"));
     fixture.create("o-1");
     let instance = fixture.items("process-instances/search", json!({})).await.remove(0);
     let large = "x".repeat(100_000);

@@ -14,6 +14,7 @@ use crate::search::row::{PendingRows, Row};
 use crate::search::tables::JOBS;
 use crate::search::writer::{Shared, Task, Write, Writer};
 use beegate_engine::{Change, Record};
+use harness::models::{collecting, end, repeated};
 
 /// What the writer did.
 #[derive(Debug, Default)]
@@ -56,12 +57,7 @@ fn empty() -> Connection {
 /// Runs an instance to its end, completing its jobs. Returns the records of each input.
 fn run(body: &str) -> Vec<Vec<Record>> {
     let mut fixture = Fixture::new(1);
-    fixture.deploy(&format!(
-        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
-        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="p" isExecutable="true">
-        <startEvent id="start"/><sequenceFlow id="in" sourceRef="start" targetRef="a"/>{body}
-        </process></definitions>"#
-    ));
+    fixture.deploy(&process("p", &[&start("start"), body, &flows("start>a")].concat()));
     let bpmn_process_id = "p".to_owned();
     let creation = ProcessInstanceCreationRecord { bpmn_process_id, ..Default::default() };
     let kind = CommandKind::CreateProcessInstance;
@@ -86,26 +82,22 @@ fn run(body: &str) -> Vec<Vec<Record>> {
 
 /// A job for each of this many items, with an output collection.
 fn jobs(count: usize) -> Vec<Vec<Record>> {
-    run(&format!(
-        r#"<serviceTask id="a"><extensionElements><zeebe:taskDefinition type="a"/></extensionElements>
-        <multiInstanceLoopCharacteristics isSequential="true"><extensionElements>
-        <zeebe:loopCharacteristics inputCollection="=for i in 1..{count} return i"
-          outputCollection="outputs" outputElement="=1"/>
-        </extensionElements></multiInstanceLoopCharacteristics></serviceTask>"#
-    ))
+    let items = format!("for i in 1..{count} return i");
+    // Without an input element, the only variable of a task is its `loopCounter`.
+    let each = collecting(&items, true, "outputs", "1").replace(r#" inputElement="item""#, "");
+    run(&repeated(&task("a", "a"), &each))
 }
 
 /// A loop through a script task and a gateway.
 fn turns(count: usize) -> Vec<Vec<Record>> {
-    run(&format!(
-        r#"<scriptTask id="a"><extensionElements><zeebe:script resultVariable="i"
-          expression="=if i = null then 1 else i + 1"/></extensionElements></scriptTask>
-        <exclusiveGateway id="split" default="out"/><endEvent id="end"/>
-        <sequenceFlow id="on" sourceRef="a" targetRef="split"/>
-        <sequenceFlow id="out" sourceRef="split" targetRef="end"/>
-        <sequenceFlow id="again" sourceRef="split" targetRef="a">
-        <conditionExpression>=i &lt; {count}</conditionExpression></sequenceFlow>"#
-    ))
+    let body = [
+        script_task("a", "if i = null then 1 else i + 1", "i"),
+        choice("split", "end"),
+        end("end"),
+        flows("a>split>end"),
+        when("split", "a", &format!("=i < {count}")),
+    ];
+    run(&body.concat())
 }
 
 #[test]
@@ -147,14 +139,17 @@ fn a_rejected_record_is_skipped_and_the_others_are_applied_once() {
     let database = open();
     prepare(&database).unwrap().unwrap();
     let reject = "CREATE TRIGGER reject BEFORE INSERT ON \"sequence-flows\" \
-        WHEN NEW.elementId = 'out' BEGIN SELECT RAISE(ABORT, 'rejected'); END";
+        WHEN NEW.elementId = 'split-end' BEGIN SELECT RAISE(ABORT, 'rejected'); END";
     database.execute_batch(reject).unwrap();
     index(database, 10, turns(4));
     let text = |sql| open().query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
     let history = "SELECT group_concat(value ORDER BY revision) FROM \"earlier-values\"";
     let flows = "SELECT group_concat(elementId ORDER BY elementId) FROM \"sequence-flows\"";
     let state = "SELECT state FROM \"process-instances\"";
-    assert_eq!([history, flows, state].map(text), ["1,2,3", "again,in,on", "COMPLETED"]);
+    assert_eq!(
+        [history, flows, state].map(text),
+        ["1,2,3", "a-split,split-a,start-a", "COMPLETED"]
+    );
 }
 
 #[test]

@@ -1,13 +1,9 @@
 //! Filters and statistics whose meaning goes beyond the comparison of a field. The expected values
 //! follow the SDKs' descriptions, and the queries of Camunda's two kinds of secondary storage.
 
-use super::combinations::{call, key, model};
+use super::combinations::{key, model};
 use super::*;
-
-/// A user task with the local variables `mine` and `order`.
-const TASK: &str = r#"<userTask id="ask-step"><extensionElements><zeebe:userTask/><zeebe:ioMapping>
-    <zeebe:input source="=1" target="mine"/><zeebe:input source="=2" target="order"/>
-    </zeebe:ioMapping></extensionElements></userTask>"#;
+use harness::models::{call_activity, for_each, io, repeated, user_task, with_name};
 
 impl Fixture {
     async fn count(&self, collection: &str, filter: Json) -> usize {
@@ -23,7 +19,8 @@ impl Fixture {
 #[tokio::test]
 async fn variables_are_found_in_every_scope_of_an_instance() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy(&model("ask", TASK));
+    let locals = io(&[("=1", "mine"), ("=2", "order")], &[]);
+    fixture.deploy(&model("ask", &user_task("ask-step", &locals)));
     fixture.start_tagged("ask", "root");
     for (collection, property, name, value, expected) in [
         ("user-tasks", "localVariables", "mine", "1", 1),
@@ -90,11 +87,8 @@ async fn a_job_keeps_its_retry_flag_and_its_instance_loses_it_with_the_recovery(
 #[tokio::test]
 async fn a_definition_counts_instances_and_an_instance_counts_elements() {
     let mut fixture = Fixture::new(10);
-    let task = r#"<userTask id="ask-step"><extensionElements><zeebe:userTask/></extensionElements>
-        <multiInstanceLoopCharacteristics><extensionElements>
-        <zeebe:loopCharacteristics inputCollection="=[1, 2, 3]"/></extensionElements>
-        </multiInstanceLoopCharacteristics></userTask>"#;
-    fixture.deploy(&model("ask", task));
+    let task = repeated(&user_task("ask-step", ""), &for_each("[1, 2, 3]", false));
+    fixture.deploy(&model("ask", &task));
     fixture.start_tagged("ask", "a");
     fixture.start_tagged("ask", "b");
     let first = fixture.matching("process-instances", json!({})).await.remove(0);
@@ -123,7 +117,7 @@ async fn a_definition_counts_instances_and_an_instance_counts_elements() {
 #[tokio::test]
 async fn only_a_called_instance_has_a_call_hierarchy() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy(&model("top", &call("top-step", "order")));
+    fixture.deploy(&model("top", &call_activity("top-step", "order")));
     fixture.start_tagged("top", "o-1");
     let instances = fixture.matching("process-instances", json!({})).await;
     for (instance, length) in instances.iter().zip([0, 2]) {
@@ -140,8 +134,7 @@ async fn only_a_called_instance_has_a_call_hierarchy() {
 async fn the_latest_version_is_the_highest_of_those_that_match() {
     let mut fixture = Fixture::new(10);
     for name in ["a", "a ", "b"] {
-        let named = format!("<bpmn:process id=\"order\" name=\"{name}\"");
-        fixture.deploy(&PROCESS.replace("<bpmn:process id=\"order\"", &named));
+        fixture.deploy(&with_name(&order(), "order", name));
     }
     for (body, expected) in [
         (json!({"filter": {"isLatestVersion": true}}), json!([4])),

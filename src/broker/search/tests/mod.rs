@@ -23,13 +23,14 @@ use super::schema::prepare;
 use super::*;
 use crate::rest::tests as rest;
 use crate::rest::{ApiRequest, ApiResponse};
-use crate::tests::process::{PROCESS, document};
+use crate::tests::process::{document, order, order_with};
 use beegate_engine::{Access, CommandInput, Engine, EngineConfig, Input, RequestId};
 use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis, PartitionId, Tenants};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, JobRecord,
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record as _,
 };
+use harness::models::{choice, flows, gateway, process, script_task, start, task, when};
 
 const ONE: PartitionId = PartitionId(1);
 
@@ -51,7 +52,7 @@ impl Fixture {
         let search = Search::open(None, keep(finished)).unwrap();
         let (engine, now) = (Engine::new(config), 1_800_000_000_000);
         let mut fixture = Self { engine, search, now, caller: None, tenants: None };
-        fixture.deploy(PROCESS);
+        fixture.deploy(&order());
         fixture
     }
 
@@ -337,31 +338,16 @@ fn all_sequence_flows_of_an_instance_are_listed() {
 #[tokio::test]
 async fn an_endless_loop_retains_only_its_newest_elements() {
     let mut fixture = Fixture::new(10);
-    let task = |id: &str, extension: &str| {
-        format!(
-            "<serviceTask id=\"{id}\"><extensionElements>{extension}</extensionElements></serviceTask>"
-        )
-    };
-    let script = "<scriptTask id=\"count\"><extensionElements><zeebe:script expression=\"=i + 1\" \
-        resultVariable=\"i\"/></extensionElements></scriptTask>";
-    let flow = |from: &str, to: &str, more: &str| {
-        format!(
-            "<sequenceFlow id=\"{from}-{to}\" sourceRef=\"{from}\" targetRef=\"{to}\">{more}</sequenceFlow>"
-        )
-    };
-    let again = "<conditionExpression>=i &lt; 600</conditionExpression>";
-    fixture.deploy(&format!(
-        "<definitions xmlns=\"http://www.omg.org/spec/BPMN/20100524/MODEL\" targetNamespace=\"t\" \
-         xmlns:zeebe=\"http://camunda.org/schema/zeebe/1.0\"><process id=\"loop\" isExecutable=\"true\">\
-         <startEvent id=\"start\"/><exclusiveGateway id=\"merge\"/>{script}\
-         <exclusiveGateway id=\"split\" default=\"split-last\"/>{}{}{}{}{}{}</process></definitions>",
-        task("last", "<zeebe:taskDefinition type=\"last\"/>"),
-        flow("start", "merge", ""),
-        flow("merge", "count", ""),
-        flow("count", "split", ""),
-        flow("split", "merge", again),
-        flow("split", "last", ""),
-    ));
+    let body = [
+        start("start"),
+        gateway("exclusive", "merge"),
+        script_task("count", "i + 1", "i"),
+        choice("split", "last"),
+        task("last", "last"),
+        flows("start>merge>count>split>last"),
+        when("split", "merge", "=i < 600"),
+    ];
+    fixture.deploy(&process("loop", &body.concat()));
     let record = ProcessInstanceCreationRecord {
         bpmn_process_id: "loop".to_owned(),
         variables: beegate_wire::record::Document::from_msgpack(b"\x81\xa1i\x00"[..].into())

@@ -5,23 +5,16 @@ use std::sync::Arc;
 use super::*;
 use beegate_engine::{Grant, GrantScope, Grants};
 use beegate_wire::record::MessageRecord;
+use harness::models::{call_activity, element, literal_decision};
 
 const READ_ORDERS: [&str; 3] = ["PROCESS_DEFINITION", "READ_PROCESS_INSTANCE", "order"];
-
-const DECISION: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/"
-    id="rates" name="Rates" namespace="test">
-  <decision id="rate" name="Rate"><literalExpression><text>1</text></literalExpression></decision>
-</definitions>"#;
 
 /// An instance of `order` that has evaluated `rate`, and waits for `payment` with the key `o-1`.
 fn waiting() -> Fixture {
     let decide = r#"<zeebe:calledDecision decisionId="rate" resultVariable="rate" />"#;
-    let process = PROCESS
-        .replace("serviceTask", "businessRuleTask")
-        .replace(r#"<zeebe:taskDefinition type="charge" />"#, decide);
     let mut fixture = Fixture::new(10);
-    fixture.deploy_file(DEFAULT_TENANT, "rates.dmn", DECISION);
-    fixture.deploy(&process);
+    fixture.deploy_file(DEFAULT_TENANT, "rate.dmn", &literal_decision("rate", "1"));
+    fixture.deploy(&order_with(&element("businessRuleTask", "charge", decide)));
     fixture.create("o-1");
     fixture
 }
@@ -79,13 +72,9 @@ async fn the_reason_of_a_message_describes_only_instances_that_the_caller_may_re
 
 #[tokio::test]
 async fn a_tree_has_only_the_called_instances_that_the_caller_may_read() {
-    let call = r#"<zeebe:calledElement processId="secret" />"#;
-    let caller = PROCESS
-        .replace("serviceTask", "callActivity")
-        .replace(r#"<zeebe:taskDefinition type="charge" />"#, call);
     let mut fixture = Fixture::new(10);
-    fixture.deploy(&PROCESS.replace(r#"process id="order""#, r#"process id="secret""#));
-    fixture.deploy(&caller);
+    fixture.deploy(&order().replace(r#"process id="order""#, r#"process id="secret""#));
+    fixture.deploy(&order_with(&call_activity("charge", "secret")));
     fixture.create("o-1");
     let filter = json!({"filter": {"processDefinitionId": "order"}});
     let instance = fixture.items("process-instances/search", filter).await.remove(0);

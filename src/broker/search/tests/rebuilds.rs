@@ -2,6 +2,7 @@
 
 use super::*;
 use beegate_wire::record::{MessageRecord, ResourceDeletionRecord};
+use harness::models::{on_message, process_with, start_message, triggered_start};
 
 #[tokio::test]
 async fn failed_jobs_and_deleted_definitions_keep_their_state() {
@@ -29,14 +30,14 @@ async fn failed_jobs_and_deleted_definitions_keep_their_state() {
     assert_eq!(states(&fixture).await, before);
 }
 
-const STARTED_BY_MESSAGE: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
- targetNamespace="t"><message id="m" name="go"/><process id="started" isExecutable="true">
- <startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent></process></definitions>"#;
+fn started_by_message() -> String {
+    process_with("started", &triggered_start("s", &on_message("go")), &start_message("go"))
+}
 
 #[tokio::test]
 async fn a_buffered_message_that_reached_an_instance_is_not_explained_as_missed() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy(STARTED_BY_MESSAGE);
+    fixture.deploy(&started_by_message());
     for name in ["go", "unknown"] {
         let message = MessageRecord {
             name: name.to_owned(),
@@ -56,7 +57,7 @@ async fn a_buffered_message_that_reached_an_instance_is_not_explained_as_missed(
 #[tokio::test]
 async fn an_upgrade_adds_the_subscriptions_of_start_events() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy(STARTED_BY_MESSAGE);
+    fixture.deploy(&started_by_message());
     fixture.engine.record_all(Millis(fixture.now));
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("search.db");

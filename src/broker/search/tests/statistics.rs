@@ -1,6 +1,7 @@
 //! Statistics over the records of a real engine.
 
 use super::*;
+use harness::models::with_name;
 
 const WINDOW: [&str; 2] = ["2027-01-15T08:00:00Z", "2027-01-16T00:00:00Z"];
 
@@ -16,10 +17,7 @@ async fn instances_are_counted_by_process_version_and_error() {
     fixture.create("o-1");
     fixture.create("o-2");
     fixture.fail_jobs("closed").await;
-    fixture.deploy(
-        &PROCESS
-            .replace("<bpmn:process id=\"order\"", "<bpmn:process id=\"order\" name=\"Orders\""),
-    );
+    fixture.deploy(&with_name(&order(), "order", "Orders"));
     fixture.create("o-3");
 
     let all = fixture.items("process-definitions/statistics/process-instances", json!({})).await;

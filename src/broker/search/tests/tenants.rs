@@ -1,11 +1,12 @@
 //! A caller who is restricted to some tenants sees nothing of the others.
 
 use super::*;
+use harness::models::{element, start};
 
 /// One process for each of two tenants, each with a failed instance.
 async fn two_tenants() -> Fixture {
     let mut fixture = Fixture::new(10);
-    fixture.deploy_for("a", PROCESS);
+    fixture.deploy_for("a", &order());
     fixture.create("o-1");
     fixture.create_for("a", "o-2");
     fixture.fail_jobs("closed").await;
@@ -81,9 +82,8 @@ async fn a_batch_operation_changes_only_granted_tenants() {
 
 #[tokio::test]
 async fn a_start_form_is_the_latest_of_the_tenant_of_its_process() {
-    let start = r#"<bpmn:startEvent id="start"><bpmn:extensionElements>
-        <zeebe:formDefinition formId="apply" /></bpmn:extensionElements></bpmn:startEvent>"#;
-    let process = PROCESS.replace(r#"<bpmn:startEvent id="start" />"#, start);
+    let with_form = element("startEvent", "start", r#"<zeebe:formDefinition formId="apply"/>"#);
+    let process = order().replace(&start("start"), &with_form);
     let mut fixture = Fixture::new(10);
     for (tenant, versions) in [("a", 2), ("b", 1), ("c", 0)] {
         fixture.deploy_for(tenant, &process);
@@ -123,7 +123,7 @@ async fn only_the_history_of_granted_tenants_can_be_deleted_with_a_process() {
 #[tokio::test]
 async fn latest_versions_are_ordered_by_tenant_and_an_assignee_of_two_counts_once() {
     let assigned = r#"<zeebe:userTask/><zeebe:assignmentDefinition assignee="ann"/>"#;
-    let process = super::waits::MODEL.replace("<zeebe:userTask/>", assigned);
+    let process = super::waits::model().replace("<zeebe:userTask/>", assigned);
     let mut fixture = Fixture::new(10);
     for tenant in ["b", "a"] {
         fixture.deploy_for(tenant, &process.replace(r#"id="all""#, r#"id="order""#));

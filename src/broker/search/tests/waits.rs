@@ -2,33 +2,33 @@
 
 use super::*;
 use beegate_wire::record::Document;
+use harness::models::{
+    boundary, catch, end, message, on_condition, on_signal, on_timer, process_with, receive_task,
+    signal, user_task,
+};
 
-pub const MODEL: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
- xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
- <process id="all" isExecutable="true"><startEvent id="s"/><parallelGateway id="f"/>
- <serviceTask id="job"><extensionElements><zeebe:taskDefinition type="work"/></extensionElements></serviceTask>
- <userTask id="person"><extensionElements><zeebe:userTask/>
-  <zeebe:taskSchedule dueDate="2027-02-01T00:00:00Z"/></extensionElements></userTask>
- <receiveTask id="message" messageRef="m"/>
- <intermediateCatchEvent id="timer"><timerEventDefinition><timeDuration>PT1M</timeDuration></timerEventDefinition>
- </intermediateCatchEvent>
- <intermediateCatchEvent id="signal"><signalEventDefinition signalRef="g"/></intermediateCatchEvent>
- <intermediateCatchEvent id="condition"><conditionalEventDefinition><condition>=x &gt; 1</condition>
- </conditionalEventDefinition></intermediateCatchEvent>
- <boundaryEvent id="late" attachedToRef="job"><timerEventDefinition><timeDuration>PT1H</timeDuration>
- </timerEventDefinition></boundaryEvent>
- <endEvent id="e"/><sequenceFlow id="f7" sourceRef="late" targetRef="e"/>
- <sequenceFlow id="f0" sourceRef="s" targetRef="f"/><sequenceFlow id="f1" sourceRef="f" targetRef="job"/>
- <sequenceFlow id="f2" sourceRef="f" targetRef="person"/><sequenceFlow id="f3" sourceRef="f" targetRef="message"/>
- <sequenceFlow id="f4" sourceRef="f" targetRef="timer"/><sequenceFlow id="f5" sourceRef="f" targetRef="signal"/>
- <sequenceFlow id="f6" sourceRef="f" targetRef="condition"/></process>
- <message id="m" name="paid"><extensionElements><zeebe:subscription correlationKey="=order"/></extensionElements>
- </message><signal id="g" name="go"/></definitions>"#;
+/// The process `all`, which waits in every way at once.
+pub fn model() -> String {
+    let body = [
+        start("s"),
+        gateway("parallel", "f"),
+        task("job", "work"),
+        user_task("person", r#"<zeebe:taskSchedule dueDate="2027-02-01T00:00:00Z"/>"#),
+        receive_task("message", "paid"),
+        catch("timer", &on_timer("timeDuration", "PT1M")),
+        catch("signal", &on_signal("go")),
+        catch("condition", &on_condition("=x > 1")),
+        boundary("late", "job", true, &on_timer("timeDuration", "PT1H")),
+        end("e"),
+        flows("late>e, s>f>job, f>person, f>message, f>timer, f>signal, f>condition"),
+    ];
+    process_with("all", &body.concat(), &(message("paid", "=order") + &signal("go")))
+}
 
 #[tokio::test]
 async fn each_wait_state_is_listed_with_its_details_until_it_ends() {
     let mut fixture = Fixture::new(10);
-    fixture.deploy(MODEL);
+    fixture.deploy(&model());
     let record = ProcessInstanceCreationRecord {
         bpmn_process_id: "all".to_owned(),
         variables: document("order", "o-1"),

@@ -1,6 +1,9 @@
 //! One element of each kind, in a form that waits.
 
-use super::models::{catch, flows, gateway, on_message, on_timer};
+use super::models::{
+    catch, escalation, executable, flows, gateway, message, on_message, on_timer, signal, start,
+    task,
+};
 
 /// A kind of element.
 #[derive(Clone, Copy, Debug)]
@@ -73,13 +76,11 @@ pub const KINDS: [Kind; 27] = [
 ];
 
 /// The root elements and the called process that the kinds refer to.
-pub const SHARED: &str = r#"<bpmn:message id="go-id" name="go"><bpmn:extensionElements>
-    <zeebe:subscription correlationKey="=key"/></bpmn:extensionElements></bpmn:message>
-    <bpmn:signal id="ping-id" name="ping"/><bpmn:escalation id="help-id" escalationCode="help"/>
-    <bpmn:process id="callee" isExecutable="true"><bpmn:startEvent id="called"/>
-    <bpmn:serviceTask id="in-callee"><bpmn:extensionElements><zeebe:taskDefinition type="work"/>
-    </bpmn:extensionElements></bpmn:serviceTask>
-    <bpmn:sequenceFlow id="calling" sourceRef="called" targetRef="in-callee"/></bpmn:process>"#;
+pub fn shared() -> String {
+    let callee = [start("called"), task("in-callee", "work"), flows("called>in-callee")].concat();
+    [message("go", "=key"), signal("ping"), escalation("help"), executable("callee", &callee)]
+        .concat()
+}
 
 /// The decision that the kinds refer to.
 pub const DECISIONS: (&str, &str) = (

@@ -4,11 +4,11 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
-use super::elements::{KINDS, Kind, SHARED, compensated};
+use super::elements::{KINDS, Kind, compensated, shared};
 use super::models::{
-    associations_last, boundary, definitions, element, error, event_sub_process, flows, gateway,
-    message, on_error, on_escalation, on_message, on_signal, on_timer, signal, start, task, throw,
-    throwing_end, when,
+    associations_last, boundary, definitions, element, error, event_sub_process, executable, flows,
+    gateway, message, on_error, on_escalation, on_message, on_signal, on_timer, signal, start,
+    task, throw, throwing_end, when,
 };
 
 /// A part of a model: its XML, and the elements through which it is entered and left.
@@ -29,7 +29,7 @@ struct Generator<'a> {
 pub fn model(random: &mut StdRng, depth: usize) -> String {
     let mut generator = Generator { random, ids: 0, roots: String::new() };
     generator.process("main", depth);
-    definitions(&[&generator.roots, SHARED, &error("failed"), &signal("alarm")].concat())
+    definitions(&[generator.roots, shared(), error("failed"), signal("alarm")].concat())
 }
 
 impl Generator<'_> {
@@ -49,8 +49,7 @@ impl Generator<'_> {
     fn process(&mut self, id: &str, depth: usize) {
         let first = self.id("start");
         let body = start(&first) + &self.scope(&first, depth);
-        self.roots +=
-            &format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#);
+        self.roots += &executable(id, &body);
     }
 
     /// The content of a scope after its start event.

@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::elements::{DECISIONS, KINDS, Kind, SHARED, compensated};
+use super::elements::{DECISIONS, KINDS, Kind, compensated, shared};
 use super::models::{
     ad_hoc, associations_last, boundary, choice, definitions, element, end, escalation,
-    event_sub_process, flows, for_each, gateway, message, on_escalation, on_message, on_signal,
-    signal, start, sub_process, task, throw, throwing_end, when,
+    event_sub_process, executable, flows, for_each, gateway, message, on_escalation, on_message,
+    on_signal, signal, start, sub_process, task, throw, throwing_end, when,
 };
 use super::world::{TENANT, World};
 use beegate_model::{CommandKind, Key};
@@ -118,9 +118,7 @@ fn model(kind: Kind, container: Container, version: &str) -> String {
             ad_hoc("box", first, &associations_last(&content))
         }
         Container::CallActivity => {
-            child = format!(
-                r#"<bpmn:process id="child{version}" isExecutable="true">{scope}</bpmn:process>"#
-            );
+            child = executable(&format!("child{version}"), &scope);
             element("callActivity", "box", r#"<zeebe:calledElement processId="child"/>"#)
         }
     };
@@ -141,11 +139,8 @@ fn model(kind: Kind, container: Container, version: &str) -> String {
     ];
     let roots =
         [message("stop", "=key"), message("note", "=key"), signal("skip"), escalation("open")];
-    let main = format!(
-        r#"<bpmn:process id="main{version}" isExecutable="true">{}</bpmn:process>"#,
-        main.concat()
-    );
-    definitions(&[roots.concat(), SHARED.to_owned(), main, child].concat())
+    let main = executable(&format!("main{version}"), &main.concat());
+    definitions(&[roots.concat(), shared(), main, child].concat())
 }
 
 /// How often elements complete or are terminated, and how the instance ends.

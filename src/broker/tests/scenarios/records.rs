@@ -4,8 +4,8 @@ use serde_json::{Value as Json, json};
 
 use super::elements::DECISIONS;
 use super::models::{
-    ad_hoc, boundary, element, end, error, flows, gateway, io, mapped_task, message, on_error,
-    on_message, on_timer, process, process_with, repeated, start, task,
+    ad_hoc, boundary, collecting, element, end, error, flows, gateway, io, mapped_task, message,
+    on_error, on_message, on_timer, process, process_with, repeated, start, start_message, task,
 };
 use super::world::{TENANT, World};
 use crate::export::json::records;
@@ -208,7 +208,7 @@ fn the_start_subscriptions_of_the_latest_version_are_open() {
         </zeebe:properties></bpmn:extensionElements>{}</bpmn:startEvent>"#,
         on_message("order")
     );
-    let model = process_with("p", &start, r#"<bpmn:message id="order-id" name="order"/>"#);
+    let model = process_with("p", &start, &start_message("order"));
     let mut world = World::new();
     world.deploy(&[("first.bpmn", &model)]);
     world.deploy(&[("second.bpmn", &model)]);
@@ -262,11 +262,8 @@ fn an_agent_definition_is_found() {
 
 #[test]
 fn searches_follow_a_long_output_collection_item_by_item() {
-    let marker = r#"<bpmn:multiInstanceLoopCharacteristics isSequential="true"><bpmn:extensionElements>
-        <zeebe:loopCharacteristics inputCollection="=for i in 1..1200 return i" inputElement="item"
-        outputCollection="outputs" outputElement="={item: item}"/></bpmn:extensionElements>
-        </bpmn:multiInstanceLoopCharacteristics>"#;
-    let body = [start("s"), repeated(&task("a", "work"), marker), flows("s>a")].concat();
+    let marker = collecting("for i in 1..1200 return i", true, "outputs", "{item: item}");
+    let body = [start("s"), repeated(&task("a", "work"), &marker), flows("s>a")].concat();
     let mut world = World::new();
     world.deploy(&[("p.bpmn", &process("p", &body))]);
     world.start("p");

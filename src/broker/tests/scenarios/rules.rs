@@ -5,7 +5,8 @@ use serde_json::{Value as Json, json};
 use super::elements::compensated;
 use super::models::{
     ad_hoc, boundary, element, escalation, event_sub_process, flows, for_each, io, mapped_task,
-    message, on_escalation, on_message, process_with, repeated, start, sub_process, task, throw,
+    message, on_condition, on_escalation, on_message, process_with, repeated, start, start_message,
+    sub_process, task, throw, triggered_start,
 };
 use super::world::{TENANT, World};
 use beegate_model::{CommandKind, Key};
@@ -53,12 +54,6 @@ pub fn resolve(world: &mut World) -> Result<(), String> {
     world.call(CommandKind::ResolveIncident, incident, json!({})).map(drop)
 }
 
-fn condition(text: &str) -> String {
-    format!(
-        "<bpmn:conditionalEventDefinition><bpmn:condition>{text}</bpmn:condition></bpmn:conditionalEventDefinition>"
-    )
-}
-
 #[test]
 fn parallel_instances_all_exist_before_the_first_completes() {
     let script = r#"<zeebe:script expression="=item" resultVariable="last"/>"#;
@@ -85,7 +80,7 @@ fn parallel_scripts_do_not_see_each_others_results() {
 fn a_conditional_boundary_event_of_a_multi_instance_activity_sees_the_variables_of_the_body() {
     let body = [
         repeated(&task("a", "work"), &for_each("[1, 2, 3]", false)),
-        boundary("high", "a", false, &condition(r#"=level > 0 and order.size != "size""#)),
+        boundary("high", "a", false, &on_condition(r#"=level > 0 and order.size != "size""#)),
         task("noted", "note"),
         flows("high>noted"),
     ];
@@ -278,9 +273,8 @@ fn a_modification_enters_a_sub_process_only_if_it_can_subscribe() {
 #[test]
 fn the_lock_on_a_correlation_key_follows_a_migration() {
     let model = |id: &str| {
-        let start = format!(r#"<bpmn:startEvent id="s">{}</bpmn:startEvent>"#, on_message(id));
-        let root = format!(r#"<bpmn:message id="{id}-id" name="{id}"/>"#);
-        process_with(id, &[start, task("a", id), flows("s>a")].concat(), &root)
+        let body = [triggered_start("s", &on_message(id)), task("a", id), flows("s>a")];
+        process_with(id, &body.concat(), &start_message(id))
     };
     let mut world = World::new();
     let deployed = world.deploy(&[("p.bpmn", &model("p")), ("q.bpmn", &model("q"))]);
