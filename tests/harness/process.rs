@@ -1,6 +1,8 @@
 //! Runs beegate as a child process, optionally with a separate broker, and reads its resource
 //! usage.
 
+mod running;
+
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -16,7 +18,8 @@ use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::{Retry, TEST_TIMEOUT, eventually, ports, soon, web, models};
+pub use self::running::{Lines, Running, signal};
+use crate::{Retry, TEST_TIMEOUT, eventually, models, ports, soon, web};
 
 /// One mebibyte.
 pub const MIB: usize = 1 << 20;
@@ -55,6 +58,32 @@ pub fn beegate() -> Command {
     let mut command = Command::new(binary());
     command.env_clear().env("SSL_CERT_FILE", "/dev/null");
     command
+}
+
+/// Like [`beegate`], with ports that the operating system chooses.
+pub fn on_free_ports() -> Command {
+    let mut command = beegate();
+    for key in ["GRPC", "REST", "MONITORING", "ADMIN", "BROKER_COMMAND", "BROKER_INTERNAL"] {
+        command.env(format!("BEEGATE_{key}_PORT"), "0");
+    }
+    command
+}
+
+/// Like [`on_free_ports`], for a gateway that is not `beegate dev` and would listen everywhere.
+pub fn on_loopback() -> Command {
+    let mut command = on_free_ports();
+    for table in ["GRPC", "REST", "MONITORING", "CLUSTER"] {
+        command.env(format!("BEEGATE_{table}_HOST"), "127.0.0.1");
+    }
+    command.env("BEEGATE_CLUSTER_PORT", "0");
+    command
+}
+
+/// The URL of `grpc`, `rest`, `admin` or `monitoring` in the log line of `event=started`.
+pub fn logged_url(started: &str, port: &str) -> String {
+    let name = format!("{port}=");
+    let address = started.split([' ', '"']).find_map(|part| part.strip_prefix(&name));
+    format!("http://{}", address.expect("an address"))
 }
 
 /// Runs a command to completion and returns its exit code, stdout and stderr.
@@ -157,10 +186,7 @@ impl Process {
             Self { child, broker, folder, listeners, log, grpc, rest, admin, monitoring };
         let started = process.logged("event=started").await;
         [process.grpc, process.rest, process.admin, process.monitoring] =
-            ["grpc=", "rest=", "admin=", "monitoring="].map(|name| {
-                let found = started.split_whitespace().find_map(|part| part.strip_prefix(name));
-                format!("http://{}", found.expect("an address"))
-            });
+            ["grpc", "rest", "admin", "monitoring"].map(|port| logged_url(&started, port));
         process
     }
 
@@ -221,9 +247,9 @@ impl Process {
         response.text().await.expect("a string")
     }
 
-    /// The effective configuration, from the admin port.
-    pub async fn config(&self) -> serde_json::Value {
-        serde_json::from_str(&self.get(&self.admin, "/config").await).expect("JSON")
+    /// The response of the admin port to a GET request.
+    pub async fn admin_json(&self, path: &str) -> serde_json::Value {
+        serde_json::from_str(&self.get(&self.admin, path).await).expect("JSON")
     }
 
     /// The process id.
@@ -276,9 +302,7 @@ impl Process {
 
     /// Sends a signal: TERM, INT, HUP.
     pub fn signal(&self, name: &str) {
-        let pid = self.pid().to_string();
-        let sent = Command::new("kill").args([&format!("-{name}"), &pid]).status();
-        assert!(sent.expect("kill is installed").success());
+        signal(self.pid(), name);
     }
 
     /// Sends SIGSTOP and waits for its effect. On Linux, threads run on until one takes the signal.
@@ -300,13 +324,7 @@ impl Process {
 
     /// Waits for the process to exit and returns its exit code, if any.
     pub async fn ended(&mut self) -> Option<i32> {
-        let mut retry = Retry::default();
-        loop {
-            if let Some(status) = self.child.try_wait().expect("a child") {
-                return status.code();
-            }
-            retry.pause("the process has not exited").await;
-        }
+        running::ended(&mut self.child).await
     }
 
     /// Whether the readiness probe succeeds.
@@ -391,6 +409,28 @@ pub fn creation(id: &str, variables: String) -> pb::CreateProcessInstanceRequest
     }
 }
 
+/// A poll that waits for a second, and locks its jobs for ten minutes.
+pub fn poll(job_type: &str, worker: &str) -> pb::ActivateJobsRequest {
+    pb::ActivateJobsRequest {
+        r#type: job_type.to_owned(),
+        worker: worker.to_owned(),
+        timeout: 600_000,
+        max_jobs_to_activate: 32,
+        request_timeout: 1_000,
+        ..Default::default()
+    }
+}
+
+/// A request for a stream, which locks its jobs for ten minutes.
+pub fn stream(job_type: &str, worker: &str) -> pb::StreamActivatedJobsRequest {
+    pb::StreamActivatedJobsRequest {
+        r#type: job_type.to_owned(),
+        worker: worker.to_owned(),
+        timeout: 600_000,
+        ..Default::default()
+    }
+}
+
 /// A JSON document of about this size.
 pub fn document(bytes: usize) -> String {
     format!(r#"{{"a":"{}"}}"#, "x".repeat(bytes))
@@ -399,13 +439,10 @@ pub fn document(bytes: usize) -> String {
 /// Activates the currently available jobs of a type, without variables, and returns their keys.
 pub async fn take(client: &mut GatewayClient<Channel>, job_type: &str, max: i32) -> Vec<i64> {
     let request = pb::ActivateJobsRequest {
-        r#type: job_type.to_owned(),
-        worker: "w".to_owned(),
-        timeout: 600_000,
         max_jobs_to_activate: max,
         fetch_variable: vec!["none".to_owned()],
         request_timeout: -1,
-        ..Default::default()
+        ..poll(job_type, "w")
     };
     let mut stream = client.activate_jobs(request).await.expect("polls").into_inner();
     let mut jobs = Vec::new();

@@ -40,8 +40,7 @@ async fn json_fields_have_both_names() {
         if path.starts_with("strangers.") {
             continue;
         }
-        let body =
-            serde_json::from_str(&gateway.get(&gateway.admin, endpoint).await).expect("JSON");
+        let body = gateway.admin_json(endpoint).await;
         let path: Vec<&str> = path.split('.').collect();
         let parents = parents(&body, &path);
         assert!(!parents.is_empty(), "{endpoint} lacks {path:?}");

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, model, script, service};
-use crate::process::{beegate, run};
+use crate::process::{beegate, on_free_ports, run};
+use crate::requests::response;
 
 /// A model that needs 8.8.
 fn with_task_listener() -> String {
@@ -12,14 +13,8 @@ fn with_task_listener() -> String {
     model("listens", "userTask", listeners)
 }
 
-async fn post(url: String, body: Value) -> Value {
-    let response = harness::web::client().post(url).json(&body).send().await;
-    response.expect("a response").json().await.expect("JSON")
-}
-
 async fn announced(dev: &Dev) -> Value {
-    let topology = harness::web::get(format!("{}/v2/topology", dev.address("rest"))).await;
-    let topology: Value = topology.expect("a response").json().await.expect("JSON");
+    let topology = dev.get("topology").await;
     assert_eq!(topology["lastCompletedChangeId"], "-1");
     assert!(topology["clusterId"].is_string(), "{topology}");
     topology["brokers"][0]["version"].clone()
@@ -74,10 +69,9 @@ async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
         (&["--camunda", "8.8", "--set", "rest.reject_unknown_fields=false"], 200),
     ] {
         let dev = Dev::start(arguments);
-        let url = format!("{}/v2/messages/publication", dev.address("rest"));
         let body = json!({"name": "m", "timeToLife": 5});
-        let response = harness::web::client().post(url).json(&body).send().await;
-        assert_eq!(response.expect("a response").status(), status, "{arguments:?}");
+        let publication = dev.request("rest", "POST /v2/messages/publication", body);
+        assert_eq!(response(publication).await.0, status, "{arguments:?}");
     }
 }
 
@@ -91,16 +85,16 @@ async fn the_job_search_shows_only_the_states_of_the_chosen_release() {
     {
         let dev = Dev::start(&["--camunda", release, "--seed", folder.path()]);
         dev.instance("work", "{}");
-        let jobs = format!("{}/v2/jobs", dev.address("rest"));
         let poll = json!({"type": "work", "timeout": 600_000, "maxJobsToActivate": 1});
-        let activated = post(format!("{jobs}/activation"), poll).await;
+        let activated = dev.post("jobs/activation", poll).await;
         let key = activated["jobs"][0]["jobKey"].as_str().expect("a job");
         for (field, state) in ["timeout", "priority"].into_iter().zip(states) {
-            let update = harness::web::client().patch(format!("{jobs}/{key}"));
-            let response = update.json(&json!({"changeset": {field: 900_000}})).send().await;
+            let body = json!({"changeset": {field: 900_000}});
+            let (status, _) =
+                response(dev.request("rest", &format!("PATCH /v2/jobs/{key}"), body)).await;
             let is_known = field == "timeout" || release == "8.10";
-            assert_eq!(response.expect("a response").status().is_success(), is_known, "{field}");
-            let found = post(format!("{jobs}/search"), json!({})).await;
+            assert_eq!(status < 300, is_known, "{field}");
+            let found = dev.post("jobs/search", json!({})).await;
             assert_eq!(found["items"][0]["state"], state, "{release}, {field}");
         }
     }
@@ -111,10 +105,7 @@ fn stored_definitions_run_under_a_release_that_would_reject_them() {
     let (folder, data) = (Folder::new(), Folder::new());
     let extended = folder.write("extended.bpmn", &script("extended", "1e3 + 234"));
     let start = |version: &str| {
-        let mut command = beegate();
-        for key in ["GRPC", "REST", "MONITORING", "ADMIN", "BROKER_COMMAND", "BROKER_INTERNAL"] {
-            command.env(format!("BEEGATE_{key}_PORT"), "0");
-        }
+        let mut command = on_free_ports();
         command.args(["dev", "--json", "--data", data.path()]);
         Dev::of(command.args(["--set", &format!("broker.camunda_version={version}")]))
     };

@@ -10,9 +10,9 @@ use harness::models::{
 use serde_json::json;
 
 use crate::dev_process::{
-    Dev, Folder, Running, assert_has, failing, loan, model, one_step, script, service,
+    Dev, Folder, assert_has, failing, loan, model, one_step, script, service,
 };
-use crate::process::{address, beegate, run};
+use crate::process::{Running, address, beegate, run};
 
 /// `parent` calls `child` once for each of its `items`, and `child` has a job.
 pub fn family() -> [(&'static str, String); 2] {

@@ -3,36 +3,19 @@
 use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::dev_process::{Dev, Folder, Running, assert_has, failing, script, service};
-use crate::process::{beegate, run};
-
-/// A command whose ports the operating system chooses.
-fn on_free_ports() -> Command {
-    let mut command = beegate();
-    for key in ["GRPC", "REST", "MONITORING", "ADMIN", "BROKER_COMMAND", "BROKER_INTERNAL"] {
-        command.env(format!("BEEGATE_{key}_PORT"), "0");
-    }
-    command
-}
-
-async fn post(dev: &Dev, path: &str, body: Value) -> Value {
-    let request = harness::web::client().post(format!("{}{path}", dev.address("rest")));
-    request.json(&body).send().await.expect("a response").json().await.expect("JSON")
-}
+use crate::dev_process::{Dev, Folder, assert_has, failing, script, service};
+use crate::process::{Running, beegate, on_free_ports, on_loopback, run, signal};
 
 #[tokio::test]
 async fn the_first_requests_get_string_keys_and_the_newest_version() {
     let folder = Folder::new();
     folder.write("a.bpmn", &service("a"));
     let dev = Dev::start(&["--watch", folder.path()]);
-    let topology = harness::web::get(format!("{}/v2/topology", dev.address("rest"))).await;
-    let topology: Value = topology.expect("a response").json().await.expect("JSON");
-    assert_eq!(topology["gatewayVersion"], "8.10.0");
+    assert_eq!(dev.get("topology").await["gatewayVersion"], "8.10.0");
     for _partition in 0..3 {
-        let created =
-            post(&dev, "/v2/process-instances", json!({"processDefinitionId": "a"})).await;
+        let created = dev.post("process-instances", json!({"processDefinitionId": "a"})).await;
         assert!(created["processInstanceKey"].is_string(), "{created}");
     }
 }
@@ -51,8 +34,7 @@ async fn ephemeral_brokers_are_isolated_and_end_with_their_input() {
     first.ok("start a");
     assert_eq!(second.json("instances"), json!([]));
 
-    drop(first.process.child.stdin.take());
-    assert_eq!(first.process.ended().await, Some(0));
+    first.stop().await;
     assert_eq!(first.process.out.rest(), "", "the addresses are the only output");
     assert!(TcpStream::connect(first.address("grpc")).is_err());
     second.ok("status");
@@ -89,15 +71,15 @@ async fn sighup_ends_dev_only_once_its_terminal_is_closed() {
     script.env_clear().envs(dev.get_envs().filter_map(|(name, value)| Some((name, value?))));
     script.env("PATH", std::env::var_os("PATH").expect("a PATH"));
     let terminal = Running::start(script.args(["--quiet", "--command", &line, "/dev/null"]));
-    let pid: u64 = terminal.out.until("").trim().parse().expect("a process id");
+    let pid: u32 = terminal.out.until("").trim().parse().expect("a process id");
     terminal.out.until("Ctrl-C");
     for _ in 0..2 {
-        assert_eq!(run(Command::new("kill").args(["-HUP", &pid.to_string()])).0, 0);
+        signal(pid, "HUP");
         terminal.out.until("cause=SIGHUP");
         // Longer than it waits for the terminal to close.
         tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     }
-    let has_ended = || crate::dev_cluster::state(pid).is_none();
+    let has_ended = || crate::dev_cluster::state(pid.into()).is_none();
     assert!(!has_ended());
     drop(terminal);
     harness::eventually("dev has ended", has_ended).await;
@@ -130,11 +112,7 @@ fn only_the_command_line_moves_dev_off_loopback() {
 
 #[test]
 fn plain_beegate_mentions_dev_first() {
-    let mut command = on_free_ports();
-    for table in ["GRPC", "REST", "MONITORING"] {
-        command.env(format!("BEEGATE_{table}_HOST"), "127.0.0.1");
-    }
-    assert!(Running::start(&mut command).err.until("").contains("run `beegate dev`"));
+    assert!(Running::start(&mut on_loopback()).err.until("").contains("run `beegate dev`"));
 }
 
 #[test]

@@ -7,8 +7,9 @@ use std::net::TcpStream;
 use harness::{eventually, ports};
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, Running, assert_has, failing, model, script, service};
-use crate::process::{beegate, run};
+use crate::dev_process::{Dev, Folder, assert_has, failing, model, script, service};
+use crate::process::{Running, beegate, on_free_ports, run};
+use crate::requests::{request, success};
 
 fn try_fault(dev: &Dev, words: &str) -> (i32, String, String) {
     let options = ["fault", "--json", "--address", dev.address("control")];
@@ -83,8 +84,7 @@ async fn acknowledged_instances_survive_every_fault_and_a_smaller_cluster() {
     assert_eq!(leaders(&status), json!([[2], [], [1, 3]]));
     dev.instance("pay", "{}");
 
-    drop(dev.process.child.stdin.take());
-    assert_eq!(dev.process.ended().await, Some(0));
+    dev.stop().await;
     assert!(pids(&status).into_iter().all(|pid| state(pid).is_none()));
     let dev = Dev::start(&["--brokers=2", &data]);
     assert_eq!(leaders(&fault(&dev, "status")), json!([[1, 3], [2]]));
@@ -144,9 +144,9 @@ async fn gateways_in_front_of_one_broker_have_its_searches_and_its_release() {
     let _clients = [(); 3].map(|()| connected_client(second));
     eventually("their load is shown", || dev.ok("status --fleet").contains("0 gRPC, 3 REST")).await;
     let url = format!("http://{}/", dev.address("control"));
-    let request =
+    let from_page =
         harness::web::client().post(url).body("\n{\"Kill\":{\"role\":\"Broker\",\"id\":0}}\n");
-    assert!(request.send().await.is_err());
+    assert!(from_page.send().await.is_err());
     assert_eq!(pids(&fault(&dev, "status")).len(), 3, "a web page causes no fault");
 }
 
@@ -185,9 +185,9 @@ fn connected_client(rest: &Value) -> TcpStream {
 
 /// The kinds of a gateway's actors that have panicked this often.
 async fn kinds(gateway: &Value, panics: u64) -> BTreeSet<String> {
-    let url = format!("{}/actors", gateway["admin"].as_str().expect("a URL"));
-    let body = harness::web::get(url).await.expect("responds").text().await.expect("a body");
-    let actors: Vec<Value> = serde_json::from_str(&body).expect("a list");
+    let admin = gateway["admin"].as_str().expect("a URL");
+    let actors = success(request(admin, "GET /actors", Value::Null)).await;
+    let actors = actors.as_array().expect("a list");
     let actors = actors.iter().filter(|actor| actor["restarts"]["panic"] == panics);
     actors.map(|actor| actor["kind"].as_str().expect("a kind").to_owned()).collect()
 }
@@ -226,29 +226,6 @@ async fn each_kind_of_actor_can_be_crashed_in_one_gateway() {
     dev.process.err.until("failed 5 times within 60 s");
 }
 
-/// Sends a request that must succeed, and returns the body of its response.
-async fn send(request: reqwest::RequestBuilder) -> String {
-    let response = request.send().await.expect("responds");
-    let (status, body) = (response.status(), response.text().await.expect("a body"));
-    assert!(status.is_success(), "{status}: {body}");
-    body
-}
-
-fn rest(dev: &Dev, method: &str, path: &str) -> reqwest::RequestBuilder {
-    let url = format!("{}/v2/{path}", dev.address("rest"));
-    harness::web::client().request(method.parse().expect("a method"), url)
-}
-
-async fn send_json(dev: &Dev, method: &str, path: &str, body: Value) {
-    let request = rest(dev, method, path).header("content-type", "application/json");
-    send(request.body(body.to_string())).await;
-}
-
-async fn stop(mut dev: Dev) {
-    drop(dev.process.child.stdin.take());
-    assert_eq!(dev.process.ended().await, Some(0));
-}
-
 #[tokio::test]
 async fn a_folder_that_several_brokers_cannot_share_is_refused_unchanged() {
     let folder = Folder::new();
@@ -266,26 +243,26 @@ async fn a_folder_that_several_brokers_cannot_share_is_refused_unchanged() {
         assert!(files() == before, "the folder has changed");
     };
     let mut dev = Dev::start(&[&data]);
-    send_json(&dev, "POST", "cluster-variables/global", json!({"name": "n", "value": 5})).await;
+    dev.post("cluster-variables/global", json!({"name": "n", "value": 5})).await;
     let listener = json!({"id": "audit", "type": "audit", "eventTypes": ["creating"]});
-    send_json(&dev, "POST", "global-task-listeners", listener).await;
+    dev.post("global-task-listeners", listener).await;
     dev.process.child.kill().expect("killed");
     dev.process.ended().await;
     refuses("delete its cluster variables, and delete its global task listeners").await;
 
-    let dev = Dev::start(&[&data]);
-    send(rest(&dev, "DELETE", "cluster-variables/global/n")).await;
-    send(rest(&dev, "DELETE", "global-task-listeners/audit")).await;
-    let clock = |dev: &Dev| format!("{}/actuator/clock", dev.address("monitoring"));
-    let add = harness::web::client().post(clock(&dev) + "/add").body(r#"{"offsetMilli": 5000}"#);
-    send(add.header("content-type", "application/json")).await;
-    stop(dev).await;
+    let mut dev = Dev::start(&[&data]);
+    for path in ["cluster-variables/global/n", "global-task-listeners/audit"] {
+        success(dev.request("rest", &format!("DELETE /v2/{path}"), Value::Null)).await;
+    }
+    success(dev.request("monitoring", "POST /actuator/clock/add", json!({"offsetMilli": 5000})))
+        .await;
+    dev.stop().await;
     refuses("single broker and reset its clock").await;
 
-    let dev = Dev::start(&[&data]);
-    send(harness::web::client().delete(clock(&dev))).await;
-    stop(dev).await;
-    stop(Dev::start(&["--brokers=2", &data])).await;
+    let mut dev = Dev::start(&[&data]);
+    success(dev.request("monitoring", "DELETE /actuator/clock", Value::Null)).await;
+    dev.stop().await;
+    Dev::start(&["--brokers=2", &data]).stop().await;
 }
 
 #[tokio::test]
@@ -294,32 +271,33 @@ async fn history_documents_and_tenants_are_the_same_with_one_broker_and_with_sev
     let data = format!("--data={}", folder.path());
     let single = [&data, "--partitions=1", "--set=multi_tenancy.enabled=true"];
     let run = format!("run --tenant sales {}", models.write("sum.bpmn", &script("sum", "1")));
-    let dev = Dev::start(&single);
+    let mut dev = Dev::start(&single);
     dev.ok(&run);
     let form = "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\ntext\r\n--x--\r\n";
-    let upload = rest(&dev, "POST", "documents?documentId=d").body(form);
-    let reference = send(upload.header("content-type", "multipart/form-data; boundary=x")).await;
-    let reference: Value = serde_json::from_str(&reference).expect("JSON");
+    let upload = dev.request("rest", "POST /v2/documents?documentId=d", Value::Null).body(form);
+    let reference = success(upload.header("content-type", "multipart/form-data; boundary=x")).await;
     let has_document = async |dev: &Dev| {
         let hash = reference["contentHash"].as_str().expect("a hash");
         for store in [reference["storeId"].as_str().expect("an id"), "file"] {
-            let path = format!("documents/d?storeId={store}&contentHash={hash}");
-            assert_eq!(send(rest(dev, "GET", &path)).await, "text");
+            let line = format!("GET /v2/documents/d?storeId={store}&contentHash={hash}");
+            let download = dev.request("rest", &line, Value::Null).send().await.expect("responds");
+            assert_eq!(download.error_for_status().unwrap().text().await.unwrap(), "text");
         }
     };
-    stop(dev).await;
+    dev.stop().await;
 
-    let dev = Dev::start(&[&single[..], &["--brokers=2"]].concat());
+    let mut dev = Dev::start(&[&single[..], &["--brokers=2"]].concat());
     has_document(&dev).await;
     dev.ok(&run);
     dev.ok(&format!("deploy --tenant sales {}", models.write("pay.bpmn", &service("pay"))));
-    let path = format!("element-instances/{}/variables", dev.instance("pay --tenant sales", "{}"));
+    let line =
+        format!("PUT /v2/element-instances/{}/variables", dev.instance("pay --tenant sales", "{}"));
     // More than the 32 MiB at which a snapshot is due.
     for number in 0..36 {
         let text = format!("{number}{}", "x".repeat(1 << 20));
-        send_json(&dev, "PUT", &path, json!({"variables": {"text": text}})).await;
+        success(dev.request("rest", &line, json!({"variables": {"text": text}}))).await;
     }
-    stop(dev).await;
+    dev.stop().await;
 
     let dev = Dev::start(&single);
     has_document(&dev).await;
@@ -329,22 +307,9 @@ async fn history_documents_and_tenants_are_the_same_with_one_broker_and_with_sev
 #[tokio::test]
 async fn incidents_instances_and_variables_are_visible_without_searches() {
     let models = Folder::new();
-    let ports = [
-        "grpc.port",
-        "rest.port",
-        "monitoring.port",
-        "admin.port",
-        "broker.command_port",
-        "broker.internal_port",
-    ];
     // `--ephemeral` would print no incidents.
-    let ports = ports.map(|key| format!("--set={key}=0"));
-    let dev = Dev::of(
-        beegate()
-            .current_dir(models.path())
-            .args(["dev", "--json", "--brokers=2", "--partitions=1"])
-            .args(ports),
-    );
+    let arguments = ["dev", "--json", "--brokers=2", "--partitions=1"];
+    let dev = Dev::of(on_free_ports().current_dir(models.path()).args(arguments));
     let advice = dev.fails("instances list", 2);
     assert!(advice.contains("without --brokers") && !advice.contains("reads_from"), "{advice}");
     let sum = format!("run {}", models.write("sum.bpmn", &script("sum", "1 + 2")));
@@ -359,7 +324,7 @@ async fn incidents_instances_and_variables_are_visible_without_searches() {
     let events = Running::start(&mut dev.command(&admin));
     eventually("`events` has subscribed", || {
         dev.instance("sum", "{}");
-        events.out.has_more()
+        events.out.try_next().is_some()
     })
     .await;
     let pay = models.write("pay.bpmn", &service("pay"));

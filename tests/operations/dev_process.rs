@@ -1,86 +1,13 @@
-//! Runs `beegate dev` and other long-running commands as child processes.
+//! Runs `beegate dev` as a child process, and writes models for it.
 
-use std::io::{BufRead as _, BufReader, Read};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
+use std::process::Command;
 
 use harness::models::{element, end, flows, process, script_task, start, task};
-use harness::{Retry, TEST_TIMEOUT};
+use reqwest::RequestBuilder;
 use serde_json::Value;
 
-use crate::process::{beegate, run};
-
-/// The lines of a child's output.
-pub struct Lines(Receiver<String>);
-
-impl Lines {
-    fn of(pipe: impl Read + Send + 'static) -> Self {
-        let (sender, lines) = mpsc::channel();
-        let read = BufReader::new(pipe).lines().map_while(Result::ok);
-        std::thread::spawn(move || {
-            read.inspect(|line| eprintln!("{line}")).try_for_each(|line| sender.send(line))
-        });
-        Self(lines)
-    }
-
-    /// The lines up to and including the first that contains `text`.
-    #[track_caller]
-    pub fn until(&self, text: &str) -> String {
-        let mut read = String::new();
-        loop {
-            let Ok(line) = self.0.recv_timeout(TEST_TIMEOUT) else { panic!("no {text}: {read}") };
-            read += &format!("{line}\n");
-            if line.contains(text) {
-                return read;
-            }
-        }
-    }
-
-    /// Whether a line has arrived. It is dropped.
-    pub fn has_more(&self) -> bool {
-        self.0.try_recv().is_ok()
-    }
-
-    /// The remaining lines of a child that has exited.
-    pub fn rest(&self) -> String {
-        self.0.iter().map(|line| line + "\n").collect()
-    }
-}
-
-/// A child process, killed when it is dropped.
-pub struct Running {
-    pub child: Child,
-    pub out: Lines,
-    pub err: Lines,
-}
-
-impl Running {
-    pub fn start(command: &mut Command) -> Self {
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("starts");
-        let out = Lines::of(child.stdout.take().expect("a pipe"));
-        let err = Lines::of(child.stderr.take().expect("a pipe"));
-        Self { child, out, err }
-    }
-
-    /// Waits for the exit code.
-    pub async fn ended(&mut self) -> Option<i32> {
-        let mut retry = Retry::default();
-        loop {
-            if let Some(status) = self.child.try_wait().expect("a child") {
-                return status.code();
-            }
-            retry.pause("the process has not exited").await;
-        }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
-}
+use crate::process::{Running, beegate, run};
+use crate::requests::{request, success};
 
 /// `beegate dev --ephemeral`.
 pub struct Dev {
@@ -109,6 +36,27 @@ impl Dev {
     /// The address of `grpc`, `rest`, `monitoring` or `admin`.
     pub fn address(&self, name: &str) -> &str {
         self.addresses[name].as_str().expect("an address")
+    }
+
+    /// Closes its input, and expects it to exit without an error.
+    pub async fn stop(&mut self) {
+        drop(self.process.child.stdin.take());
+        assert_eq!(self.process.ended().await, Some(0));
+    }
+
+    /// A request such as `POST /path` to one of its ports.
+    pub fn request(&self, port: &str, line: &str, body: Value) -> RequestBuilder {
+        request(self.address(port), line, body)
+    }
+
+    /// The response to a GET request below `/v2`, which must succeed.
+    pub async fn get(&self, path: &str) -> Value {
+        success(self.request("rest", &format!("GET /v2/{path}"), Value::Null)).await
+    }
+
+    /// The response to a POST request below `/v2`, which must succeed.
+    pub async fn post(&self, path: &str, body: Value) -> Value {
+        success(self.request("rest", &format!("POST /v2/{path}"), body)).await
     }
 
     /// A command that knows only the gRPC address. Its arguments are separated by spaces.

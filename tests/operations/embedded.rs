@@ -1,14 +1,11 @@
 //! The binary with its embedded broker: its start, seeding and `beegate events`.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Stdio};
-use std::sync::mpsc::{self, Receiver};
 use std::time::Instant;
 
 use harness::{TEST_TIMEOUT, web};
 use serde_json::Value;
 
-use crate::process::{Process, address, beegate, run};
+use crate::process::{Process, Running, address, beegate, on_loopback, run};
 
 const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tools/cli/order.bpmn");
 
@@ -24,44 +21,21 @@ async fn seeded() -> Process {
     Process::embedded(&format!("seed = \"{}\"\n", file.display())).await
 }
 
-struct Events(Child, Receiver<String>);
-
-impl Events {
-    fn of(gateway: &Process, more: &[&str]) -> Self {
-        let mut command = beegate();
-        command
-            .args(["events", "--address", address(&gateway.admin)])
-            .args(more)
-            .stdout(Stdio::piped());
-        let mut child = command.spawn().expect("starts");
-        let out = BufReader::new(child.stdout.take().expect("a pipe"));
-        let (sender, lines) = mpsc::channel();
-        std::thread::spawn(move || {
-            out.lines().map_while(Result::ok).try_for_each(|l| sender.send(l))
-        });
-        Self(child, lines)
-    }
-
-    /// Starts instances until a line arrives, since there is no signal that the command has
-    /// subscribed.
-    fn first(&self, gateway: &Process) -> String {
-        let began = Instant::now();
-        while began.elapsed() < TEST_TIMEOUT {
-            let start = ["start", "order", "--variables", r#"{"orderId":"o-2","amount":1}"#];
-            assert_eq!(run(beegate().args(start).args(["--address", address(&gateway.grpc)])).0, 0);
-            if let Ok(line) = self.1.try_recv() {
-                return line;
-            }
-        }
-        panic!("no event arrived");
-    }
+fn events(gateway: &Process, more: &[&str]) -> Running {
+    Running::start(beegate().args(["events", "--address", address(&gateway.admin)]).args(more))
 }
 
-impl Drop for Events {
-    fn drop(&mut self) {
-        self.0.kill().expect("it ran");
-        self.0.wait().expect("exits");
+/// Starts instances until a line arrives, since there is no signal that the command has subscribed.
+fn next_event(events: &Running, gateway: &Process) -> String {
+    let began = Instant::now();
+    while began.elapsed() < TEST_TIMEOUT {
+        let start = ["start", "order", "--variables", r#"{"orderId":"o-2","amount":1}"#];
+        assert_eq!(run(beegate().args(start).args(["--address", address(&gateway.grpc)])).0, 0);
+        if let Some(line) = events.out.try_next() {
+            return line;
+        }
     }
+    panic!("no event arrived");
 }
 
 #[tokio::test]
@@ -70,32 +44,20 @@ async fn events_are_printed_as_text_and_as_records() {
     let jobs = ["jobs", "charge-card", "--address", address(&gateway.grpc)];
     assert_eq!(run(beegate().args(jobs)).1.lines().count(), 2, "two were started before");
 
-    let words = Events::of(&gateway, &["--process", "order", "--about", "job"]).first(&gateway);
+    let words = next_event(&events(&gateway, &["--process", "order", "--about", "job"]), &gateway);
     assert!(words.contains(" order: job ") && words.contains("(charge-card)"), "{words}");
     assert!(words.ends_with("waits for a worker"), "{words}");
 
-    let records = Events::of(&gateway, &["--json", "--about", "variable"]);
-    let record: Value = serde_json::from_str(&records.first(&gateway)).expect("JSON");
+    let records = events(&gateway, &["--json", "--about", "variable"]);
+    let record: Value = serde_json::from_str(&next_event(&records, &gateway)).expect("JSON");
     assert_eq!((&record["intent"], &record["valueType"]), (&"CREATED".into(), &"VARIABLE".into()));
-    let next: Value = serde_json::from_str(&records.first(&gateway)).expect("JSON");
+    let next: Value = serde_json::from_str(&next_event(&records, &gateway)).expect("JSON");
     assert!(record["position"].as_u64() < next["position"].as_u64(), "{record} {next}");
 
     let (code, _, error) =
         run(beegate().args(["events", "--address", address(&gateway.monitoring)]));
     assert_eq!(code, 2);
     assert!(error.contains("has no events"), "{error}");
-}
-
-/// The binary with a data directory, on free ports.
-fn with_data(data: &std::path::Path) -> std::process::Command {
-    let mut command = beegate();
-    command.arg("--data").arg(data);
-    for table in ["grpc", "rest", "monitoring", "admin", "cluster"] {
-        command.args(["--set", &format!("{table}.host=127.0.0.1")]);
-        command.args(["--set", &format!("{table}.port=0")]);
-    }
-    command.args(["--set", "broker.command_port=0", "--set", "broker.internal_port=0"]);
-    command
 }
 
 #[test]
@@ -108,7 +70,8 @@ fn a_failed_first_start_with_a_seed_leaves_nothing_behind() {
     });
     std::fs::write(&seed, list.to_string()).expect("written");
     for _ in 0..2 {
-        let (code, _, errors) = run(with_data(&data).arg("--seed").arg(&seed));
+        let (code, _, errors) =
+            run(on_loopback().arg("--data").arg(&data).arg("--seed").arg(&seed));
         assert!(code != 0 && errors.contains("none of the files has this process"), "{errors}");
         assert!(!data.exists());
     }
@@ -119,9 +82,9 @@ async fn the_first_request_after_the_start_finds_the_partitions() {
     for _ in 0..10 {
         let folder = tempfile::tempdir().expect("a folder");
         let port = harness::ports::free(1).expect("a port")[0];
-        let mut command = with_data(folder.path());
-        command.args(["--set", &format!("rest.port={port}")]).stderr(Stdio::null());
-        let mut gateway = command.spawn().expect("starts");
+        let mut command = on_loopback();
+        command.arg("--data").arg(folder.path()).arg(format!("--set=rest.port={port}"));
+        let _gateway = Running::start(&mut command);
         let url = format!("http://127.0.0.1:{port}/v2/messages/publication");
         let client = web::client();
         let status = harness::soon(async {
@@ -133,9 +96,7 @@ async fn the_first_request_after_the_start_finds_the_partitions() {
                 }
             }
         });
-        let status = status.await;
-        gateway.kill().and_then(|()| gateway.wait()).expect("ends");
-        assert_eq!(status, 200);
+        assert_eq!(status.await, 200);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use beegate::api::grpc::proto as pb;
 use pb::gateway_client::GatewayClient;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::dev_process::{Dev, Folder, script, service};
 use crate::process::{beegate, creation};
@@ -19,11 +19,6 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
     let offloads = |count| (0..count).for_each(|_| drop(dev.process.err.until(EVENT)));
     let address = format!("http://{}", dev.address("grpc"));
     let mut grpc = GatewayClient::connect(address).await.expect("connects");
-    let post = async |path: &str, body: Value| -> Value {
-        let request = harness::web::client().post(format!("{}{path}", dev.address("rest")));
-        let response = request.json(&body).send().await.expect("a response");
-        response.error_for_status().expect("success").json().await.expect("JSON")
-    };
 
     for (bytes, each) in [(100_000, 0), (200_000, 1)] {
         let variables = json!({"text": "x".repeat(bytes)});
@@ -49,19 +44,19 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
         offloads(2 * each);
 
         let mut body = json!({"processDefinitionId": "task", "variables": variables});
-        post("/v2/process-instances", body.clone()).await;
+        dev.post("process-instances", body.clone()).await;
         offloads(each);
         let poll = json!({"type": "task", "timeout": 600_000, "maxJobsToActivate": 1});
-        assert!(post("/v2/jobs/activation", poll).await["jobs"][0]["variables"] == variables);
+        assert!(dev.post("jobs/activation", poll).await["jobs"][0]["variables"] == variables);
         offloads(each);
         (body["processDefinitionId"], body["awaitCompletion"]) = ("quick".into(), true.into());
         assert!(
-            post("/v2/process-instances", body).await["variables"]["text"] == variables["text"]
+            dev.post("process-instances", body).await["variables"]["text"] == variables["text"]
         );
         offloads(2 * each);
     }
 
-    drop((grpc, dev.process.child.stdin.take()));
-    assert_eq!(dev.process.ended().await, Some(0));
+    drop(grpc);
+    dev.stop().await;
     assert_eq!(dev.process.err.rest().matches(EVENT).count(), 0);
 }

@@ -27,6 +27,7 @@ mod pressure;
 mod processes;
 mod proxy;
 mod reload;
+mod requests;
 mod security;
 mod stand_in;
 mod test_command;

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use serde_json::Value;
 
 use crate::exposition::{Family, read};
-use crate::process::Process;
+use crate::process::{Process, poll};
 
 pub fn repository(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -18,16 +17,8 @@ pub fn repository(path: &str) -> String {
 /// A scrape of a gateway with this configuration, after it has served some calls.
 pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
     let gateway = Process::embedded(config).await;
-    let at = gateway.grpc.clone();
-    let mut client = GatewayClient::connect(at).await.expect("connects");
-    let poll = pb::ActivateJobsRequest {
-        r#type: "some\"type".to_owned(),
-        worker: "w".to_owned(),
-        timeout: 1000,
-        max_jobs_to_activate: 1,
-        request_timeout: 300,
-        ..Default::default()
-    };
+    let mut client = gateway.client().await;
+    let poll = pb::ActivateJobsRequest { request_timeout: 300, ..poll("some\"type", "w") };
     let mut jobs = client.activate_jobs(poll).await.expect("polls").into_inner();
     assert!(jobs.message().await.expect("ends").is_none());
     let key = pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() };

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, model, service};
 use crate::process::{Process, beegate, run};
+use crate::requests::response;
 
 #[tokio::test]
 async fn a_test_run_leaves_stored_documents_alone() {
@@ -43,8 +44,7 @@ async fn an_exporter_sends_its_credentials_and_health_shows_a_skipped_record() {
     let dev = Dev::start(&["--set", &target, "--seed", &folder.write("p.bpmn", &service("p"))]);
     let mut retry = Retry::default();
     loop {
-        let response = web::get(format!("{}/health", dev.address("monitoring"))).await;
-        let health: Value = response.expect("responds").json().await.expect("JSON");
+        let (_, health) = response(dev.request("monitoring", "GET /health", Value::Null)).await;
         if let Some(reason) = health["reason"].as_str() {
             assert_has(reason, &format!("`opensearch:{url}` cannot accept were skipped"));
             return assert_eq!(health["status"], "DEGRADED");

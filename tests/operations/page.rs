@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use crate::debugging::family;
 use crate::dev_process::{Dev, Folder, loan, model, service};
+use crate::requests::response;
 
 /// Of the password `pw`, with few iterations.
 const HASH: &str =
@@ -11,14 +12,8 @@ const HASH: &str =
 
 /// Sends a request such as `GET /path` as a user, and returns the status and the body.
 async fn call(dev: &Dev, user: &str, request: &str, body: Value) -> (u16, Value) {
-    let (method, path) = request.split_once(' ').expect("a method and a path");
-    let url = format!("{}{path}", dev.address("rest"));
-    let mut request = harness::web::client().request(method.parse().expect("a method"), url);
-    if method != "GET" {
-        request = request.json(&body);
-    }
-    let response = request.basic_auth(user, Some("pw")).send().await.expect("a response");
-    (response.status().as_u16(), response.json().await.unwrap_or_default())
+    let body = if request.starts_with("GET") { Value::Null } else { body };
+    response(dev.request("rest", request, body).basic_auth(user, Some("pw"))).await
 }
 
 #[tokio::test]

@@ -6,8 +6,8 @@ use harness::certificates::Authority;
 use harness::{TEST_TIMEOUT, web};
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, Running, failing, model, script, service};
-use crate::process::{beegate, run};
+use crate::dev_process::{Dev, Folder, failing, model, script, service};
+use crate::process::{Running, beegate, run};
 
 /// CSI, ESC and a right-to-left override. XML cannot have ESC.
 const HOSTILE: [char; 3] = ['\u{9b}', '\u{1b}', '\u{202e}'];
@@ -181,7 +181,7 @@ fn events_show_a_deployment_once() {
     let events = Running::start(beegate().args(["events", "--address", dev.address("admin")]));
     // The stream has only new events, so instances start until one shows that it is open.
     let began = Instant::now();
-    while !events.out.has_more() {
+    while events.out.try_next().is_none() {
         assert!(began.elapsed() < TEST_TIMEOUT, "no events");
         dev.ok("start a --wait");
     }
@@ -304,7 +304,7 @@ fn commands_use_tls_client_certificates_and_credentials() {
     };
     let events = format!("events --config {config} --address {}", dev.address("admin"));
     let mut events = Running::start(&mut command(&events));
-    while !events.out.has_more() {
+    while events.out.try_next().is_none() {
         let (code, _, err) = run(&mut command(&format!("run {}", folder.path())));
         assert_eq!(code, 0, "{err}");
         assert!(events.child.try_wait().expect("a child").is_none(), "{}", events.err.rest());

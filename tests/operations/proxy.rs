@@ -2,13 +2,13 @@
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::mpsc;
 
 use harness::mock::{self, Response};
 use harness::{TEST_TIMEOUT, ports};
 
-use crate::process::{Process, address, beegate, run};
+use crate::process::{Process, Running, address, beegate, run};
 
 /// `ann:p@ss`.
 const CREDENTIALS: &str = "Basic YW5uOnBAc3M=";
@@ -62,13 +62,11 @@ async fn commands_tunnel_grpc_except_to_loopback() {
 /// Runs a gateway that fetches its keys from `url`, until the proxy reports a request.
 fn request_for_keys(proxy: &str, url: &str, requests: &mpsc::Receiver<String>) -> String {
     let mut command = behind(proxy);
-    command.args(["dev", "--ephemeral"]).stdin(Stdio::piped()).stdout(Stdio::null());
+    command.args(["dev", "--ephemeral"]);
     command.env("BEEGATE_AUTHENTICATION_MODE", "oidc");
     command.env("BEEGATE_AUTHENTICATION_ISSUER", url).env("BEEGATE_AUTHENTICATION_JWKS_URL", url);
-    let mut gateway = command.spawn().expect("starts");
-    let request = requests.recv_timeout(TEST_TIMEOUT);
-    gateway.kill().and_then(|()| gateway.wait()).expect("exits");
-    request.expect("a request")
+    let _gateway = Running::start(&mut command);
+    requests.recv_timeout(TEST_TIMEOUT).expect("a request")
 }
 
 #[test]

@@ -12,7 +12,7 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     let limit = "beegate_limit{limit=\"limits.in_flight\"}";
     let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
     assert!(metrics.contains(&format!("{limit} 100\n")), "{metrics}");
-    let before = gateway.config().await;
+    let before = gateway.admin_json("/config").await;
     assert_eq!(before["last_reload"], json!(null));
     assert_eq!(before["keys"]["limits.in_flight"]["value"], 100);
 
@@ -25,7 +25,7 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     while !gateway.get(&gateway.monitoring, "/metrics").await.contains(&wanted) {
         retry.pause(&wanted).await;
     }
-    let changed = gateway.config().await;
+    let changed = gateway.admin_json("/config").await;
     assert_eq!(changed["last_reload"]["result"], "changed");
     assert_eq!(changed["waiting_for_restart"][0]["key"], "limits.sessions");
     assert_ne!(changed["keys"]["limits.sessions"]["value"], 5);
@@ -35,7 +35,7 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     gateway.rewrite("[limits]\nin_fligth = 300\n");
     let refused = gateway.logged("event=configuration_refused cause=file kept=old").await;
     assert!(refused.contains("did you mean `limits.in_flight`?"), "{refused}");
-    let unchanged = gateway.config().await;
+    let unchanged = gateway.admin_json("/config").await;
     assert_eq!(unchanged["keys"]["limits.in_flight"]["value"], 200);
     assert_eq!(unchanged["last_reload"]["result"], "refused");
 
@@ -43,7 +43,7 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     gateway.logged("event=configuration_refused cause=SIGHUP").await;
     gateway.rewrite("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 200\n");
     gateway.logged("event=configuration_unchanged cause=file").await;
-    assert_eq!(gateway.config().await["last_reload"]["result"], "unchanged");
+    assert_eq!(gateway.admin_json("/config").await["last_reload"]["result"], "unchanged");
 }
 
 #[tokio::test]
@@ -56,7 +56,7 @@ async fn a_file_that_is_rolled_back_right_after_a_signal_is_read_again() {
             gateway.signal("HUP");
         }
         let mut retry = Retry::default();
-        while gateway.config().await["keys"]["limits.in_flight"]["value"] != limit {
+        while gateway.admin_json("/config").await["keys"]["limits.in_flight"]["value"] != limit {
             retry.pause(&format!("a limit of {limit}")).await;
         }
     }

@@ -1,11 +1,9 @@
 //! What the log, `beegate check` and the admin port report: a warning when no authentication mode is
 //! set, and never a secret.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
-
 use serde_json::Value;
 
+use crate::dev_process::{Dev, Folder};
 use crate::process::{Process, beegate, run};
 
 const WARNING: &str = "every caller has all permissions";
@@ -31,14 +29,10 @@ fn check_warns_unless_a_mode_is_chosen() {
     assert_eq!(check(&[secured, api]), (0, String::new()));
 }
 
-async fn status(process: &Process) -> Value {
-    serde_json::from_str(&process.get(&process.admin, "/authentication").await).expect("JSON")
-}
-
 #[tokio::test]
 async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
     let open = Process::start(&[]).await;
-    let warning = status(&open).await["warning"].to_string();
+    let warning = open.admin_json("/authentication").await["warning"].to_string();
     assert!(warning.contains(WARNING), "{warning}");
 
     // It accepts connections but never responds, so the probe ends after the start.
@@ -47,12 +41,12 @@ async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
     let unreachable = Process::starting(open.broker(), &[&api]).await;
     let line = unreachable.logged("event=cluster_security state=unknown").await;
     assert!(line.contains("WARN") && line.contains(WARNING), "{line}");
-    let status_of_api = status(&unreachable).await;
+    let status_of_api = unreachable.admin_json("/authentication").await;
     assert_eq!(status_of_api["cluster"], "unknown");
     assert!(status_of_api["warning"].to_string().contains("cannot be reached"), "{status_of_api}");
 
     let chosen = Process::with_broker(open.broker(), &["authentication.mode=none"]).await;
-    assert_eq!(status(&chosen).await["warning"], Value::Null);
+    assert_eq!(chosen.admin_json("/authentication").await["warning"], Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,36 +158,23 @@ async fn a_running_gateway_shows_no_secret_while_its_servers_fail() {
     let address = server.local_addr().expect("bound").to_string();
     // It closes every connection at once.
     std::thread::spawn(move || server.incoming().for_each(drop));
-    let folder = tempfile::tempdir().expect("a folder");
-    let model = folder.path().join("order.bpmn");
-    std::fs::write(&model, run(beegate().arg("example")).1).expect("written");
+    let folder = Folder::new();
+    let model = folder.write("order.bpmn", &run(beegate().arg("example")).1);
     let mut settings: Vec<String> = OIDC.map(str::to_owned).into();
     settings.extend(secret_settings(&address).iter().map(|(key, value)| format!("{key}={value}")));
     settings.extend(
         ["fleet.cluster_id=fleet", "workers.backlog.client_id=ann", "log.level=debug"]
             .map(str::to_owned),
     );
-    settings.push(format!("broker.seed={}", model.display()));
+    settings.push(format!("broker.seed={model}"));
 
-    let mut command = beegate();
-    command
-        .args(["dev", "--ephemeral"])
-        .args(settings.iter().flat_map(|setting| ["--set", setting]));
-    let log_path = folder.path().join("log");
-    let log = std::fs::File::create(&log_path).expect("created");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log);
-    let mut child = command.spawn().expect("starts");
-    let log = || std::fs::read_to_string(&log_path).expect("readable");
-    let addresses = BufReader::new(child.stdout.take().expect("a pipe")).lines().next();
-    let addresses = addresses.unwrap_or_else(|| panic!("it did not start: {}", log()));
-    let addresses: Value = serde_json::from_str(&addresses.expect("text")).expect("JSON");
-    harness::eventually("both exporters fail", || {
-        log().matches("event=export_failed").count() >= 2
-    })
-    .await;
+    let mut dev =
+        Dev::start(&Vec::from_iter(settings.iter().flat_map(|setting| ["--set", setting])));
+    // Both exporters fail.
+    let log = [(); 2].map(|()| dev.process.err.until("event=export_failed")).concat();
 
     let get = async |port: &str, path: &str| {
-        let url = format!("{}{path}", addresses[port].as_str().expect("an address"));
+        let url = format!("{}{path}", dev.address(port));
         let response = harness::web::client().get(url).bearer_auth(SECRET).send().await;
         let body = response.expect("a response").text().await.expect("text");
         assert_no_secret(path, &body);
@@ -208,7 +189,6 @@ async fn a_running_gateway_shows_no_secret_while_its_servers_fail() {
         get("monitoring", path).await;
     }
     get("rest", "/v2/topology").await;
-    drop(child.stdin.take());
-    assert!(child.wait().expect("it exits").success());
-    assert_no_secret("the log", &log());
+    dev.stop().await;
+    assert_no_secret("the log", &(log + &dev.process.err.rest()));
 }

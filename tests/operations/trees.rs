@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder};
 use crate::process::{beegate, run};
+use crate::requests::{response, success};
 
 /// Picks each item and calls `pay` in parallel, and then waits for a user and a message.
 fn order() -> String {
@@ -83,35 +84,18 @@ impl Shop {
         Self { dev, folder }
     }
 
-    async fn send(&self, port: &str, method: &str, path: &str, body: Value) -> (u16, Value) {
-        let url = format!("http://{}/{path}", self.dev.address(port).trim_start_matches("http://"));
-        let mut request = harness::web::client().request(method.parse().expect("a method"), url);
-        if !body.is_null() {
-            request = request.header("content-type", "application/json").body(body.to_string());
-        }
-        let response = request.send().await.expect("a response");
-        let (status, text) = (response.status().as_u16(), response.text().await.expect("a body"));
-        (status, serde_json::from_str(&text).unwrap_or_default())
-    }
-
-    async fn call(&self, method: &str, path: &str, body: Value) -> Value {
-        let (status, response) = self.send("rest", method, &format!("v2/{path}"), body).await;
-        assert!(status < 300, "{path}: {status} {response}");
-        response
-    }
-
-    async fn post(&self, path: &str, body: Value) -> Value {
-        self.call("POST", path, body).await
+    async fn send(&self, port: &str, line: &str, body: Value) -> (u16, Value) {
+        response(self.dev.request(port, line, body)).await
     }
 
     async fn of(&self, instance: &str, part: &str) -> Value {
-        self.call("GET", &format!("process-instances/{instance}/{part}"), Value::Null).await
+        self.dev.get(&format!("process-instances/{instance}/{part}")).await
     }
 
     async fn order(&self, id: &str, items: Value) -> String {
         let variables = json!({"order": id, "items": items});
         let request = json!({"processDefinitionId": "order", "variables": variables});
-        text(&self.post("process-instances", request).await["processInstanceKey"])
+        text(&self.dev.post("process-instances", request).await["processInstanceKey"])
     }
 
     /// One line for each running node, and for each of its waits.
@@ -153,7 +137,7 @@ impl Shop {
             _ => "userTaskKey",
         };
         let key = self.keys(instance, element, field).await.pop().expect("a wait");
-        self.post(&format!("{kind}/{key}/{verb}"), body).await;
+        self.dev.post(&format!("{kind}/{key}/{verb}"), body).await;
     }
 
     /// Takes an order without items to the receive task.
@@ -197,7 +181,7 @@ async fn a_tree_has_iterations_called_instances_and_their_waits() {
     let order = shop.order("o-1", json!(["pen", "ink"])).await;
     shop.act(&order, "pick", "jobs failure", json!({"retries": 0})).await;
     let poll = json!({"type": "charge", "worker": "w", "timeout": 600_000, "maxJobsToActivate": 1});
-    shop.post("jobs/activation", poll).await;
+    shop.dev.post("jobs/activation", poll).await;
     let expected = r#"order !
   Pick item !
     Pick item #1 item "pen"
@@ -248,7 +232,7 @@ async fn an_idle_ad_hoc_sub_process_waits_for_an_activation() {
     );
     let tools = text(&shop.of(&help, "tree").await["items"][2]["key"]);
     let path = format!("element-instances/ad-hoc-activities/{tools}/activation");
-    shop.post(&path, json!({"elements": [{"elementId": "ask"}]})).await;
+    shop.dev.post(&path, json!({"elements": [{"elementId": "ask"}]})).await;
     let outline = shop.outline(&help).await;
     assert!(
         outline.ends_with("- a user to complete it\n") && !outline.contains("activated"),
@@ -260,11 +244,11 @@ async fn an_idle_ad_hoc_sub_process_waits_for_an_activation() {
 async fn a_large_tree_keeps_its_incidents() {
     let shop = Shop::start();
     let order = shop.order("o-1", Value::from_iter(0..300)).await;
-    shop.send("monitoring", "GET", "actuator/idle", Value::Null).await;
+    shop.send("monitoring", "GET /actuator/idle", Value::Null).await;
     let newest =
         json!({"filter": {"type": "pick"}, "sort": [{"field": "jobKey", "order": "DESC"}]});
-    let job = text(&shop.post("jobs/search", newest).await["items"][0]["jobKey"]);
-    shop.post(&format!("jobs/{job}/failure"), json!({"retries": 0})).await;
+    let job = text(&shop.dev.post("jobs/search", newest).await["items"][0]["jobKey"]);
+    shop.dev.post(&format!("jobs/{job}/failure"), json!({"retries": 0})).await;
     let tree = shop.of(&order, "tree").await;
     let nodes = list(&tree["items"]);
     let body = nodes.iter().find(|node| node["type"] == "MULTI_INSTANCE_BODY").expect("a body");
@@ -277,17 +261,17 @@ async fn a_large_tree_keeps_its_incidents() {
 async fn a_job_type_says_why_its_jobs_wait() {
     let shop = Shop::start();
     let state = async || {
-        let response = shop.post("job-types/status", json!({"jobTypes": ["pick"]})).await;
+        let response = shop.dev.post("job-types/status", json!({"jobTypes": ["pick"]})).await;
         text(&response["items"][0]["state"])
     };
     let rule = async |method: &str, action: &str, options: Value| {
-        let path = format!("job-types/pick/{action}");
-        assert_eq!(shop.send("admin", method, &path, options).await.0, 200, "{action}");
+        let line = format!("{method} /job-types/pick/{action}");
+        assert_eq!(shop.send("admin", &line, options).await.0, 200, "{action}");
     };
     shop.order("o-1", json!(["pen", "ink"])).await;
     assert_eq!(state().await, "NO_WORKER");
     let poll = json!({"type": "pick", "timeout": 600_000, "maxJobsToActivate": 1});
-    shop.post("jobs/activation", poll.clone()).await;
+    shop.dev.post("jobs/activation", poll.clone()).await;
     let mut retry = harness::Retry::default();
     while state().await != "BUSY" {
         retry.pause("the poll has ended with a job").await;
@@ -307,8 +291,8 @@ async fn a_missed_message_keeps_the_key_of_a_wait_that_has_ended() {
     let shop = Shop::start();
     let (order, _) =
         (shop.waiting_for_shipment("r-1").await, shop.waiting_for_shipment("a-2").await);
-    shop.send("monitoring", "POST", "actuator/clock/add", json!({"offsetMilli": 1000})).await;
-    shop.post("messages/publication", json!({"name": "shipped", "correlationKey": "r1"})).await;
+    shop.send("monitoring", "POST /actuator/clock/add", json!({"offsetMilli": 1000})).await;
+    shop.dev.post("messages/publication", json!({"name": "shipped", "correlationKey": "r1"})).await;
     shop.act(&order, "receive", "timers trigger", Value::Null).await;
     let why =
         text(&shop.of(&order, "explanation").await["missedMessages"]["items"][0]["explanation"]);
@@ -320,10 +304,10 @@ async fn a_decision_shows_its_failed_cells_variables_and_warnings() {
     let shop = Shop::start();
     let inputs = json!({"customer": "Ada", "amuont": 5});
     let request = json!({"decisionDefinitionId": "discount", "variables": inputs});
-    let key =
-        text(&shop.post("decision-definitions/evaluation", request).await["decisionEvaluationKey"]);
-    let all =
-        shop.call("GET", &format!("decision-evaluations/{key}/explanation"), Value::Null).await;
+    let key = text(
+        &shop.dev.post("decision-definitions/evaluation", request).await["decisionEvaluationKey"],
+    );
+    let all = shop.dev.get(&format!("decision-evaluations/{key}/explanation")).await;
     let [tier, discount] = list(&all["items"]) else { panic!("{all}") };
     let read = |it: &Value| fields(list(&it["variables"]), &["name", "value", "similarName"]);
     assert_eq!(tier["expression"], r#"if customer.years > 5 then "gold" else "new""#);
@@ -335,7 +319,7 @@ async fn a_decision_shows_its_failed_cells_variables_and_warnings() {
         fields(list(&discount["failedCells"]), &names),
         json!([[1, 1, "Tier", "\"new\"", "\"gold\""], [1, 2, "amount", "null", "> 100"]])
     );
-    let unknown = shop.send("rest", "GET", "v2/decision-evaluations/1/explanation", Value::Null);
+    let unknown = shop.send("rest", "GET /v2/decision-evaluations/1/explanation", Value::Null);
     assert_eq!(unknown.await.0, 404);
 }
 
@@ -343,18 +327,23 @@ async fn a_decision_shows_its_failed_cells_variables_and_warnings() {
 async fn a_completed_instance_becomes_a_test_case_that_passes() {
     let shop = Shop::start();
     let order = shop.order("o-1", json!(["pen", "ink"])).await;
-    let path = format!("v2/process-instances/{order}/test-case");
-    assert_eq!(shop.send("rest", "GET", &path, Value::Null).await.0, 409);
+    let line = format!("GET /v2/process-instances/{order}/test-case");
+    assert_eq!(shop.send("rest", &line, Value::Null).await.0, 409);
     shop.act(&order, "pick", "jobs completion", variables(json!({"bin": "ink-bin"}))).await;
     shop.act(&order, "charge", "jobs completion", variables(json!({"id": 40}))).await;
     shop.act(&order, "pick", "jobs completion", variables(json!({"bin": "pen-bin"}))).await;
     shop.act(&order, "check", "timers trigger", Value::Null).await;
     shop.act(&order, "check", "timers trigger", Value::Null).await;
     let update = variables(json!({"order": "o-2"}));
-    shop.call("PUT", &format!("element-instances/{order}/variables"), update).await;
+    success(shop.dev.request(
+        "rest",
+        &format!("PUT /v2/element-instances/{order}/variables"),
+        update,
+    ))
+    .await;
     shop.act(&order, "check", "user-tasks completion", variables(json!({"ok": true}))).await;
     let message = json!({"name": "shipped", "correlationKey": "o-2", "variables": {"by": "ship"}});
-    shop.post("messages/correlation", message).await;
+    shop.dev.post("messages/correlation", message).await;
     let expected = json!([
         ["CREATE_PROCESS_INSTANCE", {"order": "o-1", "items": ["pen", "ink"]}, null],
         ["COMPLETE_JOB", {"bin": "pen-bin"}, null],
@@ -377,7 +366,9 @@ async fn a_completed_instance_becomes_a_test_case_that_passes() {
     let order = shop.order("o-3", json!([])).await;
     let error = json!({"errorCode": "DECLINED", "variables": {"why": "expired"}});
     shop.act(&order, "charge", "jobs error", error).await;
-    shop.post("signals/broadcast", json!({"signalName": "halt", "variables": {"by": "ops"}})).await;
+    shop.dev
+        .post("signals/broadcast", json!({"signalName": "halt", "variables": {"by": "ops"}}))
+        .await;
     let expected = json!([
         ["THROW_BPMN_ERROR_FROM_JOB", {"why": "expired"}],
         ["BROADCAST_SIGNAL", {"by": "ops"}],
@@ -389,9 +380,9 @@ async fn a_completed_instance_becomes_a_test_case_that_passes() {
 async fn an_instance_that_was_modified_becomes_no_test_case() {
     let shop = Shop::start();
     let start = json!({"processDefinitionId": "pay", "startInstructions": [{"elementId": "paid"}]});
-    let key = text(&shop.post("process-instances", start).await["processInstanceKey"]);
-    let path = format!("v2/process-instances/{key}/test-case");
-    let (status, problem) = shop.send("rest", "GET", &path, Value::Null).await;
+    let key = text(&shop.dev.post("process-instances", start).await["processInstanceKey"]);
+    let line = format!("GET /v2/process-instances/{key}/test-case");
+    let (status, problem) = shop.send("rest", &line, Value::Null).await;
     assert_eq!(status, 409);
     assert!(text(&problem["detail"]).ends_with("on 'paid' without a sequence flow"), "{problem}");
 }

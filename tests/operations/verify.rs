@@ -2,15 +2,17 @@
 
 mod leftovers;
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use harness::mock::{Request, Response};
-use harness::{Retry, certificates, tokens, web};
+use harness::{Retry, certificates, tokens};
 use serde_json::{Value, json};
 
-use crate::process::{Process, address, beegate, run};
+use crate::dev_process::{Dev, Folder};
+use crate::process::{
+    Process, Running, address, beegate, logged_url, on_loopback, run, signal, stream,
+};
+use crate::requests::{request, response, success};
 
 /// The hash of the password `right`, with few rounds.
 pub const RIGHT_HASH: &str =
@@ -70,39 +72,57 @@ fn mock(respond: impl Fn(&Request) -> (u16, String) + Send + Sync + 'static) -> 
     })
 }
 
+/// A gateway in front of a broker and of this mock of its cluster's REST API.
+async fn reading_from(
+    respond: impl Fn(&Request) -> (u16, String) + Send + Sync + 'static,
+) -> Process {
+    Process::start(&[&format!("rest.reads_from={}", mock(respond)), "authentication.mode=none"])
+        .await
+}
+
 /// A gateway with its embedded broker that [`Process`] cannot probe, killed when it is dropped.
 struct Secured {
-    child: Child,
+    _process: Running,
+    folder: Folder,
     grpc: String,
     rest: String,
 }
 
 impl Secured {
-    fn start(folder: &tempfile::TempDir, config: &str) -> Self {
-        let file = folder.path().join("config.toml");
-        std::fs::write(&file, config).expect("writes");
-        let mut command = beegate();
-        command.arg("--config").arg(file).stderr(Stdio::piped());
-        for table in ["grpc", "rest", "monitoring", "admin", "cluster"] {
-            command.args([
-                "--set",
-                &format!("{table}.host=127.0.0.1"),
-                "--set",
-                &format!("{table}.port=0"),
-            ]);
-        }
-        command.args(["--set", "broker.command_port=0", "--set", "broker.internal_port=0"]);
-        command.args(["--set", "authentication.timeout=60s", "--set", "limits.max_queue_time=0s"]);
-        let mut child = command.spawn().expect("starts");
-        let log = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-        let mut log = log.map_while(Result::ok).inspect(|line| eprintln!("{line}"));
-        let started = log.find(|line| line.contains("event=started")).expect("it starts");
-        std::thread::spawn(move || log.count());
-        let [grpc, rest] = ["grpc=", "rest="].map(|name| {
-            let found = started.split_whitespace().find_map(|part| part.strip_prefix(name));
-            found.expect("an address").to_owned()
-        });
-        Self { child, grpc, rest }
+    fn start(config: &str) -> Self {
+        let (folder, mut command) = (Folder::new(), on_loopback());
+        command.args(["--config", &folder.write("config.toml", config)]);
+        command.args(["--set=authentication.timeout=60s", "--set=limits.max_queue_time=0s"]);
+        let process = Running::start(&mut command);
+        let started = process.err.find("event=started");
+        let [grpc, rest] =
+            ["grpc", "rest"].map(|port| address(&logged_url(&started, port)).to_owned());
+        Self { _process: process, folder, grpc, rest }
+    }
+
+    /// Its administrator is `demo`, and `script` and `nobody` have no permissions yet. `broker` has
+    /// further keys of that table.
+    fn with_authorizations(broker: &str) -> Self {
+        let users = ["demo", "script", "nobody"]
+            .map(|name| format!("{{ name = '{name}', password_hash = '{RIGHT_HASH}' }}"));
+        Self::start(&format!(
+            "authentication = {{ mode = 'basic', users = [{}] }}\n\
+             [broker]\nauthorizations = true\nadmin_users = ['demo']\n{broker}",
+            users.join(", ")
+        ))
+    }
+
+    /// Posts as `demo` to a path below `/v2`.
+    async fn post(&self, path: &str, body: Value) -> (u16, Value) {
+        let request = request(&format!("http://{}", self.rest), &format!("POST /v2/{path}"), body);
+        response(request.basic_auth("demo", Some("right"))).await
+    }
+
+    /// Allows `script` these actions on all resources of a type.
+    async fn grant(&self, resource: &str, actions: impl Iterator<Item = &str>) {
+        let grant = json!({"ownerId": "script", "ownerType": "USER", "resourceId": "*",
+            "resourceType": resource, "permissionTypes": Vec::from_iter(actions)});
+        assert_eq!(self.post("authorizations", grant).await.0, 201);
     }
 
     /// Waits until all partitions have a leader. Returns the arguments that reach the gateway.
@@ -119,17 +139,9 @@ impl Secured {
     }
 }
 
-impl Drop for Secured {
-    fn drop(&mut self) {
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
-}
-
 async fn search(gateway: &Process, what: &str) -> Vec<Value> {
-    let request = web::client().post(format!("{}/v2/{what}/search", gateway.rest));
-    let found: Value =
-        request.json(&json!({})).send().await.expect("a response").json().await.expect("JSON");
+    let found =
+        success(request(&gateway.rest, &format!("POST /v2/{what}/search"), json!({}))).await;
     found["items"].as_array().expect("items").clone()
 }
 
@@ -155,10 +167,9 @@ async fn assert_nothing_is_left(gateway: &Process) {
     ] {
         for definition in search(gateway, what).await {
             let key = definition[key].as_str().expect("a key");
-            let request =
-                web::client().post(format!("{}/v2/resources/{key}/deletion", gateway.rest));
-            let response = request.json(&json!({})).send().await;
-            assert_eq!(response.expect("a response").status(), 404, "{definition}");
+            let deletion =
+                request(&gateway.rest, &format!("POST /v2/resources/{key}/deletion"), json!({}));
+            assert_eq!(response(deletion).await.0, 404, "{definition}");
         }
     }
 }
@@ -189,7 +200,7 @@ async fn a_rest_port_without_commands_fails_by_default() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_gateways_are_compared() {
     let own = Process::embedded(PATIENT).await;
-    let port = &own.config().await["keys"]["broker.internal_port"]["value"];
+    let port = &own.admin_json("/config").await["keys"]["broker.internal_port"]["value"];
     let settings = format!("cluster.initial_contact_points=127.0.0.1:{port}");
     let reads = format!("rest.reads_from={}", own.rest);
     let gateway = Process::start(&[&settings, &reads, "cluster.member_id=other"]).await;
@@ -233,15 +244,7 @@ async fn two_gateways_are_compared() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_permissions_skip_steps_and_a_caller_without_any_is_denied() {
-    let folder = tempfile::tempdir().expect("a directory");
-    let users = ["demo", "script", "nobody"]
-        .map(|name| format!("{{ name = '{name}', password_hash = '{RIGHT_HASH}' }}"));
-    let config = format!(
-        "broker = {{ authorizations = true, admin_users = ['demo'] }}\n\
-         authentication = {{ mode = 'basic', users = [{}] }}",
-        users.join(", ")
-    );
-    let gateway = Secured::start(&folder, &config);
+    let gateway = Secured::with_authorizations("");
     let admin = gateway.ready("--user demo").await;
     let process = "READ_PROCESS_DEFINITION CREATE_PROCESS_INSTANCE UPDATE_PROCESS_INSTANCE CANCEL_PROCESS_INSTANCE";
     for (resource, permissions) in [
@@ -250,11 +253,7 @@ async fn missing_permissions_skip_steps_and_a_caller_without_any_is_denied() {
         ("MESSAGE", "CREATE"),
         ("DOCUMENT", "CREATE READ DELETE"),
     ] {
-        let grant = json!({"ownerId": "script", "ownerType": "USER", "resourceId": "*",
-            "resourceType": resource, "permissionTypes": Vec::from_iter(permissions.split(' '))});
-        let request = web::client().post(format!("http://{}/v2/authorizations", gateway.rest));
-        let response = request.basic_auth("demo", Some("right")).json(&grant).send().await;
-        assert_eq!(response.expect("a response").status(), 201);
+        gateway.grant(resource, permissions.split(' ')).await;
     }
     for (scenario, status, detail) in [
         ("jobs", "pass", ""),
@@ -267,9 +266,8 @@ async fn missing_permissions_skip_steps_and_a_caller_without_any_is_denied() {
     }
 
     let with_caller = |credentials: &str| {
-        let file = folder.path().join("caller");
-        std::fs::write(&file, credentials).expect("writes");
-        verify(&format!("{admin} --denied-caller {}", file.display()), "right")
+        let file = gateway.folder.write("caller", credentials);
+        verify(&format!("{admin} --denied-caller {file}"), "right")
     };
     with_caller("nobody:right").exits(0).has(
         "decisions",
@@ -348,15 +346,14 @@ async fn wrong_addresses_and_ignored_credentials_fail_with_a_cure() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_cluster_api_fails_reads_and_documents() {
-    let cluster = mock(|request| match request.method.as_str() {
+    let gateway = reading_from(|request| match request.method.as_str() {
         _ if request.url.path().contains("/search") => {
             (503, r#"{"detail":"no secondary storage"}"#.to_owned())
         }
         "POST" => (201, r#"{"documentId":"d","storeId":"aws"}"#.to_owned()),
         _ => (200, "another pod's document".to_owned()),
-    });
-    let gateway =
-        Process::start(&[&format!("rest.reads_from={cluster}"), "authentication.mode=none"]).await;
+    })
+    .await;
     verify(&format!("{} --run-process", target(&gateway)), "")
         .exits(1)
         .has("reads", "fail", "503: no secondary storage", "rest.reads_from")
@@ -381,9 +378,7 @@ async fn addresses_of_another_cluster_are_noticed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_that_misses_the_process_only_warns() {
-    let cluster = mock(|_| (200, r#"{"items":[]}"#.to_owned()));
-    let gateway =
-        Process::start(&[&format!("rest.reads_from={cluster}"), "authentication.mode=none"]).await;
+    let gateway = reading_from(|_| (200, r#"{"items":[]}"#.to_owned())).await;
     let mut command = beegate();
     command.args(["verify", "--run-process", "--timeout", "60s", "--wait", "3s"]);
     let (_, out, _) = run(command.args(target(&gateway).split(' ')));
@@ -394,33 +389,22 @@ async fn a_search_that_misses_the_process_only_warns() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sigterm_ends_the_run_after_its_cleanup() {
     // No search finds the process, so the run waits.
-    let cluster = mock(|_| (200, r#"{"items":[]}"#.to_owned()));
-    let gateway =
-        Process::start(&[&format!("rest.reads_from={cluster}"), "authentication.mode=none"]).await;
+    let gateway = reading_from(|_| (200, r#"{"items":[]}"#.to_owned())).await;
     let mut command = beegate();
     command.args(["verify", "--run-process", "--timeout", "60s", "--wait", "600s"]);
-    command.args(target(&gateway).split(' ')).stdout(Stdio::piped());
-    let mut child = command.spawn().expect("starts");
-    let mut lines =
-        BufReader::new(child.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
-    lines.find(|line| line.starts_with("PASS  deployment")).expect("it deploys");
-    let kill = std::process::Command::new("kill").arg(child.id().to_string()).status();
-    assert!(kill.expect("runs").success());
-    let out = lines.collect::<Vec<_>>().join("\n");
+    let mut running = Running::start(command.args(target(&gateway).split(' ')));
+    running.out.until("PASS  deployment");
+    signal(running.child.id(), "TERM");
+    assert_eq!(running.ended().await, Some(1));
+    let out = running.out.rest();
     assert!(out.contains("FAIL  run             interrupted"), "{out}");
     assert!(out.contains("PASS  cleanup         deleted"), "{out}");
-    assert_eq!(child.wait().expect("exits").code(), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_step_is_reported_and_its_instances_are_cancelled() {
     let gateway = Process::embedded("[limits]\njob_streams = 1\nmax_queue_time = \"0s\"\n").await;
-    let request = beegate::api::grpc::proto::StreamActivatedJobsRequest {
-        r#type: "other".to_owned(),
-        worker: "other".to_owned(),
-        timeout: 1000,
-        ..Default::default()
-    };
+    let request = stream("other", "other");
     let _only_stream =
         gateway.client().await.stream_activated_jobs(request).await.expect("a stream");
     let verified = verify(&format!("{} --run-process", target(&gateway)), "");
@@ -438,16 +422,10 @@ async fn a_failed_step_is_reported_and_its_instances_are_cancelled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn basic_credentials_work_over_tls() {
-    let folder = tempfile::tempdir().expect("a directory");
-    let authority = certificates::Authority::new("test");
+    let (folder, authority) = (Folder::new(), certificates::Authority::new("test"));
     let issued = authority.issue("gateway");
-    let [ca, chain, key] =
-        [("ca", authority.certificate), ("chain", issued.chain), ("key", issued.key)].map(
-            |(name, pem)| {
-                std::fs::write(folder.path().join(name), pem).expect("writes");
-                folder.path().join(name).display().to_string()
-            },
-        );
+    let ca = folder.write("ca", &authority.certificate);
+    let (chain, key) = (folder.write("chain", &issued.chain), folder.write("key", &issued.key));
     let tls = format!(
         "{{ enabled = true, certificate_chain_file = '{chain}', private_key_file = '{key}' }}"
     );
@@ -456,7 +434,7 @@ async fn basic_credentials_work_over_tls() {
     let config = format!(
         "grpc.tls = {tls}\nrest.tls = {tls}\n[authentication]\nmode = 'basic'\nusers = {users}"
     );
-    let gateway = Secured::start(&folder, &config);
+    let gateway = Secured::start(&config);
     let target = gateway.ready(&format!("--tls --ca-file {ca} --user demo")).await;
     verify(&format!("{target} --run-process"), "right")
         .exits(0)
@@ -489,11 +467,10 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
         ) => (200, granted.clone()),
         _ => (401, r#"{"error":"invalid_client"}"#.to_owned()),
     });
-    let folder = tempfile::tempdir().expect("a directory");
     let config = format!(
         "[authentication]\nmode = 'oidc'\nissuer = 'https://id.test'\njwks_url = '{provider}/keys'"
     );
-    let gateway = Secured::start(&folder, &config);
+    let gateway = Secured::start(&config);
     let oauth = format!("--client-id worker --audience zeebe-api --token-url {provider}/token");
     let target = gateway.ready(&oauth).await;
     verify(&target, "right").exits(0).has("identity", "pass", "worker", "");
@@ -516,19 +493,18 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
     let (code, out, err) = run(command.args(["instances", "--json", "--timeout", "60s"]));
     assert_eq!((code, out.as_str()), (0, "[]\n"), "{err}");
 
-    let file = folder.path().join("token");
-    std::fs::write(&file, token + "\n").expect("writes");
-    let target = target.replace(&oauth, &format!("--token-file {}", file.display()));
+    let file = gateway.folder.write("token", &(token + "\n"));
+    let target = target.replace(&oauth, &format!("--token-file {file}"));
     verify(&target, "").exits(0).has("identity", "pass", "worker", "");
 
     let old = json!({"iss": "https://id.test", "aud": ["a", "b"], "exp": 1_000_000_000});
-    std::fs::write(&file, signer.token(&old)).expect("writes");
+    gateway.folder.write("token", &signer.token(&old));
     let shown = "issuer https://id.test and audience a, b, and expired at 2001-09-09T01:46:40Z";
     verify(&target, "").exits(1).has("topology", "fail", shown, "audience");
 
     let api = mock(|_| (503, String::new()));
     let config = format!("authentication.mode = 'cluster'\nrest.reads_from = ['{api}']");
-    let Secured { grpc, rest, .. } = &Secured::start(&folder, &config);
+    let Secured { grpc, rest, .. } = &Secured::start(&config);
     let verified = verify(&format!("--address {grpc} --rest-address {rest} --user demo"), "any");
     verified.exits(1).has("topology", "fail", "Unavailable", "rest.reads_from");
 }
@@ -549,12 +525,11 @@ async fn a_run_continues_with_a_new_token() {
         "/ready" => (200, first.lock().unwrap().clone().expect("unused")),
         _ => (200, first.lock().unwrap().take().unwrap_or(second.clone())),
     });
-    let folder = tempfile::tempdir().expect("a directory");
     let config = format!(
         "[authentication]\nmode = 'oidc'\nissuer = 'https://id.test'\nclock_skew = '1h'\n\
          audience = 'zeebe-api'\njwks_url = '{provider}/keys'"
     );
-    let gateway = Secured::start(&folder, &config);
+    let gateway = Secured::start(&config);
     let target = gateway.ready(&format!("--client-id w --token-url {provider}/ready")).await;
     let run = format!("{} --run-process", target.replace("/ready", "/token"));
     verify(&run, "right")
@@ -565,7 +540,7 @@ async fn a_run_continues_with_a_new_token() {
 
 #[test]
 fn what_several_embedded_brokers_lack_is_skipped() {
-    let dev = crate::dev_process::Dev::start(&["--brokers=3"]);
+    let dev = Dev::start(&["--brokers=3"]);
     Verified(0, dev.json("verify --run-process --wait 60s"))
         .has("reads", "skip", "no search", "")
         .has("variables", "skip", "no cluster variables", "")

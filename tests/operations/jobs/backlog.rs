@@ -6,13 +6,14 @@ use harness::mock::{self, Request, Response};
 use harness::process::{Process, complete, creation, take};
 use serde_json::{Value, json};
 
-use super::support::{DEPLOYED, change, create, get, send, until};
+use super::support::{DEPLOYED, change, create, post, until};
 use crate::dev_process::model;
+use crate::requests::{request, response};
 
 const FAST: &str = "[workers.backlog]\ninterval = \"50ms\"";
 
 async fn monitored(gateway: &Process, path: &str) -> (u16, Value) {
-    send("GET", format!("{}/job-types/{path}", gateway.monitoring), json!({})).await
+    response(request(&gateway.monitoring, &format!("GET /job-types/{path}"), Value::Null)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,8 +39,10 @@ async fn open_jobs_are_counted_without_a_worker_and_fall_to_zero() {
 
     // One job gets an incident, and one waits for its retry.
     for (key, retries) in keys.iter().zip([0, 1]) {
-        let url = format!("{}/v2/jobs/{key}/failure", gateway.rest);
-        assert_eq!(send("POST", url, json!({ "retries": retries })).await.0, 204);
+        assert_eq!(
+            post(&gateway, &format!("jobs/{key}/failure"), json!({ "retries": retries })).await.0,
+            204
+        );
     }
     for key in &keys[2..] {
         complete(&mut client, *key).await.unwrap();
@@ -64,10 +67,10 @@ async fn the_monitoring_port_serves_the_count_and_no_rules() {
     assert_eq!(monitored(&gateway, "a%2Fb").await.1["open"], 0);
     assert_eq!(monitored(&gateway, "mail?physical_tenant=eu").await.0, 400);
     for (path, status) in [("mail/resume", 404), ("mail", 405)] {
-        let url = format!("{}/job-types/{path}", gateway.monitoring);
-        assert_eq!(send("POST", url, json!({})).await.0, status);
+        let change = request(&gateway.monitoring, &format!("POST /job-types/{path}"), json!({}));
+        assert_eq!(response(change).await.0, status);
     }
-    assert_eq!(get(&gateway, "/job-types/mail").await["state"], "paused");
+    assert_eq!(gateway.admin_json("/job-types/mail").await["state"], "paused");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -169,7 +172,7 @@ async fn a_clusters_count_says_when_it_is_capped_or_stale() {
     let since_2000 = beegate::clock::wall().0 - 946_684_800_000;
     let oldest = body["oldest_age_ms"].as_i64().unwrap();
     assert!(body["capped"] == true && (oldest - since_2000).abs() < 3_600_000, "{body}");
-    assert_eq!(get(&gateway, "/workers").await["job_types"][1]["backlog"]["open"], 1);
+    assert_eq!(gateway.admin_json("/workers").await["job_types"][1]["backlog"]["open"], 1);
 
     cluster.lock().unwrap().authorization = "another password";
     let body = until(&gateway, "/job-types/rare", |body| body["stale"] == true).await;
@@ -200,7 +203,7 @@ async fn searches_and_series_are_bounded_and_need_credentials() {
     let jobs: Vec<_> = (0..250).map(|number| (format!("t{number:03}"), 2020)).collect();
     let many = || JobSearch { jobs: jobs.clone(), ..JobSearch::default() };
     let (cluster, gateway) = many().start(&[]).await;
-    let body = get(&gateway, "/job-types/t000").await;
+    let body = gateway.admin_json("/job-types/t000").await;
     assert!(
         body["open"].is_null() && body["error"].as_str().unwrap().contains("anonymous"),
         "{body}"
@@ -270,7 +273,7 @@ async fn jobs_without_retries_count_until_they_fail_or_are_suspended() {
         (format!("process-instances/{without}/suspension"), 0),
         (format!("process-instances/{without}/resumption"), 1),
     ] {
-        assert_eq!(send("POST", format!("{}/v2/{path}", gateway.rest), json!({})).await.0, 204);
+        assert_eq!(post(&gateway, &path, json!({})).await.0, 204);
         reaches(&gateway, "once", open).await;
         until(&gateway, "/job-types/once", |body| body["open"] == open).await;
     }

@@ -1,8 +1,8 @@
 //! `beegate workers` and `beegate job-types`.
 
-use harness::process::{Process, address, beegate, run};
+use harness::process::{Process, address, beegate, run, stream};
 
-use super::support::{Worker, connected, stream};
+use super::support::{Worker, connected};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_list_workers_as_plain_text_and_change_rules() {

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex};
 
 use beegate::api::grpc::proto as pb;
 use harness::eventually;
-use harness::process::Process;
+use harness::process::{Process, stream};
 use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::support::{DEPLOYED, QUIET, Worker, change, create, registered, send, stream, until};
+use super::support::{DEPLOYED, QUIET, Worker, admin, change, create, registered, until};
 
 /// A streaming worker that reads its jobs and leaves their completion to the test.
 pub struct Holder {
@@ -75,7 +75,7 @@ async fn disconnecting_a_worker_frees_its_slots() {
     let hung = Holder::start(&gateway, "hung").await;
     eventually("the slot is taken", || hung.keys().len() == 1).await;
     let healthy = Worker::streaming(&gateway, stream("mail", "healthy")).await;
-    let (status, body) = send("DELETE", format!("{}/workers/hung", gateway.admin), json!({})).await;
+    let (status, body) = admin(&gateway, "DELETE /workers/hung", json!({})).await;
     assert_eq!(status, 202, "{body}");
     healthy.receives(DEPLOYED - 1).await;
 }

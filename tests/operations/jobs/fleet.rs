@@ -4,12 +4,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use harness::eventually;
-use harness::process::{Broker, Process, complete};
+use harness::process::{Broker, Process, complete, poll, stream};
 use serde_json::{Value, json};
 
-use super::support::{
-    DEPLOYED, QUIET, Worker, change, connected, create, get, poll, send, stream, until,
-};
+use super::support::{DEPLOYED, QUIET, Worker, admin, change, connected, create, post, until};
 
 const SECRET: &str = "the secret of this fleet";
 
@@ -66,7 +64,7 @@ async fn a_limit_holds_for_three_gateways_wherever_the_workers_are() {
     assert_rate(&[&streaming, &first, &second], 20, limited).await;
     eventually("both polls get jobs", || first.count() > 10 && second.count() > 10).await;
     change(&gateways[1], "DELETE", "mail/limit", json!({})).await;
-    assert_eq!(get(&gateways[2], "/job-types").await, json!({ "rules": [] }));
+    assert_eq!(gateways[2].admin_json("/job-types").await, json!({ "rules": [] }));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,7 +82,7 @@ async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_outs
         gateway.signal("TERM");
         gateway.ended().await;
         *gateway = member(&broker, &format!("new-{number}"), SECRET).await;
-        let rules = get(gateway, "/job-types").await;
+        let rules = gateway.admin_json("/job-types").await;
         assert_eq!(rules["rules"].as_array().map(Vec::len), Some(1), "{rules}");
         workers.push(Worker::streaming(gateway, stream("mail", "w")).await);
     }
@@ -93,7 +91,7 @@ async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_outs
     tokio::time::sleep(QUIET).await;
     let total = || workers.iter().map(Worker::count).sum::<usize>();
     assert_eq!(total(), 0);
-    assert_eq!(get(&outsider, "/job-types").await["rules"][1], Value::Null);
+    assert_eq!(outsider.admin_json("/job-types").await["rules"][1], Value::Null);
     change(&gateways[2], "POST", "mail/resume", json!({})).await;
     eventually("the backlog arrives", || total() >= DEPLOYED + 5).await;
 }
@@ -117,7 +115,7 @@ async fn without_a_secret_the_list_covers_the_fleet_and_rules_stay_local() {
     let counts = ["activated", "completed", "timed_out"].map(|name| jobs(&body)[name].as_u64());
     assert_eq!(counts, [2, 1, 1].map(Some), "{body}");
     assert_eq!(body["job_types"][0]["workers"][0]["clients"][0]["gateway"], "g0");
-    let local = get(&gateways[2], "/workers?scope=local").await;
+    let local = gateways[2].admin_json("/workers?scope=local").await;
     assert!(
         local["job_types"][0]["workers"][0].is_null() && local["gateways"][1].is_null(),
         "{local}"
@@ -126,10 +124,10 @@ async fn without_a_secret_the_list_covers_the_fleet_and_rules_stay_local() {
     let body = change(&gateways[0], "POST", "mail/pause", json!({})).await;
     assert_eq!(states(&body, "applied"), [true, false, false]);
     assert!(body["gateways"][1]["error"].as_str().unwrap().contains("fleet.secret"), "{body}");
-    assert_eq!(get(&gateways[1], "/job-types").await, json!({ "rules": [] }));
+    assert_eq!(gateways[1].admin_json("/job-types").await, json!({ "rules": [] }));
 
     gateways[1].freeze().await;
-    let body = get(&gateways[0], "/workers").await;
+    let body = gateways[0].admin_json("/workers").await;
     assert_eq!(states(&body, "responded"), [true, false, true], "{body}");
     assert_eq!(body["gateways"][1]["member_id"], "g1");
 }
@@ -166,10 +164,11 @@ async fn a_worker_is_disconnected_by_its_name_at_every_gateway() {
     }
     connected(&gateways[0], "mail", 3).await;
     connected(&gateways[0], "print", 1).await;
-    let url = |path| format!("{}/workers/{path}", gateways[0].admin);
-    let (status, body) = send("DELETE", url("a%2Fhangign"), json!({})).await;
+    let disconnect =
+        async |name| admin(&gateways[0], &format!("DELETE /workers/{name}"), json!({})).await;
+    let (status, body) = disconnect("a%2Fhangign").await;
     assert!(status == 404 && body.to_string().contains("did you mean 'a/hanging'?"), "{body}");
-    let (status, body) = send("DELETE", url("a%2Fhanging?job_type=mail"), json!({})).await;
+    let (status, body) = disconnect("a%2Fhanging?job_type=mail").await;
     assert_eq!((status, &body["open_calls"]), (202, &json!(2)), "{body}");
     assert_eq!(states(&body, "applied"), [true; 2]);
     for end in ends {
@@ -188,8 +187,9 @@ async fn the_status_of_a_job_type_is_unknown_while_a_gateway_does_not_respond() 
     connected(&gateways[0], "near", 1).await;
     connected(&gateways[0], "far", 1).await;
     let states = async || {
-        let url = format!("{}/v2/job-types/status", gateways[0].rest);
-        let (_, body) = send("POST", url, json!({"jobTypes": ["near", "far", "none"]})).await;
+        let (_, body) =
+            post(&gateways[0], "job-types/status", json!({"jobTypes": ["near", "far", "none"]}))
+                .await;
         [0, 1, 2].map(|index| body["items"][index]["state"].clone())
     };
     assert_eq!(states().await, ["READY", "READY", "NO_WORKER"]);

@@ -1,10 +1,10 @@
 //! `/workers` and the metrics of workers, on one gateway.
 
 use beegate::api::grpc::proto as pb;
-use harness::process::{Process, complete};
+use harness::process::{Process, complete, poll, stream};
 use serde_json::json;
 
-use super::support::{Worker, connected, create, get, poll, registered, send, stream, until};
+use super::support::{Worker, connected, create, post, registered, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leave() {
@@ -17,13 +17,15 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
     let name = "<b>\"rest\"\n";
     let request =
         json!({ "type": "mail", "worker": name, "timeout": 5_000, "maxJobsToActivate": 4 });
-    let (_, body) = send("POST", format!("{}/v2/jobs/activation", gateway.rest), request).await;
+    let (_, body) = post(&gateway, "jobs/activation", request).await;
     let key =
         |index: usize| body["jobs"][index]["jobKey"].to_string().replace('"', "").parse().unwrap();
     let mut client = gateway.client().await;
     complete(&mut client, key(0)).await.unwrap();
-    let failure = format!("{}/v2/jobs/{}/failure", gateway.rest, key(1));
-    assert_eq!(send("POST", failure, json!({ "retries": 0 })).await.0, 204);
+    assert_eq!(
+        post(&gateway, &format!("jobs/{}/failure", key(1)), json!({ "retries": 0 })).await.0,
+        204
+    );
     let extension =
         pb::UpdateJobTimeoutRequest { job_key: key(2), timeout: 600_000, ..Default::default() };
     client.update_job_timeout(extension).await.unwrap();
@@ -54,7 +56,10 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
     assert!(worker["clients"][0]["library"].as_str().unwrap().starts_with("tonic/"), "{worker}");
     drop(streaming);
     connected(&gateway, "mail", 0).await;
-    assert_eq!(get(&gateway, "/workers").await["job_types"][0]["workers"][1]["name"], "pushed");
+    assert_eq!(
+        gateway.admin_json("/workers").await["job_types"][0]["workers"][1]["name"],
+        "pushed"
+    );
 
     gateway.rewrite("[workers]\nretention = \"1s\"");
     gateway.signal("HUP");
@@ -79,7 +84,7 @@ async fn names_are_bounded_in_the_list_and_in_the_metrics() {
             pb::ActivateJobsRequest { max_jobs_to_activate: 0, request_timeout: -1, ..request };
         client.activate_jobs(request).await.unwrap().into_inner().message().await.unwrap();
     }
-    let body = get(&gateway, "/workers").await;
+    let body = gateway.admin_json("/workers").await;
     assert_eq!(
         (body["job_types"].as_array().unwrap().len(), &body["truncated"]),
         (1_000, &json!(true))

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 
 use beegate::api::grpc::proto as pb;
 use harness::mock::{self, Response};
-use harness::process::{Broker, Process, address, beegate, creation, document, run, take};
+use harness::process::{Broker, Process, address, beegate, creation, document, poll, run, take};
 use serde_json::{Value, json};
 
-use super::support::{Worker, change, create, get, poll, send, until};
+use super::support::{Worker, change, create, post, until};
 
 fn find<'a>(body: &'a Value, kind: &str) -> Option<&'a Value> {
     body["problems"].as_array().unwrap().iter().find(|problem| problem["kind"] == kind)
@@ -48,10 +48,7 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     for key in take(&mut first.client().await, "pay", 3).await {
         let failure =
             json!({ "retries": 0, "errorMessage": "private \u{1b}[31mcard\nat Pay.java" });
-        assert_eq!(
-            send("POST", format!("{}/v2/jobs/{key}/failure", first.rest), failure).await.0,
-            204
-        );
+        assert_eq!(post(&first, &format!("jobs/{key}/failure"), failure).await.0, 204);
         let mut socket = TcpStream::connect(address(&first.grpc)).unwrap();
         socket.write_all(b"POST /gateway_protocol.Gateway/Topology HTTP/1.1\r\n\r\n").unwrap();
         // The gateway closes or resets the connection.
@@ -66,7 +63,7 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
         second.metric("beegate_problems{kind=\"jobs_failing\",severity=\"critical\"}").await,
         1
     );
-    assert_eq!(get(&second, "/job-types/pay").await["state"], "failing");
+    assert_eq!(second.admin_json("/job-types/pay").await["state"], "failing");
     reports(&second, "http1_on_grpc_port", "[\"first\"]").await;
     let file = tempfile::NamedTempFile::new().unwrap();
     let (code, output) = doctor(&second, &["--report", file.path().to_str().unwrap()]);
@@ -141,7 +138,7 @@ async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
     };
     calls("shop", "right", 200).await;
     calls("stranger", "guess", 401).await;
-    assert!(find(&get(&gateway, "/problems").await, "caller_refused").is_none());
+    assert!(find(&gateway.admin_json("/problems").await, "caller_refused").is_none());
     calls("shop", "outdated", 401).await;
     reports(&gateway, "caller_refused", "rejected by the cluster, from 127.0.0.1").await;
     STATUS.store(503, Relaxed);
@@ -190,7 +187,7 @@ async fn lasting_failures_of_calls_and_connections_are_reported_with_their_cause
     let (mut client, mut retry) = (gateway.client().await, harness::Retry::default());
     loop {
         for path in ["incidents/search", "jobs/12345/completion"] {
-            send("POST", format!("{}/v2/{path}", gateway.rest), json!({})).await;
+            post(&gateway, path, json!({})).await;
         }
         client.create_process_instance(creation("pay", document(20_000))).await.unwrap_err();
         for start in [&b"\x16\x03\x01\x00\x00"[..], b"GET / HTTP/1.1\r\n\r\n"] {
@@ -198,7 +195,7 @@ async fn lasting_failures_of_calls_and_connections_are_reported_with_their_cause
             socket.write_all(start).unwrap();
             while socket.read(&mut [0; 256]).is_ok_and(|bytes| bytes > 0) {}
         }
-        let body = get(&gateway, "/problems").await;
+        let body = gateway.admin_json("/problems").await;
         assert!(find(&body, "http1_on_grpc_port").is_none(), "a monitor is no client");
         let has = |kind, text| find(&body, kind).is_some_and(|it| it.to_string().contains(text));
         if expected.into_iter().all(|(kind, text)| has(kind, text)) {
@@ -222,8 +219,10 @@ async fn errors_that_no_element_catches_are_reported() {
     let gateway = Process::embedded("[workers.backlog]\ninterval = '50ms'").await;
     gateway.deploy("pay").await;
     for key in take(&mut gateway.client().await, "pay", 3).await {
-        let url = format!("{}/v2/jobs/{key}/error", gateway.rest);
-        assert_eq!(send("POST", url, json!({"errorCode": "declined"})).await.0, 204);
+        assert_eq!(
+            post(&gateway, &format!("jobs/{key}/error"), json!({"errorCode": "declined"})).await.0,
+            204
+        );
     }
     reports(&gateway, "incidents_raised", "UNHANDLED_ERROR_EVENT").await;
 }
@@ -290,7 +289,7 @@ async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
                 status
             );
         }
-        let body = get(&gateway, "/problems").await;
+        let body = gateway.admin_json("/problems").await;
         if let Some(problem) = find(&body, "caller_refused") {
             break assert_eq!(problem["severity"], "notice", "{problem}");
         }

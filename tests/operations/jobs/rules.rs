@@ -1,12 +1,12 @@
 //! Pauses and limits on one gateway.
 
 use beegate::api::grpc::proto as pb;
-use harness::process::{Process, creation};
+use harness::process::{Process, creation, poll, stream};
 use harness::{Retry, eventually, web};
 use serde_json::{Value, json};
 
 use super::support::{
-    DEPLOYED, QUIET, Worker, change, connected, create, get, poll, registered, send, stream, until,
+    DEPLOYED, QUIET, Worker, admin, change, connected, create, post, registered, until,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -23,7 +23,7 @@ async fn a_pause_holds_back_polls_and_streams_without_errors_or_lost_retries() {
     other.receives(DEPLOYED).await;
     for wait in [-1, QUIET.as_millis() as i64] {
         let request = json!({ "type": "mail", "timeout": 1_000, "maxJobsToActivate": 9, "requestTimeout": wait });
-        let response = send("POST", format!("{}/v2/jobs/activation", gateway.rest), request).await;
+        let response = post(&gateway, "jobs/activation", request).await;
         assert_eq!(response, (200, json!({ "jobs": [] })));
     }
     assert_eq!((polling.count(), streaming.count()), (0, 0));
@@ -112,8 +112,7 @@ async fn a_configured_pause_ends_with_a_reload_and_not_on_the_admin_port() {
     let gateway = Process::embedded("[workers]\npaused = [\"mail\"]").await;
     let worker = Worker::polling(&gateway, poll("mail", "w")).await;
     gateway.deploy("mail").await;
-    let (status, body) =
-        send("POST", format!("{}/job-types/mail/resume", gateway.admin), json!({})).await;
+    let (status, body) = admin(&gateway, "POST /job-types/mail/resume", json!({})).await;
     assert!(status == 409 && body["detail"].as_str().unwrap().contains("workers.paused"), "{body}");
     tokio::time::sleep(QUIET).await;
     assert_eq!(worker.count(), 0);
@@ -145,8 +144,7 @@ async fn invalid_and_foreign_requests_change_nothing() {
         ("GET", "t/pause", json!({}), 405, ""),
         ("POST", "t/stop", json!({}), 404, ""),
     ] {
-        let (got, body) =
-            send(method, format!("{}/job-types/{path}", gateway.admin), options).await;
+        let (got, body) = admin(&gateway, &format!("{method} /job-types/{path}"), options).await;
         assert!(got == status && body.to_string().contains(detail), "{path}: {got} {body}");
     }
     let foreign = web::client().post(format!("{}/job-types/t/pause", gateway.admin));
@@ -154,16 +152,13 @@ async fn invalid_and_foreign_requests_change_nothing() {
         foreign.header("origin", "https://evil.example").send().await.unwrap().status(),
         403
     );
-    assert_eq!(get(&gateway, "/job-types").await, json!({ "rules": [] }));
+    assert_eq!(gateway.admin_json("/job-types").await, json!({ "rules": [] }));
     let default = json!({ "physical_tenant": "default" });
     let body = change(&gateway, "POST", "io.camunda:a%2Fb%20%C3%A4/pause", default).await;
     assert_eq!(body["rules"][0]["job_type"], "io.camunda:a/b ä");
 
     let guarded = Process::start(&["admin.token=0123456789abcdef"]).await;
-    assert_eq!(
-        send("POST", format!("{}/job-types/t/pause", guarded.admin), json!({})).await.0,
-        401
-    );
+    assert_eq!(admin(&guarded, "POST /job-types/t/pause", json!({})).await.0, 401);
 }
 
 #[tokio::test(flavor = "multi_thread")]

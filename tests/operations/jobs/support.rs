@@ -5,40 +5,40 @@ use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
 use harness::process::{Process, complete, creation};
-use harness::{Retry, eventually, web};
+use harness::{Retry, eventually};
 use serde_json::Value;
 use tokio::task::JoinHandle;
+
+use crate::requests::{request, response};
 
 /// Long enough for a job to reach a worker if nothing held it back.
 pub const QUIET: Duration = Duration::from_millis(1_500);
 /// The number of instances that [`Process::deploy`] creates, at least.
 pub const DEPLOYED: usize = 3;
 
-/// Sends JSON, and returns the status and the body.
-pub async fn send(method: &str, url: String, body: Value) -> (u16, Value) {
-    let request = web::client().request(method.parse().expect("a method"), url);
-    let request = request.header("content-type", "application/json").header("user-agent", "test/1");
-    let response = request.body(body.to_string()).send().await.expect("a response");
-    let (status, text) = (response.status().as_u16(), response.text().await.expect("a body"));
-    (status, serde_json::from_str(&text).unwrap_or_default())
+/// Posts to a path below `/v2`, and returns the status and the body.
+pub async fn post(gateway: &Process, path: &str, body: Value) -> (u16, Value) {
+    let request = request(&gateway.rest, &format!("POST /v2/{path}"), body);
+    response(request.header("user-agent", "test/1")).await
+}
+
+/// Sends a request such as `POST /path` to the admin port, and returns the status and the body.
+pub async fn admin(gateway: &Process, line: &str, body: Value) -> (u16, Value) {
+    response(request(&gateway.admin, line, body)).await
 }
 
 /// Changes a rule; `path` is the job type and the action.
 pub async fn change(gateway: &Process, method: &str, path: &str, options: Value) -> Value {
-    let (status, body) = send(method, format!("{}/job-types/{path}", gateway.admin), options).await;
+    let (status, body) = admin(gateway, &format!("{method} /job-types/{path}"), options).await;
     assert_eq!(status, 200, "{body}");
     body
-}
-
-pub async fn get(gateway: &Process, path: &str) -> Value {
-    serde_json::from_str(&gateway.get(&gateway.admin, path).await).expect("JSON")
 }
 
 /// Waits until the response of the admin port satisfies `condition`, and returns it.
 pub async fn until(gateway: &Process, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
     let mut retry = Retry::default();
     loop {
-        let body = get(gateway, path).await;
+        let body = gateway.admin_json(path).await;
         if condition(&body) {
             return body;
         }
@@ -65,26 +65,6 @@ pub async fn create(gateway: &Process, process: &str, count: usize) {
     let mut client = gateway.client().await;
     for _ in 0..count {
         client.create_process_instance(creation(process, String::new())).await.expect("creates");
-    }
-}
-
-pub fn poll(job_type: &str, worker: &str) -> pb::ActivateJobsRequest {
-    pb::ActivateJobsRequest {
-        r#type: job_type.to_owned(),
-        worker: worker.to_owned(),
-        timeout: 600_000,
-        max_jobs_to_activate: 32,
-        request_timeout: 1_000,
-        ..Default::default()
-    }
-}
-
-pub fn stream(job_type: &str, worker: &str) -> pb::StreamActivatedJobsRequest {
-    pb::StreamActivatedJobsRequest {
-        r#type: job_type.to_owned(),
-        worker: worker.to_owned(),
-        timeout: 600_000,
-        ..Default::default()
     }
 }
 

@@ -1,10 +1,10 @@
 //! The trace context in a process variable. `job_traces.py` checks the spans with OpenTelemetry.
 
 use beegate::api::grpc::proto as pb;
-use harness::process::{Process, creation};
+use harness::process::{Process, creation, poll};
 use serde_json::{Value, json};
 
-use super::support::{Worker, poll};
+use super::support::Worker;
 
 /// The example of the W3C recommendation.
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";

@@ -10,7 +10,7 @@ use beegate::api::grpc::proto as pb;
 use harness::{Retry, TEST_TIMEOUT, soon, web};
 use tokio::task::JoinHandle;
 
-use crate::process::{MIB, Process, never_sent};
+use crate::process::{MIB, Process, never_sent, poll};
 use harness::raw::{
     CONTINUATION, DATA, END_HEADERS, END_STREAM, Ended, HEADERS, PING, PREFACE, PRIORITY,
     RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers, indexed_headers,
@@ -345,14 +345,7 @@ async fn connections_and_calls_have_limits() {
     assert_eq!(statuses, [200, 200, 200, 200, 503, 503]);
     assert_eq!(process.metric(&series("rest", "limits.connections")).await, 2);
     // The limit on calls per connection.
-    let poll = pb::ActivateJobsRequest {
-        r#type: "none".to_owned(),
-        worker: "w".to_owned(),
-        timeout: 1000,
-        max_jobs_to_activate: 1,
-        request_timeout: 60_000,
-        ..Default::default()
-    };
+    let poll = pb::ActivateJobsRequest { request_timeout: 60_000, ..poll("none", "w") };
     let mut client = process.client().await;
     let mut polls = tokio::task::JoinSet::new();
     for _ in 0..4 {

@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-use crate::process::{Process, address, complete, creation, take};
+use crate::process::{Process, address, complete, creation, poll, stream, take};
 
 async fn state(process: &Process) -> Option<Value> {
     let response = web::get(format!("{}/drain", process.admin)).await.ok()?;
@@ -23,17 +23,6 @@ async fn reaches(process: &Process, wanted: &str) {
     let mut retry = Retry::default();
     while state(process).await.is_none_or(|state| state["state"] != wanted) {
         retry.pause(&format!("not {wanted}")).await;
-    }
-}
-
-fn poll(job_type: &str, wait_ms: i64) -> pb::ActivateJobsRequest {
-    pb::ActivateJobsRequest {
-        r#type: job_type.to_owned(),
-        worker: "w".to_owned(),
-        timeout: 600_000,
-        max_jobs_to_activate: 1,
-        request_timeout: wait_ms,
-        ..Default::default()
     }
 }
 
@@ -59,19 +48,15 @@ async fn a_drain_completes_every_kind_of_call() {
     let mut client = leaving.client().await;
     let parked = tokio::spawn({
         let mut client = client.clone();
+        let request = pb::ActivateJobsRequest { request_timeout: 300_000, ..poll("none", "w") };
         async move {
-            let mut jobs = client.activate_jobs(poll("none", 300_000)).await?.into_inner();
+            let mut jobs = client.activate_jobs(request).await?.into_inner();
             jobs.message().await
         }
     });
     let stream = tokio::spawn({
         let mut client = client.clone();
-        let request = pb::StreamActivatedJobsRequest {
-            r#type: "none".to_owned(),
-            worker: "w".to_owned(),
-            timeout: 600_000,
-            ..Default::default()
-        };
+        let request = stream("none", "w");
         async move {
             let mut jobs = client.stream_activated_jobs(request).await?.into_inner();
             jobs.message().await

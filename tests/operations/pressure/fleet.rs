@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::{TEST_TIMEOUT, web};
+use harness::TEST_TIMEOUT;
 use serde_json::Value;
 use tonic::transport::Channel;
 
 use super::restart::{Backend, Balancer};
 use crate::process::{Broker, Process, never_sent};
+use crate::requests::{request, success};
 
 /// Number of clients, each with a separate connection.
 const CLIENTS: usize = 40;
@@ -25,9 +26,7 @@ const SETTINGS: &[&str] = &[
 
 /// Open gRPC connections per gateway, as the fleet reports them.
 async fn connections(process: &Process) -> Vec<u64> {
-    let url = format!("{}/cluster/gateways", process.rest);
-    let response = web::get(url).await.expect("a response").text().await.expect("a string");
-    let response: Value = serde_json::from_str(&response).expect("JSON");
+    let response = success(request(&process.rest, "GET /cluster/gateways", Value::Null)).await;
     let gateways = response["gateways"].as_array().expect("gateways");
     gateways.iter().map(|one| one["load"]["connections"].as_u64().expect("a number")).collect()
 }
@@ -55,9 +54,7 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
     for _ in 0..2 {
         gateways.push(Process::with_broker(Arc::clone(&broker), SETTINGS).await);
     }
-    let (balancer, address) = Balancer::start().await;
-    *balancer.backends.lock().expect("not poisoned") = gateways.iter().map(Backend::of).collect();
-    balancer.probe().await;
+    let (balancer, address) = Balancer::start(gateways.iter().map(Backend::of).collect()).await;
     let stop = Arc::new(AtomicBool::new(false));
     let (calls, failed) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(Vec::new())));
     let clients: Vec<_> = (0..CLIENTS)

@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use harness::{Retry, TEST_TIMEOUT, web};
+use harness::{Retry, TEST_TIMEOUT};
 use serde_json::Value;
 
 use super::abuse::series;
@@ -98,12 +98,7 @@ async fn clients_behind_proxies_are_identified_by_their_original_address() {
             assert!(begin.elapsed() < TEST_TIMEOUT, "no response");
             response.extend(raw.read_some().await);
         }
-        let sessions: Value = web::get(format!("{}/actors", process.admin))
-            .await
-            .expect("a response")
-            .json()
-            .await
-            .expect("JSON");
+        let sessions = process.admin_json("/actors").await;
         assert!(sessions.to_string().contains(&format!("\"peer\":\"{client}")), "{sessions}");
     }
 }

@@ -178,9 +178,7 @@ async fn a_gateway_shuts_down_without_failing_a_request() {
         address: process.rest.clone(),
         monitoring: process.monitoring.clone(),
     };
-    let (balancer, address) = Balancer::start().await;
-    *balancer.backends.lock().expect("not poisoned") = vec![backend(&leaving), backend(&staying)];
-    balancer.probe().await;
+    let (_balancer, address) = Balancer::start(vec![backend(&leaving), backend(&staying)]).await;
     let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::<AtomicUsize>::default());
     let mut load = JoinSet::new();
     for n in 0..6 {

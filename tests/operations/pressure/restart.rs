@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::process::{Process, complete, creation, never_sent, take};
+use crate::process::{Process, complete, creation, never_sent, poll, stream, take};
 
 /// The interval of the balancer's readiness probes.
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
@@ -48,9 +48,10 @@ pub struct Balancer {
 }
 
 impl Balancer {
-    /// Starts the balancer and returns it with its address.
-    pub async fn start() -> (Arc<Self>, String) {
-        let balancer = Arc::new(Self::default());
+    /// Starts the balancer once it has probed its backends, and returns it with its address.
+    pub async fn start(backends: Vec<Backend>) -> (Arc<Self>, String) {
+        let balancer = Arc::new(Self { backends: Mutex::new(backends), ..Self::default() });
+        balancer.probe().await;
         let listener = TcpListener::bind(harness::ports::address()).await.expect("a port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
         let probing = Arc::clone(&balancer);
@@ -69,7 +70,7 @@ impl Balancer {
         (balancer, address)
     }
 
-    pub async fn probe(&self) {
+    async fn probe(&self) {
         let backends = self.backends.lock().expect("not poisoned").clone();
         let mut ready = Vec::new();
         for backend in backends {
@@ -155,9 +156,6 @@ async fn creator(mut client: Client, tally: Arc<Tally>) {
     tally.creators.fetch_sub(1, Relaxed);
 }
 
-/// Jobs are locked for ten minutes, so a lost job does not reappear during the test.
-const LOCK: i64 = 600_000;
-
 async fn finish(client: &mut Client, tally: &Tally, job: i64) {
     let mut outcome = complete(client, job).await;
     while outcome.as_ref().is_err_and(never_sent) {
@@ -173,16 +171,10 @@ async fn finish(client: &mut Client, tally: &Tally, job: i64) {
     }
 }
 
+/// Jobs are locked for ten minutes, so a lost job does not reappear during the test.
 async fn polling_worker(mut client: Client, tally: Arc<Tally>) {
     while tally.running() {
-        let request = pb::ActivateJobsRequest {
-            r#type: "work".to_owned(),
-            worker: "polls".to_owned(),
-            timeout: LOCK,
-            max_jobs_to_activate: 3,
-            request_timeout: 1_000,
-            ..Default::default()
-        };
+        let request = pb::ActivateJobsRequest { max_jobs_to_activate: 3, ..poll("work", "polls") };
         tally.polls.fetch_add(1, Relaxed);
         let mut jobs = match client.activate_jobs(request).await {
             Ok(jobs) => jobs.into_inner(),
@@ -214,14 +206,8 @@ async fn polling_worker(mut client: Client, tally: Arc<Tally>) {
 
 async fn streaming_worker(mut client: Client, tally: Arc<Tally>) {
     while tally.running() {
-        let request = pb::StreamActivatedJobsRequest {
-            r#type: "work".to_owned(),
-            worker: "streams".to_owned(),
-            timeout: LOCK,
-            ..Default::default()
-        };
         tally.streams.fetch_add(1, Relaxed);
-        let mut jobs = match client.stream_activated_jobs(request).await {
+        let mut jobs = match client.stream_activated_jobs(stream("work", "streams")).await {
             Ok(jobs) => jobs.into_inner(),
             Err(status) if never_sent(&status) => {
                 tally.resent.fetch_add(1, Relaxed);
@@ -293,10 +279,8 @@ async fn a_rolling_restart_fails_no_call_and_loses_no_job() {
     for key in take(&mut client, "work", 100).await {
         complete(&mut client, key).await.expect("completes");
     }
-    let (balancer, address) = Balancer::start().await;
-    *balancer.backends.lock().expect("not poisoned") =
-        vec![Backend::of(&first), Backend::of(&second)];
-    balancer.probe().await;
+    let (balancer, address) =
+        Balancer::start(vec![Backend::of(&first), Backend::of(&second)]).await;
     let tally = Arc::new(Tally::default());
     let clients = load(&address, &tally);
     for round in 1..=2 {

@@ -9,12 +9,13 @@ use std::process::Command;
 
 use beegate::api::grpc::proto::StreamActivatedJobsRequest;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::Retry;
 use harness::models::{collecting, element, for_each, repeated, start};
-use harness::{Retry, web};
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, Running, failing, script, service};
-use crate::process::{beegate, run};
+use crate::dev_process::{Dev, Folder, failing, script, service};
+use crate::process::{Running, beegate, run, signal, stream};
+use crate::requests::success;
 
 const CASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interop/process-test/json/cases");
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/json");
@@ -289,8 +290,7 @@ async fn a_signal_reaches_the_command_and_the_broker_stops() {
     let script = r#"echo "$ZEEBE_ADDRESS"; exec sleep 600"#;
     let mut test = Running::start(&mut test_in(folder.path(), &["--", "sh", "-c", script]));
     let address = test.out.until("");
-    let sent = Command::new("kill").arg(test.child.id().to_string()).status();
-    assert!(sent.expect("kill is installed").success());
+    signal(test.child.id(), "TERM");
     assert_eq!(test.ended().await, Some(128 + 15));
     assert!(std::net::TcpStream::connect(address.trim()).is_err());
 }
@@ -298,25 +298,17 @@ async fn a_signal_reaches_the_command_and_the_broker_stops() {
 #[tokio::test]
 async fn dev_can_look_like_the_container() {
     let dev = Dev::start(&["--partitions", "1"]);
-    let get = async |port: &str, path: &str| -> Value {
-        let response = web::get(format!("{}{path}", dev.address(port))).await.expect("a response");
-        response.error_for_status().expect("success").json().await.expect("JSON")
-    };
-    assert_eq!(get("rest", "/v2/topology").await["partitionsCount"], 1);
-    assert_eq!(get("monitoring", "/actuator/health/status").await["status"], "UP");
+    let monitored = async |line| success(dev.request("monitoring", line, Value::Null)).await;
+    assert_eq!(dev.get("topology").await["partitionsCount"], 1);
+    assert_eq!(monitored("GET /actuator/health/status").await["status"], "UP");
 
     let mut client =
         GatewayClient::connect(format!("http://{}", dev.address("grpc"))).await.expect("connects");
-    let request = StreamActivatedJobsRequest {
-        r#type: "a".to_owned(),
-        worker: "w".to_owned(),
-        timeout: 60_000,
-        ..Default::default()
-    };
+    let request = StreamActivatedJobsRequest { timeout: 60_000, ..stream("a", "w") };
     let _stream = client.stream_activated_jobs(request).await.expect("a stream");
     let mut retry = Retry::default();
     let stream = loop {
-        match get("monitoring", "/actuator/jobstreams/remote").await[0].clone() {
+        match monitored("GET /actuator/jobstreams/remote").await[0].clone() {
             Value::Null => retry.pause("the broker has no stream").await,
             stream => break stream,
         }
