@@ -146,10 +146,9 @@ fn an_endless_loop_of_mocks_fails_its_case() {
 }
 
 #[test]
-fn exit_codes_and_reports() {
+fn a_passing_run_reports_its_coverage_as_text_and_as_a_page() {
     let folder = Folder::new();
-    let (junit, html) =
-        (format!("{}/new/junit.xml", folder.path()), format!("{}/c.html", folder.path()));
+    let html = format!("{}/c.html", folder.path());
     let (code, out, err) =
         run(&mut test_in(EXAMPLE, &["--min-coverage", "100", "--coverage", &html]));
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
@@ -159,14 +158,26 @@ fn exit_codes_and_reports() {
         &html,
         &["\"diagram/shapes.js\":\"data:text/javascript;base64,", "\\u003cbpmn:process"],
     );
+}
 
+#[test]
+fn a_filtered_run_fails_below_the_minimum_coverage() {
     let (code, out, err) =
         run(&mut test_in(EXAMPLE, &["--filter", "DAY 13", "--min-coverage", "51"]));
     assert_eq!(code, 1);
     assert_has(&(out + &err), &["1 passed, 0 failed", "the coverage of 50.0% is below"]);
-    assert_eq!(run(&mut test_in(EXAMPLE, &["--filter", "nothing"])).0, 2);
-    assert_eq!(run(&mut test_in(folder.path(), &[])).0, 2);
+}
 
+#[test]
+fn a_run_without_cases_is_an_error() {
+    assert_eq!(run(&mut test_in(EXAMPLE, &["--filter", "nothing"])).0, 2);
+    assert_eq!(run(&mut test_in(Folder::new().path(), &[])).0, 2);
+}
+
+#[test]
+fn a_junit_report_escapes_names_and_has_unreadable_files() {
+    let folder = Folder::new();
+    let junit = format!("{}/new/junit.xml", folder.path());
     folder.write("a.json", &case("<a> & \"b\"\u{1b}", &[create("none")]));
     folder.write("b.test.json", "{");
     let (code, out, _) = run(&mut test_in(folder.path(), &["--junit", &junit]));
