@@ -103,14 +103,20 @@ pub struct Ended {
 }
 
 /// The type and stream id of each complete frame in these bytes.
-pub fn frames(mut bytes: &[u8]) -> Vec<(u8, u32)> {
-    let mut found = Vec::new();
+pub fn frames(bytes: &[u8]) -> Vec<(u8, u32)> {
+    take_frames(&mut bytes.to_vec())
+}
+
+/// Like [`frames`], and removes these frames, so that a long response is parsed only once.
+pub fn take_frames(received: &mut Vec<u8>) -> Vec<(u8, u32)> {
+    let (mut bytes, mut found) = (&received[..], Vec::new());
     while let Some((head, rest)) = bytes.split_at_checked(9) {
         let length = usize::from(head[0]) << 16 | usize::from(head[1]) << 8 | usize::from(head[2]);
         let Some((_, rest)) = rest.split_at_checked(length) else { break };
         found.push((head[3], u32::from_be_bytes(head[5..9].try_into().expect("four"))));
         bytes = rest;
     }
+    *received = bytes.to_vec();
     found
 }
 

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use crate::process::{MIB, Process, never_sent, poll};
 use harness::raw::{
     CONTINUATION, DATA, END_HEADERS, END_STREAM, Ended, HEADERS, PING, PREFACE, PRIORITY,
-    RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers, indexed_headers,
+    RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers, indexed_headers, take_frames,
 };
 
 /// The HTTP/2 error code for excessive load (RFC 9113 §7).
@@ -450,14 +450,13 @@ async fn a_burst_of_small_requests_is_no_attack() {
     }
     let mut raw = Raw::greeted(&process.grpc).await;
     assert!(raw.send(&burst).await);
-    let mut received = Vec::new();
-    let mut responses = 0;
-    while responses < CALLS {
+    let (mut received, mut responses) = (Vec::new(), BTreeSet::new());
+    while responses.len() < CALLS {
         let bytes = raw.read_some().await;
-        assert!(!bytes.is_empty(), "the connection is closed after {responses} responses");
+        assert!(!bytes.is_empty(), "the connection is closed after {} responses", responses.len());
         received.extend(bytes);
-        let messages = frames(&received).into_iter().filter(|(kind, _)| *kind == DATA);
-        responses = messages.map(|(_, stream)| stream).collect::<BTreeSet<_>>().len();
+        let messages = take_frames(&mut received).into_iter().filter(|(kind, _)| *kind == DATA);
+        responses.extend(messages.map(|(_, stream)| stream));
     }
 }
 
