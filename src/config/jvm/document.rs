@@ -78,9 +78,10 @@ impl Document {
 /// The list and the index in a name such as `list[0]` or `LIST_0`.
 fn element(kind: Kind, name: &str) -> Option<(&str, usize)> {
     let (list, index) = name.trim_end_matches([']', '_']).rsplit_once(['[', '_', '.'])?;
+    let index = index.parse().ok()?;
     // Many other variables end in a number.
     let is_list = kind != Kind::Variables
         || canonical(name).starts_with("spring")
         || matches!(names::jvm(name), Some(JvmName::Item(_)));
-    is_list.then_some((list, index.parse().ok()?))
+    is_list.then_some((list, index))
 }

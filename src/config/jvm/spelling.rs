@@ -14,7 +14,10 @@ fn letters(name: &str) -> impl Iterator<Item = u8> {
 /// Whether a canonical name matches a pattern. A trailing `*` matches any suffix.
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     match pattern.strip_suffix('*') {
-        Some(start) => name.starts_with(&canonical(start)),
+        Some(start) => {
+            let mut name = name.bytes();
+            letters(start).all(|letter| name.next() == Some(letter))
+        }
         None => letters(pattern).eq(name.bytes()),
     }
 }
