@@ -14,7 +14,6 @@ use crate::format::{self, SUPPRESSED};
 use crate::levels::{LevelError, Levels, level};
 use crate::limit::RateLimit;
 use crate::output::Queue;
-use crate::warning::Warning;
 use beegate_config::{self as config, LogFormat};
 use beegate_model::event;
 use beegate_runtime::clock::{Clock, wall};
@@ -22,7 +21,7 @@ use beegate_runtime::clock::{Clock, wall};
 static LOGGER: LazyLock<Logger> = LazyLock::new(Logger::new);
 static OBSERVER: OnceLock<Observer> = OnceLock::new();
 
-type Observer = Box<dyn Fn(&Warning<'_>) + Send + Sync>;
+type Observer = Box<dyn Fn(&Record<'_>) + Send + Sync>;
 
 /// Why the logger cannot be installed.
 #[derive(Debug, thiserror::Error)]
@@ -83,9 +82,9 @@ pub fn logger() -> &'static Logger {
     &LOGGER
 }
 
-/// Passes every [`Warning`] to `observer`, whatever the levels. It must not log or block.
+/// Passes every warning and error to `observer`, whatever the levels. It must not log or block.
 /// Only the first call has an effect.
-pub fn observe(observer: impl Fn(&Warning<'_>) + Send + Sync + 'static) {
+pub fn observe(observer: impl Fn(&Record<'_>) + Send + Sync + 'static) {
     OBSERVER.get_or_init(|| Box::new(observer));
 }
 
@@ -187,8 +186,7 @@ impl Log for Logger {
 
     fn log(&self, record: &Record<'_>) {
         if let Some(observer) = OBSERVER.get().filter(|_| record.level() <= Level::Warn) {
-            let message = record.args().to_string();
-            Warning::of(record, &message).iter().for_each(observer);
+            observer(record);
         }
         let inner = self.inner.load();
         if !inner.matches(record) {

@@ -17,6 +17,9 @@ use beegate::api::limits::{flood, frame_guard, frames, goaway, streams};
 use beegate::api::server::{Server, ServerHandle};
 use beegate::api::{admin, lifecycle};
 
+// A program's own observer takes log records.
+const _: fn() = || beegate::logging::observe(|_: &log::Record<'_>| {});
+
 #[test]
 fn the_admin_module_has_the_lifecycle_of_the_frontends() {
     let lifecycle: admin::Lifecycle = lifecycle::Lifecycle::default();

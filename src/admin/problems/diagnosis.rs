@@ -18,6 +18,7 @@ use crate::listing::{Listing, job_type_of, name_of};
 use beegate_actors::gateway::{Gateway, MemberOutcome, Report};
 use beegate_auth::Authenticator;
 use beegate_config::{Config, LiveConfig};
+use beegate_logging::Warning;
 use beegate_metrics::Exposition;
 use beegate_model::{DEFAULT_GROUP, event};
 use beegate_request_log::log_event;
@@ -79,8 +80,10 @@ impl Diagnosis {
     /// Also runs it periodically, for as long as the operator thread runs.
     pub fn watch(self: Arc<Self>) {
         let (failures, clock) = (Arc::clone(self.gateway.failures()), self.gateway.clock());
-        beegate_logging::observe(move |warning| {
-            observers::warning(&failures, warning, clock.now())
+        beegate_logging::observe(move |record| {
+            if let Some(warning) = Warning::of(record, &record.args().to_string()) {
+                observers::warning(&failures, &warning, clock.now());
+            }
         });
         self.gateway.thread_for_operator().executor.spawn(move || async move {
             tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run());
