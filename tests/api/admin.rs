@@ -6,16 +6,16 @@ use beegate::actors::gateway::SessionInfo;
 use beegate::config::Config;
 use beegate::model::{ActivateJobs, Frontend};
 use harness::Retry;
+use harness::views::one_broker;
 use serde_json::Value;
 
 use crate::fixture::Fixture;
 use crate::http::{Request, Response, get};
-use crate::rest_broker::view;
 use crate::setup::config;
 
 /// A gateway whose only broker is unreachable.
 fn start(config: Config) -> Fixture {
-    Fixture::detached(config, view(2, "127.0.0.1:1"))
+    Fixture::detached(config, one_broker(2, "127.0.0.1:1"))
 }
 
 async fn page(to: SocketAddr) -> Response {

@@ -11,13 +11,13 @@ mod walk;
 
 use std::collections::BTreeSet;
 
-use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
-use beegate::api::grpc::proto::{self as pb, gateway_client::GatewayClient};
+use beegate::api::grpc::proto as pb;
 use beegate::model::{ClusterView, MemberId, MemberState, MemberView, Millis};
 use harness::{openapi, soon};
 use prost_reflect::Kind;
 use serde_json::{Value, json};
 
+use crate::fixture::Fixture;
 use crate::http::{Request, Response};
 use cluster::Cluster;
 use table::Table;
@@ -27,11 +27,7 @@ const KEY: i64 = (2 << 51) + 9;
 
 impl Cluster {
     async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
-        Request::new(method, path).json(&body.to_string()).send(self.frontends.rest).await
-    }
-
-    async fn grpc(&self) -> GatewayClient<tonic::transport::Channel> {
-        GatewayClient::new(self.frontends.channel().await)
+        Request::new(method, path).json(&body.to_string()).send(self.fixture.rest).await
     }
 }
 
@@ -154,7 +150,7 @@ async fn request_timeouts_end_the_wait() {
     });
     assert_eq!(cluster.rest("POST", "/v2/process-instances", creation).await.status, 504);
 
-    let mut client = cluster.grpc().await;
+    let mut client = cluster.fixture.client().await;
     let poll = pb::ActivateJobsRequest { request_timeout: 50, ..activation() };
     let mut jobs = soon(client.activate_jobs(poll)).await.unwrap().into_inner();
     assert_eq!(soon(jobs.message()).await.unwrap(), None);
@@ -238,7 +234,7 @@ async fn responses_have_the_values_that_8_9_and_8_10_added() {
         "API"
     );
 
-    let mut client = cluster.grpc().await;
+    let mut client = cluster.fixture.client().await;
     let mut jobs = client.activate_jobs(activation()).await.unwrap().into_inner();
     let job = jobs.message().await.unwrap().expect("a job").jobs.remove(0);
     assert_eq!((&*job.business_id, &*job.physical_tenant_id), ("order", "default"));
@@ -253,7 +249,7 @@ async fn responses_have_the_values_that_8_9_and_8_10_added() {
 async fn both_topologies_report_version_cluster_id_and_zone() {
     for exact in [false, true] {
         let cluster = Cluster::start("8.9.4", |config| config.compatibility.exact = exact).await;
-        let view = ClusterView::clone(&cluster.gateway.view());
+        let view = ClusterView::clone(&cluster.fixture.gateway.view());
         let member = MemberView {
             id: MemberId::new("eu_west_0"),
             address: view.brokers[0].internal_address.clone(),
@@ -264,13 +260,13 @@ async fn both_topologies_report_version_cluster_id_and_zone() {
             last_seen: Millis(1),
         };
         let (members, cluster_id) = (vec![member], Some("c-1".into()));
-        cluster.gateway.publish(ClusterView { version: 2, members, cluster_id, ..view });
+        cluster.fixture.gateway.publish(ClusterView { version: 2, members, cluster_id, ..view });
 
-        let rest = Request::new("GET", "/v2/topology").send(cluster.frontends.rest).await.json();
+        let rest = Request::new("GET", "/v2/topology").send(cluster.fixture.rest).await.json();
         let rest =
             json!([rest["gatewayVersion"], rest["clusterId"], rest["brokers"][0]["brokerId"]]);
-        let grpc =
-            cluster.grpc().await.topology(pb::TopologyRequest {}).await.unwrap().into_inner();
+        let mut client = cluster.fixture.client().await;
+        let grpc = client.topology(pb::TopologyRequest {}).await.unwrap().into_inner();
         let broker = &grpc.brokers[0];
         let grpc = [&grpc.gateway_version, &grpc.cluster_id, &broker.broker_id, &broker.zone];
         if exact {
@@ -283,28 +279,20 @@ async fn both_topologies_report_version_cluster_id_and_zone() {
     }
 }
 
-#[test]
-fn the_admin_and_monitoring_ports_report_the_gateway_version() {
+#[tokio::test]
+async fn the_admin_and_monitoring_ports_report_the_gateway_version() {
     for (exact, expected) in [(false, "8.9.4"), (true, "8.6.0")] {
-        actix_rt::System::new().block_on(async {
-            let mut config = crate::rest::config();
-            config.compatibility.exact = exact;
-            let mut view = harness::views::one_broker(1, "127.0.0.1:1");
-            view.brokers[0].version = "8.9.4".to_owned();
-            let (gateway, shutdown) = crate::rest::gateway(&config, view);
-            let _shutdown = crate::setup::StopOnDrop::from(shutdown);
-            let admin = serve_admin(&config, gateway.clone(), Lifecycle::default(), Vec::new());
-            let monitoring = serve_monitoring(&config, gateway, Lifecycle::default());
-            for (port, path, pointer) in [
-                (admin.unwrap(), "/gateway", "/gateway_version"),
-                (monitoring.unwrap(), "/actuator/info", "/build/gatewayVersion"),
-            ] {
-                let (address, handle) = (port.addresses[0], port.server.handle());
-                actix_rt::spawn(port.server);
-                let body = Request::new("GET", path).send(address).await.json();
-                assert_eq!(body.pointer(pointer), Some(&json!(expected)), "{path}");
-                handle.stop(false).await;
-            }
-        });
+        let mut config = crate::setup::config();
+        config.compatibility.exact = exact;
+        let mut view = harness::views::one_broker(1, "127.0.0.1:1");
+        view.brokers[0].version = "8.9.4".to_owned();
+        let fixture = Fixture::detached(config, view);
+        for (address, path, pointer) in [
+            (fixture.open_admin(), "/gateway", "/gateway_version"),
+            (fixture.open_monitoring(), "/actuator/info", "/build/gatewayVersion"),
+        ] {
+            let body = Request::new("GET", path).send(address).await.json();
+            assert_eq!(body.pointer(pointer), Some(&json!(expected)), "{path}");
+        }
     }
 }

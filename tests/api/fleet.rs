@@ -4,11 +4,11 @@ use beegate::actors::Gateway;
 use beegate::actors::gateway::RuleRequest;
 use beegate::config::{Config, JobRule, TopologyAddresses};
 use harness::eventually;
+use harness::views::one_broker;
 use serde_json::{Value, json};
 
 use crate::fixture::Fixture;
 use crate::http::{Request, get};
-use crate::rest_broker::view;
 use crate::setup::{config, start_broker};
 
 /// A gateway that announces gRPC at port 1001 and REST at port 1002.
@@ -17,7 +17,7 @@ async fn start(change: impl FnOnce(&mut Config)) -> Fixture {
     config.fleet.member_id = "one".to_owned();
     config.fleet.rack_id = "a".to_owned();
     change(&mut config);
-    let fixture = Fixture::detached(config, view(2, "10.0.0.5:26501"));
+    let fixture = Fixture::detached(config, one_broker(2, "10.0.0.5:26501"));
     let fleet = fixture.gateway.fleet();
     fleet.serve(1001, Some(1002));
     eventually("the gateway is in its fleet view", || !fleet.view().members.is_empty()).await;

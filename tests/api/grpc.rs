@@ -11,14 +11,11 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use beegate::actors::gateway::{Fatal, Gateway};
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::api::grpc::{GrpcServer, proto as pb, serve};
+use beegate::api::grpc::{proto as pb, serve};
 use beegate::config::Config;
 use beegate::model::ErrorCode;
-use beegate::wire::Address;
 use bytes::{Buf, BufMut, Bytes};
-use harness::broker::endpoint;
 use harness::{TEST_TIMEOUT, eventually};
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
@@ -31,48 +28,31 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
+use crate::fixture::Fixture;
+use crate::setup::{config, with_unused_ports};
 use broker::{RecordedBroker, exchanges, vectors};
 
 /// A gateway in front of a broker, and a client's channel to it.
 struct Stage {
+    fixture: Fixture,
     broker: RecordedBroker,
-    gateway: Gateway,
-    server: Option<GrpcServer>,
-    stop: CancellationToken,
-    address: String,
     channel: Channel,
-    _shutdown: crate::setup::StopOnDrop,
 }
 
 async fn stage(change: impl FnOnce(&mut Config)) -> Stage {
     let broker = RecordedBroker::start().await;
-    let mut config = Config::defaults();
-    config.grpc.host = "127.0.0.1".to_owned();
-    config.grpc.port = 0;
-    config.threads.grpc = 1;
+    let mut config = config();
+    // One per core, so that calls cross threads.
+    config.threads.data = 0;
     config.drain.timeout = Duration::from_secs(5);
     change(&mut config);
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let own = endpoint(Address::new("127.0.0.1", 1));
-    let (gateway, shutdown) =
-        Gateway::detached(config.clone(), own, broker.view(3), fatal).unwrap();
-    let stop = CancellationToken::new();
-    let server = serve(&config, gateway.clone(), stop.clone()).unwrap();
-    let address = format!("http://{}", server.address());
-    let channel = Channel::from_shared(address.clone()).unwrap().connect().await.unwrap();
-    let _shutdown = shutdown.into();
-    Stage { broker, gateway, server: Some(server), stop, address, channel, _shutdown }
+    let fixture = Fixture::detached(config, broker.view(3));
+    Stage { channel: fixture.channel().await, fixture, broker }
 }
 
 impl Stage {
     fn client(&self) -> GatewayClient<Channel> {
         GatewayClient::new(self.channel.clone())
-    }
-}
-
-impl Drop for Stage {
-    fn drop(&mut self) {
-        self.stop.cancel();
     }
 }
 
@@ -378,7 +358,7 @@ async fn polls_end_as_the_protocol_specifies() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_waiting_poll_is_woken_by_a_new_leader() {
     let stage = stage(|_| ()).await;
-    stage.gateway.publish(stage.broker.view(1));
+    stage.fixture.gateway.publish(stage.broker.view(1));
     stage.broker.state().add_job(3, &NO_VARIABLES);
     let waiting = poll(&stage, activation(60_000));
     let wake = async {
@@ -386,7 +366,7 @@ async fn a_waiting_poll_is_woken_by_a_new_leader() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        stage.gateway.publish(stage.broker.view(3));
+        stage.fixture.gateway.publish(stage.broker.view(3));
     };
     let (messages, ()) = tokio::join!(waiting, wake);
     assert_eq!(messages.unwrap().len(), 1);
@@ -461,7 +441,7 @@ async fn a_second_request_message_is_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn jobs_that_arrive_after_their_client_left_are_returned() {
     let stage = stage(|_| ()).await;
-    stage.gateway.publish(stage.broker.view(1));
+    stage.fixture.gateway.publish(stage.broker.view(1));
     let key = stage.broker.state().add_job(1, &NO_VARIABLES);
     let mut held = stage.broker.fake.hold();
     let request = pb::ActivateJobsRequest { max_jobs_to_activate: 1, ..activation(60_000) };
@@ -470,7 +450,7 @@ async fn jobs_that_arrive_after_their_client_left_are_returned() {
     let activation = harness::soon(held.recv()).await.unwrap();
     waiting.abort();
     eventually("the gateway closes the poll", || {
-        let actors = stage.gateway.actors();
+        let actors = stage.fixture.gateway.actors();
         let polls = actors.iter().find(|actor| actor.kind == "job-activation").unwrap();
         polls.observed["questions"] == 1 && polls.observed["open"] == 0
     })
@@ -504,8 +484,13 @@ async fn job_streams_open_without_brokers_and_check_their_request() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn health_is_reported_until_shutdown() {
-    let mut stage = stage(|_| ()).await;
-    let mut client = HealthClient::new(stage.channel.clone());
+    let stage = stage(|_| ()).await;
+    // A second frontend, started as a program that embeds the gateway does it.
+    let (config, stop) = (with_unused_ports(&stage.fixture.config), CancellationToken::new());
+    let server = serve(&config, stage.fixture.gateway.clone(), stop.clone()).unwrap();
+    let channel = Channel::from_shared(format!("http://{}", server.address())).unwrap();
+    let channel = channel.connect().await.unwrap();
+    let mut client = HealthClient::new(channel.clone());
     for service in ["", "gateway_protocol.Gateway"] {
         let request = HealthCheckRequest { service: service.to_owned() };
         let status = client.check(request).await.unwrap().into_inner().status();
@@ -520,11 +505,10 @@ async fn health_is_reported_until_shutdown() {
     drop(unknown);
     let mut watch = client.watch(HealthCheckRequest::default()).await.unwrap().into_inner();
     assert_eq!(watch.message().await.unwrap().unwrap().status(), ServingStatus::Serving);
-    stage.stop.cancel();
+    stop.cancel();
     let last = tokio::time::timeout(TEST_TIMEOUT, watch.message()).await.unwrap().unwrap().unwrap();
     assert_eq!(last.status(), ServingStatus::NotServing);
     drop((watch, client));
-    let server = stage.server.take().unwrap();
     let joined = tokio::task::spawn_blocking(move || server.join());
     tokio::time::timeout(TEST_TIMEOUT, joined).await.expect("stops in time").unwrap();
 }

@@ -2,11 +2,11 @@
 //! broker. The embedded broker rejects operations that it does not support.
 
 use beegate::model::MemberId;
+use harness::views::one_broker;
 use serde_json::Value;
 
 use crate::fixture::Fixture;
 use crate::http::{Request, Response};
-use crate::rest_broker::view;
 use crate::setup::{config, start_broker};
 use crate::vectors::{request, steps};
 
@@ -14,7 +14,7 @@ use crate::vectors::{request, steps};
 fn with_broker() -> Fixture {
     let config = config();
     let broker = start_broker(&config);
-    let mut view = view(config.broker.partitions, &broker.command_address().to_string());
+    let mut view = one_broker(config.broker.partitions, &broker.command_address().to_string());
     view.brokers[0].internal_address = broker.internal_address().to_string();
     view.configured_members = vec![MemberId::new("0")];
     let mut fixture = Fixture::detached(config, view);
@@ -135,7 +135,7 @@ async fn pausing_reaches_every_partition_of_the_broker() {
 #[tokio::test]
 async fn an_unreachable_broker_is_a_bad_gateway() {
     // Nothing listens on port 1.
-    let fixture = Fixture::detached(config(), view(2, "127.0.0.1:1"));
+    let fixture = Fixture::detached(config(), one_broker(2, "127.0.0.1:1"));
     let to = fixture.open_admin();
     for (method, path) in [
         ("GET", "/actuator/cluster"),

@@ -44,7 +44,7 @@ impl Relayed {
         config.use_embedded_broker(broker.reads().expect("searches"));
         let state = Arc::default();
         let relay = relay::start(broker.command_address().to_string(), Arc::clone(&state)).await;
-        let mut view = crate::rest_broker::view(1, &relay);
+        let mut view = harness::views::one_broker(1, &relay);
         Release::SUPPORTED_VERSION.clone_into(&mut view.brokers[0].version);
         Self { fixture: Fixture::detached(config, view), state }
     }

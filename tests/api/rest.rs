@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use crate::fixture::Fixture;
 use crate::http::{Request, Response};
-pub use crate::setup::{config, detached_gateway as gateway};
+use crate::setup::config;
 
 async fn create(to: SocketAddr, body: &[u8]) -> Response {
     Request::new("POST", "/v2/process-instances").body("application/json", body).send(to).await

@@ -8,6 +8,7 @@ use beegate::config::Config;
 use beegate::model::ClusterView;
 use harness::TEST_TIMEOUT;
 use harness::models::{end, flows, process_with, start, task};
+use harness::views::one_broker;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -15,11 +16,9 @@ use crate::fixture::Fixture;
 use crate::http::{FORM, Request, Response, form, post};
 use crate::setup::{config, start_broker};
 
-pub use harness::views::one_broker as view;
-
 /// The view of a broker of 8.6.0 at the address of the embedded one.
 fn view_of(broker: &BrokerHandle) -> ClusterView {
-    view(3, &broker.command_address().to_string())
+    one_broker(3, &broker.command_address().to_string())
 }
 
 /// Starts the embedded broker, and forwards searches to it.
@@ -236,8 +235,8 @@ async fn clocks_are_set_on_every_partition() {
 async fn a_client_disconnect_cancels_its_request() {
     // A broker that accepts connections and never replies.
     let silent = TcpListener::bind(harness::ports::address()).await.expect("listens");
-    let fixture =
-        Fixture::detached(config(), view(1, &silent.local_addr().expect("bound").to_string()));
+    let view = one_broker(1, &silent.local_addr().expect("bound").to_string());
+    let fixture = Fixture::detached(config(), view);
     let series = r#"http_server_requests_active{method="POST",uri="/v2/process-instances"}"#;
     let mut client = TcpStream::connect(fixture.rest).await.expect("connects");
     let request =

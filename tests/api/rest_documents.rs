@@ -202,7 +202,7 @@ async fn fields_of_newer_versions_are_refused_by_name() {
     ];
     let fixture = Fixture::without_brokers(config());
     let to = fixture.rest;
-    fixture.gateway.publish(crate::rest_broker::view(1, "127.0.0.1:1"));
+    fixture.gateway.publish(harness::views::one_broker(1, "127.0.0.1:1"));
     for (method, path, body, field) in cases {
         let response = Request::new(method, path).json(body).send(to).await;
         assert_eq!(response.status, 400, "{path} {body}: {response:?}");
@@ -314,7 +314,7 @@ async fn an_h2c_upgrade_offer_keeps_the_connection_open() {
 #[tokio::test]
 async fn a_half_closed_connection_gets_its_response() {
     let fixture = Fixture::without_brokers(config());
-    fixture.gateway.publish(crate::rest_broker::view(1, "127.0.0.1:1"));
+    fixture.gateway.publish(harness::views::one_broker(1, "127.0.0.1:1"));
     let body = r#"{"type":"a","timeout":1,"maxJobsToActivate":1,"requestTimeout":300}"#;
     let poll = Request::new("POST", "/v2/jobs/activation").json(body);
     for (request, expected) in [

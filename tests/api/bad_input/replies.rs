@@ -1,22 +1,16 @@
 //! Tests of malformed messages between gateway and broker, in both directions.
 
-use std::time::Duration;
-
-use beegate::actors::gateway::{Fatal, Gateway};
 use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::model::{CommandKind, ErrorCode, RecordType, RejectionType, ValueType};
 use beegate::net::{Messenger, RequestError};
 use beegate::wire::Address;
 use beegate::wire::record::AuthInfo;
 use beegate::wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
 use bytes::Bytes;
-use harness::broker::{FakeBroker, encoded, endpoint, messenger};
+use harness::broker::{FakeBroker, encoded, messenger};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio_util::sync::CancellationToken;
 use tonic::Code;
-use tonic::transport::Channel;
 
 use crate::fixture::{Fixture, creation, refused};
 
@@ -70,20 +64,12 @@ fn bad_replies() -> Vec<Bytes> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() {
-    let stop = CancellationToken::new();
     let broker = FakeBroker::start(&[1, 2, 3]).await;
     let reply_with =
         |bytes: Bytes| broker.on_command(move |arrived| arrived.responder.reply(bytes.clone()));
-    let mut config = crate::rest::config();
-    (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let view = harness::views::one_broker(3, &broker.address.to_string());
-    let own = endpoint(Address::new("127.0.0.1", 1));
-    let (gateway, shutdown) =
-        Gateway::detached(config.clone(), own, view, fatal).expect("a gateway");
-    let server = beegate::api::grpc::serve(&config, gateway.clone(), stop.clone()).expect("serves");
-    let channel = Channel::from_shared(format!("http://{}", server.address())).expect("address");
-    let mut client = GatewayClient::new(channel.connect().await.expect("connects"));
+    let fixture = Fixture::detached(crate::setup::config(), view);
+    let mut client = fixture.client().await;
     for reply in bad_replies() {
         reply_with(reply.clone());
         let excerpt = reply.slice(..reply.len().min(40));
@@ -98,15 +84,11 @@ async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() 
     }
     reply_with(encoded(&created(&[0x80])));
     client.create_process_instance(creation("p", "{}")).await.expect("readable again");
-    for actor in gateway.actors() {
-        assert_eq!((actor.restarts.panic, actor.restarts.error), (0, 0), "{}", actor.name);
-        if actor.kind == "leader-connection" {
-            assert_eq!(actor.observed["connects"].as_u64(), Some(1), "{}", actor.name);
-        }
+    for actor in fixture.gateway.actors_of(|kind| kind == "leader-connection") {
+        assert_eq!(actor.observed["connects"].as_u64(), Some(1), "{}", actor.name);
     }
     drop(client);
-    stop.cancel();
-    assert_eq!(shutdown.stop(Duration::from_secs(5)).await, 0);
+    fixture.end().await;
 }
 
 async fn send_command(

@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::actors::gateway::Gateway;
 use beegate::config::{Config, Keys};
 use beegate::model::{BrokerId, ValueType};
 use beegate::net::Handlers;
@@ -18,7 +17,7 @@ use harness::broker::{Arrived, FakeBroker, StreamChange, on_streams};
 use harness::mock::{self, Response};
 use serde_json::{Value, json};
 
-use crate::setup::{Frontends, StopOnDrop};
+use crate::fixture::Fixture;
 
 /// What reached the cluster.
 #[derive(Default)]
@@ -35,10 +34,9 @@ pub struct Received {
 }
 
 pub struct Cluster {
-    pub gateway: Gateway,
-    pub frontends: Frontends,
+    pub fixture: Fixture,
     pub received: Arc<Mutex<Received>>,
-    _stop: (StopOnDrop, FakeBroker),
+    _broker: FakeBroker,
 }
 
 impl Cluster {
@@ -57,11 +55,9 @@ impl Cluster {
         let mut view = harness::views::one_broker(3, &broker.address.to_string());
         version.clone_into(&mut view.brokers[0].version);
         view.brokers[0].internal_address = broker.address.to_string();
-        let (gateway, shutdown) = crate::rest::gateway(&config, view);
-        gateway.request_log().open_logs(&config).expect("the logs open");
-        gateway.announce_broker(BrokerId(0));
-        let frontends = Frontends::open(&config, &gateway);
-        Self { gateway, frontends, received, _stop: (shutdown.into(), broker) }
+        let fixture = Fixture::detached(config, view);
+        fixture.gateway.announce_broker(BrokerId(0));
+        Self { fixture, received, _broker: broker }
     }
 
     /// The commands since the last call.

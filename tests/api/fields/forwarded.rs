@@ -35,7 +35,7 @@ async fn protected(change: impl FnOnce(&mut Config)) -> Cluster {
 async fn send(cluster: &Cluster, route: &str, body: Value) -> Response {
     let (method, path) = route.split_once(' ').expect("a route");
     let request = Request::new(method, &fill(path).0).header("Authorization", "Basic YW5uOmFubg==");
-    request.json(&body.to_string()).send(cluster.frontends.rest).await
+    request.json(&body.to_string()).send(cluster.fixture.rest).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -105,7 +105,7 @@ async fn a_session_cookie_does_not_forward_the_calls_of_a_worker() {
         if path.starts_with("/v2/jobs/{jobKey}") || path == "/v2/jobs/activation" {
             let request = Request::new(method, &path.replace("{jobKey}", &KEY.to_string()));
             let request = request.header("Cookie", "camunda-session=1").json(body);
-            assert!(request.send(cluster.frontends.rest).await.status < 300, "{path}");
+            assert!(request.send(cluster.fixture.rest).await.status < 300, "{path}");
             assert_eq!(cluster.take_commands().is_empty(), method == "PATCH", "{path}");
         }
     }

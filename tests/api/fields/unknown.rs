@@ -26,7 +26,7 @@ async fn an_unknown_field_is_counted_if_it_cannot_be_forwarded() {
         );
         assert_eq!(cluster.take_commands().len(), 1);
         let mut metrics = Exposition::default();
-        cluster.gateway.metrics().expose(&mut metrics);
+        cluster.fixture.gateway.metrics().expose(&mut metrics);
         assert!(metrics.finish().contains("\nbeegate_rest_unknown_fields_total 1"));
     }
 }
@@ -78,7 +78,7 @@ async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
         assert_eq!(forwarded.contains(&sent), is_forwarded, "{body}");
     }
     let once = Request::new("POST", create).header("idempotency-key", "k");
-    assert_eq!(once.json(&reserved.to_string()).send(cluster.frontends.rest).await.status, 200);
+    assert_eq!(once.json(&reserved.to_string()).send(cluster.fixture.rest).await.status, 200);
     assert_eq!(cluster.take_commands().len(), 1, "the cluster would ignore the key");
     assert_eq!(cluster.rest("PUT", "/v2/roles/%2e%2e", json!({"new": 1})).await.status, 400);
 }
@@ -117,7 +117,7 @@ async fn the_assigned_tenant_of_an_anonymous_caller_is_the_default_one() {
         tenant_filter: pb::TenantFilter::Assigned.into(),
         ..Default::default()
     };
-    let mut jobs = cluster.grpc().await.activate_jobs(poll).await.unwrap().into_inner();
+    let mut jobs = cluster.fixture.client().await.activate_jobs(poll).await.unwrap().into_inner();
     jobs.message().await.unwrap();
     let commands = cluster.take_commands();
     let sent: Vec<_> =

@@ -82,7 +82,7 @@ async fn invalid_values_are_refused_by_name_and_reach_no_broker() {
         let detail = response.json()["detail"].as_str().expect("a detail").to_owned();
         assert!(detail.contains(message), "{path}: {detail}");
     }
-    let mut client = cluster.grpc().await;
+    let mut client = cluster.fixture.client().await;
     let (business_id, tenant_id) = (Some("x".repeat(257)), "a".to_owned());
     let message = pb::PublishMessageRequest { business_id, tenant_id, ..Default::default() };
     let priority = pb::UpdateJobPriorityRequest { job_key: KEY, ..Default::default() };
@@ -154,7 +154,7 @@ async fn long_names_reach_no_broker_of_8_9() {
     }
     let variables = json!({"abcde": 1}).to_string();
     let completion = pb::CompleteJobRequest { job_key: KEY, variables, ..Default::default() };
-    let status = cluster.grpc().await.complete_job(completion).await.unwrap_err();
+    let status = cluster.fixture.client().await.complete_job(completion).await.unwrap_err();
     assert_eq!(status.code(), tonic::Code::InvalidArgument, "{status}");
     assert!(status.message().contains("no longer than 4 characters"), "{status}");
     assert_eq!(cluster.take_commands(), [Value::Null; 0]);

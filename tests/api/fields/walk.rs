@@ -49,7 +49,7 @@ pub async fn rest(cluster: &Cluster) -> Report {
 
 pub async fn grpc(cluster: &Cluster) -> Report {
     let (table, service) = (Table::grpc(), crate::grpc::service());
-    let mut client = tonic::client::Grpc::new(cluster.frontends.channel().await);
+    let mut client = tonic::client::Grpc::new(cluster.fixture.channel().await);
     let send = async |name: &str, body: &Value| {
         let method = service.methods().find(|method| method.name() == name).expect("an rpc");
         let message = DynamicMessage::deserialize(method.input(), body).unwrap().encode_to_vec();
@@ -154,7 +154,7 @@ async fn send_rest(cluster: &Cluster, table: &Table, name: &str, body: &Value) -
             &format!("{}{}=x", if index == 0 { '?' } else { '&' }, parameter.as_str().unwrap());
     }
     let request = with_body(Request::new(method, &target), body);
-    let response = request.send(cluster.frontends.rest).await;
+    let response = request.send(cluster.fixture.rest).await;
     let forwarded = std::mem::take(&mut cluster.received.lock().unwrap().forwarded);
     if let Some((.., received)) = forwarded.iter().find(|it| it.0 == method && it.1 == target) {
         assert_eq!(received[..], request.body.unwrap_or_default(), "{name}");

@@ -8,9 +8,9 @@ use harness::{Retry, TEST_TIMEOUT};
 use super::*;
 
 async fn client(stage: &Stage) -> FleetClient<Channel> {
-    stage.gateway.fleet().serve(1001, None);
+    stage.fixture.gateway.fleet().serve(1001, None);
     let mut retry = Retry::default();
-    while stage.gateway.fleet().view().members.is_empty() {
+    while stage.fixture.gateway.fleet().view().members.is_empty() {
         retry.pause("the gateway is not in its own view").await;
     }
     FleetClient::new(stage.channel.clone())
@@ -37,7 +37,7 @@ async fn the_fleet_is_reported_on_request_and_on_every_change() {
     let mut watch = client.watch(request()).await.unwrap().into_inner();
     let first = watch.message().await.unwrap().expect("the fleet");
     assert_eq!(first.mapping, response.mapping);
-    stage.gateway.fleet().leave();
+    stage.fixture.gateway.fleet().leave();
     let leaving =
         async { while !watch.message().await.unwrap().expect("the fleet").gateways[0].draining {} };
     tokio::time::timeout(TEST_TIMEOUT, leaving).await.expect("the change is reported");
@@ -45,7 +45,7 @@ async fn the_fleet_is_reported_on_request_and_on_every_change() {
     assert_eq!((brokers.brokers[0].host.as_str(), brokers.brokers[0].port), ("127.0.0.1", 1001));
 
     // A watch does not delay the shutdown.
-    stage.stop.cancel();
+    stage.fixture.frontends.close().await;
     let ended = tokio::time::timeout(TEST_TIMEOUT, async {
         while watch.message().await.unwrap().is_some() {}
     });

@@ -91,7 +91,7 @@ async fn responses_are_compressed_only_if_both_sides_enable_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_error_reaches_a_client_with_a_small_header_limit() {
     let stage = stage(|_| ()).await;
-    let channel = Channel::builder(stage.address.parse().unwrap())
+    let channel = Channel::builder(format!("http://{}", stage.fixture.grpc).parse().unwrap())
         .http2_max_header_list_size(8192)
         .connect()
         .await

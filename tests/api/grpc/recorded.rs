@@ -139,7 +139,7 @@ async fn failures_that_need_no_broker_are_those_recorded() {
             checked += check(&stage, file, exact).await;
         }
         assert!(checked >= 45, "only {checked} steps");
-        stage.gateway.publish(ClusterView::default());
+        stage.fixture.gateway.publish(ClusterView::default());
         let checked = check(&stage, "22-no-brokers-known.json", exact).await;
         assert!(checked >= 6, "only {checked} steps");
     }

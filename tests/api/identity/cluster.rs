@@ -515,7 +515,7 @@ async fn without_a_conclusive_probe_only_brokers_older_than_8_8_are_open() {
         let api = harness::mock::serve(move |_| harness::mock::Response::new(answer));
         let mut config = config();
         config.rest.reads_from = vec![api];
-        let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+        let mut view = harness::views::one_broker(1, "127.0.0.1:1");
         let broker = view.brokers.remove(0);
         let of = |version: &&str| BrokerView { version: (*version).to_owned(), ..broker.clone() };
         view.brokers = versions.iter().map(of).collect();
@@ -532,7 +532,7 @@ async fn without_a_conclusive_probe_an_outage_of_the_brokers_changes_nothing() {
     let authenticator = beegate::auth::Authenticator::start(&config).expect("starts");
     let authenticator = authenticator.expect("an API");
     let is_ready = |version: Option<&str>| {
-        let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+        let mut view = harness::views::one_broker(1, "127.0.0.1:1");
         let broker = view.brokers.remove(0);
         let of = |version: &str| BrokerView { version: version.to_owned(), ..broker };
         view.brokers = version.map(of).into_iter().collect();
