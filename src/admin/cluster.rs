@@ -65,19 +65,16 @@ impl<'a> Cluster<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_model::{BrokerId, MemberId, MemberState, PartitionId};
+    use beegate_model::{MemberId, MemberState};
 
     #[test]
     fn facts_carry_their_age_and_source() {
         let view = ClusterView {
             partitions: vec![PartitionView {
-                id: PartitionId(1),
-                leader: Some(BrokerId(0)),
                 term: 3,
-                followers: Vec::new(),
-                inactive: Vec::new(),
                 leader_source: "gossip",
                 leader_seen: Millis(900),
+                ..harness::views::partition(1, Some(0))
             }],
             members: vec![MemberView {
                 id: MemberId::new("0"),

@@ -348,36 +348,19 @@ impl Health {
 mod tests {
     use super::*;
     use beegate_config::Config;
-    use beegate_model::{
-        BrokerId, BrokerView, MemberId, MemberState, MemberView, PartitionId, PartitionRole,
-        ReplicaView,
-    };
+    use beegate_model::{BrokerId, MemberId, MemberState, MemberView, PartitionId, ReplicaView};
 
+    /// A cluster of one broker, which leads the partitions that have a health.
     fn view(healths: &[Option<PartitionHealth>]) -> ClusterView {
-        let ids = (1..).map(PartitionId);
-        let replica = |(partition, health): (PartitionId, &Option<PartitionHealth>)| {
-            health.map(|health| ReplicaView { partition, role: PartitionRole::Leader, health })
-        };
-        let partition = |(id, health): (PartitionId, &Option<PartitionHealth>)| PartitionView {
-            id,
-            leader: health.map(|_| BrokerId(0)),
-            term: 1,
-            followers: Vec::new(),
-            inactive: Vec::new(),
-            leader_source: "gossip",
-            leader_seen: Millis(1),
-        };
-        ClusterView {
-            partitions: ids.clone().zip(healths).map(partition).collect(),
-            brokers: vec![BrokerView {
-                id: BrokerId(0),
-                command_address: "a:1".to_owned(),
-                internal_address: "a:2".to_owned(),
-                version: "8.6.0".to_owned(),
-                replicas: ids.zip(healths).filter_map(replica).collect(),
-            }],
-            ..ClusterView::default()
+        let mut view = harness::views::one_broker(healths.len() as u16, "a:1");
+        for (partition, health) in view.partitions.iter_mut().zip(healths) {
+            partition.leader = health.and(partition.leader);
         }
+        let replicas = view.brokers[0].replicas.drain(..).zip(healths);
+        let led =
+            replicas.filter_map(|(one, health)| Some(ReplicaView { health: (*health)?, ..one }));
+        view.brokers[0].replicas = led.collect();
+        view
     }
 
     fn path(is_open: bool) -> CommandPath {
@@ -396,7 +379,7 @@ mod tests {
         view.doubted_leaders.insert(PartitionId(1), BrokerId(0));
         view.members.push(MemberView {
             id: MemberId::new("0"),
-            address: "a:2".to_owned(),
+            address: view.brokers[0].internal_address.clone(),
             state: MemberState::Alive,
             incarnation: 1,
             version: None,

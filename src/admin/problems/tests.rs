@@ -15,9 +15,8 @@ use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
 use beegate_fleet::{Announcement, FleetMember};
 use beegate_model::{
-    ActorSnapshot, ActorState, BrokerId, BrokerView, ClusterView, ErrorCode, Frontend, MemberId,
-    MemberState, MemberView, Millis, PartitionHealth, PartitionId, PartitionRole, PartitionView,
-    ReplicaView, Significance,
+    ActorSnapshot, ActorState, BrokerId, ClusterView, ErrorCode, Frontend, MemberId, MemberState,
+    MemberView, Millis, PartitionHealth, Significance,
 };
 use beegate_request_log::{Blame, Client, Entry, Headers, Operation, RequestLog, Status, iso_time};
 use beegate_rest_model::admin::State;
@@ -54,32 +53,8 @@ fn call_of(user_agent: Option<&[u8]>) -> Entry {
 }
 
 fn healthy(now: Millis) -> Facts {
-    let (id, partition) = (BrokerId(0), PartitionId(1));
-    let view = ClusterView {
-        cluster_size: 1,
-        partitions_count: 1,
-        partitions: vec![PartitionView {
-            id: partition,
-            leader: Some(id),
-            term: 1,
-            followers: vec![],
-            inactive: vec![],
-            leader_source: "gossip",
-            leader_seen: now,
-        }],
-        brokers: vec![BrokerView {
-            id,
-            command_address: "zeebe-0:26501".into(),
-            internal_address: "zeebe-0:26502".into(),
-            version: "8.8.0".into(),
-            replicas: vec![ReplicaView {
-                partition,
-                role: PartitionRole::Leader,
-                health: PartitionHealth::Healthy,
-            }],
-        }],
-        ..ClusterView::default()
-    };
+    let mut view = harness::views::led_by(&[Some(0)]);
+    view.brokers[0].version = "8.8.0".into();
     let job_type = json!({
         "job_type": "pay", "physical_tenant": "default", "state": "ok",
         "asked_ms_ago": 0, "finished_ms_ago": 0,
@@ -268,7 +243,7 @@ fn kinds(problems: &[Problem]) -> Vec<&str> {
 /// Each kind, a part of its text, and how to cause it.
 const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("no_broker", "every command fails", |stage| stage.lose_brokers()),
-    ("broker_unresponsive", "zeebe-0:26501 is silent", |stage| stage.freeze_broker()),
+    ("broker_unresponsive", "broker-0:26501 is silent", |stage| stage.freeze_broker()),
     ("no_leader", "partition 2, 3", |stage| stage.view().partitions_count = 3),
     ("brokers_missing", "1 of 3", |stage| stage.view().cluster_size = 3),
     ("partition_unhealthy", "partition 1", |stage| {
@@ -486,7 +461,7 @@ fn without_harm_there_is_only_a_notice() {
         ("brokers_missing", 10, |stage| {
             stage.view().members.push(MemberView {
                 id: MemberId("0".into()),
-                address: "zeebe-0:26502".into(),
+                address: "broker-0:26502".into(),
                 state: MemberState::Suspect,
                 incarnation: 1,
                 version: None,
