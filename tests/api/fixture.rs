@@ -250,7 +250,10 @@ impl Fixture {
     /// Stops the gateway while clients are connected, then the broker.
     pub async fn stop_with_clients_connected(mut self) {
         self.frontends.close().await;
-        self.stop_actors().await;
+        let shutdown = self.shutdown.0.take().expect("it runs");
+        // Cancelled requests are pruned once a second, so some may remain.
+        let left = shutdown.stop(Duration::from_secs(5)).await;
+        assert_eq!(left, 0, "permits are still held");
         if let Some(broker) = self.broker.take() {
             broker.stop();
         }
@@ -262,14 +265,6 @@ impl Fixture {
         self.shutdown.0.as_ref().expect("it runs").retire();
         self.frontends.grpc_ended.cancelled().await;
         self.stop_with_clients_connected().await;
-    }
-
-    /// Stops the gateway without closing its frontends first.
-    pub async fn stop_actors(&mut self) {
-        let shutdown = self.shutdown.0.take().expect("stopped once");
-        // Cancelled requests are pruned once a second, so some may remain.
-        let left = shutdown.stop(Duration::from_secs(5)).await;
-        assert_eq!(left, 0, "permits are still held");
     }
 }
 

@@ -425,3 +425,12 @@ async fn an_undelivered_job_without_retries_stays_locked() {
     assert_eq!(returned, Some(Key::new(PartitionId(1), 11).0));
     fixture.shutdown.stop(Duration::ZERO).await;
 }
+
+#[tokio::test]
+async fn stopping_the_gateway_ends_its_streams_without_an_error() {
+    let fixture = fixture().await;
+    let mut stream = fixture.open("w");
+    fixture.only_stream().await;
+    assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
+    assert!(harness::soon(stream.next()).await.is_none());
+}

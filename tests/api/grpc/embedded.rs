@@ -1,7 +1,7 @@
 //! End to end: client, gRPC, actors, gossip, transport and the embedded broker.
 
 use beegate::api::grpc::proto as pb;
-use harness::{eventually, soon};
+use harness::{TEST_TIMEOUT, eventually, soon};
 
 use crate::fixture::{complete, creation, poll};
 use crate::rest_jobs::{poll_waits, with_process};
@@ -9,7 +9,7 @@ use crate::rest_jobs::{poll_waits, with_process};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
     const VARIABLES: &str = r#"{"a":1}"#;
-    let mut fixture = with_process(|_| ()).await;
+    let fixture = with_process(|config| config.drain.timeout = 2 * TEST_TIMEOUT).await;
     let mut client = fixture.client().await;
     let (mut creator, mut poller) = (client.clone(), client.clone());
     let mut create = async || {
@@ -41,6 +41,6 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
     complete(&mut client, job.key).await.unwrap();
 
     // Shutdown closes the stream cleanly.
-    soon(fixture.stop_actors()).await;
+    soon(fixture.drain()).await;
     assert!(stream.message().await.unwrap().is_none());
 }
