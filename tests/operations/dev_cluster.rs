@@ -42,23 +42,24 @@ pub fn state(pid: u64) -> Option<char> {
     stat.trim().chars().next().filter(|state| *state != 'Z')
 }
 
-/// The first of 40 consecutive ports. Another test could take a random one during a restart.
-fn port_range() -> u16 {
+/// Options that give the brokers 40 consecutive ports. Another test could take a random one during
+/// a restart.
+fn fixed_ports() -> [String; 2] {
     loop {
         let ports = ports::free(40).expect("free ports");
         if ports.windows(2).all(|pair| pair[0] + 1 == pair[1]) {
-            return ports[0];
+            return [("command", ports[0]), ("internal", ports[1])]
+                .map(|(name, port)| format!("--set=broker.{name}_port={port}"));
         }
     }
 }
 
 #[tokio::test]
 async fn acknowledged_instances_survive_every_fault_and_a_smaller_cluster() {
-    let (models, data, first) = (Folder::new(), Folder::new(), port_range());
+    let (models, data) = (Folder::new(), Folder::new());
     models.write("pay.bpmn", &service("pay"));
     models.write("seed.json", r#"{"start": [{"process": "pay", "times": 6}]}"#);
-    let command = format!("--set=broker.command_port={first}");
-    let internal = format!("--set=broker.internal_port={}", first + 1);
+    let [command, internal] = fixed_ports();
     let (seed, data) = (format!("--seed={}", models.path()), format!("--data={}", data.path()));
     let mut dev = Dev::start(&["--brokers=3", &seed, &data, &command, &internal]);
     assert_eq!(leaders(&fault(&dev, "status")), json!([[1], [2], [3]]));
@@ -100,7 +101,8 @@ async fn acknowledged_instances_survive_every_fault_and_a_smaller_cluster() {
 #[tokio::test]
 async fn a_killed_broker_is_missing_when_the_fault_returns() {
     for failover in ["--set=broker.failover=true", "--set=broker.failover=false"] {
-        let dev = Dev::start(&["--brokers=3", failover]);
+        let [command, internal] = fixed_ports();
+        let dev = Dev::start(&["--brokers=3", failover, &command, &internal]);
         fault(&dev, "kill broker 1");
         assert_has(&run(&mut dev.command("status")).1, "2 of 3 brokers");
         let doctor = format!("doctor --address {}", dev.address("admin"));
