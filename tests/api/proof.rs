@@ -178,6 +178,7 @@ async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
 
 /// These runs have every call that starts an instance. `VERIFY_SCENARIOS` names others.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "it runs `beegate verify` once for each command; .ci/run includes it"]
 async fn no_lost_response_leaves_an_instance_without_its_process() {
     let names = std::env::var("VERIFY_SCENARIOS").unwrap_or("instances,expressions".to_owned());
     let lose_each = async |(scenario, commands): (&str, StepBy<Range<usize>>)| {

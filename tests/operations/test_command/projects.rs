@@ -20,6 +20,7 @@ fn project(expression: &str) -> Folder {
 }
 
 #[test]
+#[ignore = "it runs `beegate test` for each of many layouts; .ci/run includes it"]
 fn a_failing_project_never_turns_green() {
     let (wrong, steps) = (script("p", "99"), case("fee", &[create("p"), has_result(10)]));
     let models = [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2]];
@@ -58,6 +59,7 @@ fn a_failing_project_never_turns_green() {
 }
 
 #[test]
+#[ignore = "it runs `beegate test` for each of many layouts; .ci/run includes it"]
 fn a_stale_copy_passes_in_no_mode() {
     let (right, wrong) = (script("p", "10"), script("p", "99"));
     let edits =

@@ -56,6 +56,7 @@ async fn leftovers(gateway: &Secured) -> (usize, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "it starts a gateway for each permission; .ci/run includes it"]
 async fn no_missing_permission_leaves_an_instance() {
     // A start blocks the thread, so only the runs are concurrent.
     let mut gateways = Vec::new();

@@ -350,36 +350,43 @@ fn in_a_sub_process() {
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn in_an_event_sub_process() {
     check_all(Container::EventSubProcess);
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn in_a_called_process() {
     check_all(Container::CallActivity);
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn in_an_ad_hoc_sub_process() {
     check_all(Container::AdHoc);
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn in_a_parallel_sub_process() {
     check_all(Container::Loop { sequential: false });
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn in_a_sequential_sub_process() {
     check_all(Container::Loop { sequential: true });
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn as_a_parallel_activity() {
     check_all(Container::Repeated { sequential: false });
 }
 
 #[test]
+#[ignore = "exhaustive; .ci/run includes it"]
 fn as_a_sequential_activity() {
     check_all(Container::Repeated { sequential: true });
 }
