@@ -407,7 +407,7 @@ impl Call<'_> {
         drop(poll_stream);
         deliveries.retain(|delivery| !delivery.time_left().is_zero());
         let json = self.write_jobs(&mut deliveries).await?;
-        // The client has gone, or it is impossible to tell, so do not risk losing jobs.
+        // The client may have gone, so do not risk losing jobs.
         if half_close.is_eof() && !may_wait {
             return self.json(|fields| fields.array("jobs", |_| Ok(())));
         }

@@ -69,7 +69,7 @@ impl Jobs {
     }
 }
 
-/// What a gateway tells a broker about its job streams.
+/// What a gateway sends to a broker about its job streams.
 pub enum StreamChange {
     /// The gateway at this address has a new stream.
     Added(Address, AddStreamRequest),

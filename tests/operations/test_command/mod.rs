@@ -214,7 +214,7 @@ fn each_file_gets_its_nearest_model_and_a_broken_model_fails_only_its_cases() {
 fn a_model_in_utf16_is_covered_and_its_errors_have_lines() {
     let folder = Folder::new();
     let write = |model: String| {
-        // Only the byte order mark tells the encoding.
+        // Only the byte order mark indicates the encoding.
         let (_declaration, model) = model.split_once("?>").expect("a declaration");
         let bytes =
             Vec::from_iter(format!("\u{feff}{model}").encode_utf16().flat_map(u16::to_le_bytes));

@@ -170,7 +170,7 @@ pub enum Input {
     PushFailed {
         /// The job.
         key: Key,
-        /// The deadline that it was pushed with, which tells that activation from a later one.
+        /// The deadline that it was pushed with, which distinguishes it from a later activation.
         deadline: Millis,
     },
     /// The set of job streams has changed.
