@@ -116,6 +116,18 @@ async fn a_killed_broker_is_missing_when_the_fault_returns() {
     }
 }
 
+#[test]
+fn a_restarted_broker_is_listed_when_the_fault_returns_even_if_it_leads_nothing() {
+    let [command, internal] = fixed_ports();
+    let dev = Dev::start(&["--brokers=2", "--partitions=1", &command, &internal]);
+    // In about half of the restarts, the gateway hears of it later than the other broker does.
+    for _ in 0..4 {
+        fault(&dev, "kill broker 1");
+        assert_eq!(leaders(&fault(&dev, "start broker 1")), json!([[1], []]));
+        assert_has(&dev.ok("status"), "2 of 2 brokers");
+    }
+}
+
 #[tokio::test]
 async fn nothing_outlives_a_killed_supervisor() {
     let temporary = Folder::new();

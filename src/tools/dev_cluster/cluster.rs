@@ -249,14 +249,16 @@ impl<'a> Cluster<'a> {
         Err(ClusterError::Timeout(what))
     }
 
-    /// Whether each running member knows the others of its kind, and what the running brokers lead.
+    /// Whether all running members know the running brokers and what they lead, and the gateways
+    /// know each other.
     fn agrees(&self) -> bool {
         let running = || self.members.iter().filter(|member| member.state() == State::Running);
         let is_known = |member: &Member| {
             let (name, led) = (member.name, member.partitions());
             running().filter(|other| other.name != name).all(|other| {
                 let report = other.report();
-                (other.name.role != name.role || report.peers.contains(&settings::member_id(name)))
+                let must_list_it = name.role == Role::Broker || other.name.role == Role::Gateway;
+                (!must_list_it || report.peers.contains(&settings::member_id(name)))
                     && led.iter().all(|id| report.leaders.get(id) == Some(&name.id.into()))
             })
         };
