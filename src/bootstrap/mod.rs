@@ -104,6 +104,7 @@ fn join(errors: &[TlsError]) -> String {
 pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError> {
     let started = Instant::now();
     let _flush = beegate_logging::FlushOnDrop;
+    let seen = reload::Seen::at_startup(live);
     let mut config = Config::clone(&live.config());
     fit_to_file_limit(&mut config.limits);
     tls::check(&config).map_err(RunError::Tls)?;
@@ -115,6 +116,7 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
     let serving = serve(
         &config,
         live,
+        seen,
         embedded.as_mut(),
         #[cfg(feature = "broker")]
         member,
@@ -156,6 +158,7 @@ fn fit_to_file_limit(limits: &mut config::Limits) {
 async fn serve(
     config: &Config,
     live: &LiveConfig,
+    seen: reload::Seen,
     mut embedded: Option<&mut Embedded>,
     #[cfg(feature = "broker")] member: Option<member::Member>,
     started: Instant,
@@ -205,7 +208,7 @@ async fn serve(
         embedded.announce(config, frontends.addresses(), &gateway, &frontends.lifecycle);
     }
     let authenticator = frontends.authenticator.clone();
-    let reloading = reload::start(hangup, live.clone(), gateway, authenticator);
+    let reloading = reload::start(hangup, live.clone(), seen, gateway, authenticator);
     let lifecycle = frontends.lifecycle.clone();
     let (outcome, plan) = tokio::select! {
         signal = signals.next() => (Ok(()), ShutdownPlan::of(config, signal.name().to_owned())),

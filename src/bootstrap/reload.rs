@@ -42,12 +42,14 @@ impl Source for ReloadMetrics {
 pub(super) fn start(
     mut hangup: Signals,
     live: LiveConfig,
+    seen: Seen,
     gateway: Gateway,
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
     task::spawn_local(async move {
-        let seen = Seen::default();
-        seen.refresh(&live).await;
+        if seen.0.lock().is_none() {
+            seen.refresh(&live).await;
+        }
         let mut changes = watch_file(live.clone(), seen.clone());
         loop {
             let cause = tokio::select! {
@@ -65,10 +67,17 @@ pub(super) fn start(
 }
 
 /// The file's content at the last reload.
-#[derive(Clone, Default)]
-struct Seen(Arc<Mutex<Option<String>>>);
+#[derive(Clone)]
+pub(super) struct Seen(Arc<Mutex<Option<String>>>);
 
 impl Seen {
+    /// Reads the file before anything starts, so that a change during a slow start is noticed.
+    /// A pipe is left for later, because reading it again may block.
+    pub(super) fn at_startup(live: &LiveConfig) -> Self {
+        let is_regular = live.file_path().is_some_and(|path| path.is_file());
+        Self(Arc::new(Mutex::new(if is_regular { live.file_text() } else { None })))
+    }
+
     /// A missing file is probably being replaced.
     fn is_outdated_by(&self, text: Option<&str>) -> bool {
         text.is_some() && text != self.0.lock().as_deref()

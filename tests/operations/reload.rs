@@ -3,7 +3,7 @@
 use harness::{Retry, soon};
 use serde_json::json;
 
-use crate::process::Process;
+use crate::process::{Process, Running, on_loopback};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
@@ -44,6 +44,29 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     gateway.rewrite("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 200\n");
     gateway.logged("event=configuration_unchanged cause=file").await;
     assert_eq!(gateway.admin_json("/config").await["last_reload"]["result"], "unchanged");
+}
+
+/// The logs are named pipes, so the start waits until the test opens each of them.
+#[test]
+fn a_change_during_a_slow_start_is_applied() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [file, access, audit] = ["gate.toml", "access", "audit"].map(|it| folder.path().join(it));
+    let pipes = std::process::Command::new("mkfifo").args([&access, &audit]).status();
+    assert!(pipes.expect("runs").success());
+    let write = |limit: u32| {
+        let text = format!(
+            "reload.check_every = \"100ms\"\nlimits.in_flight = {limit}\n\
+             access_log = {{ enabled = true, file = {access:?} }}\n\
+             audit_log = {{ enabled = true, file = {audit:?} }}\n"
+        );
+        std::fs::write(&file, text).expect("written");
+    };
+    write(100);
+    let gateway = Running::start(on_loopback().arg("--config").arg(&file));
+    let _access = std::fs::File::open(&access).expect("opens");
+    write(200);
+    let _audit = std::fs::File::open(&audit).expect("opens");
+    gateway.err.until("event=configuration_reloaded cause=file keys=\"limits.in_flight\"");
 }
 
 #[tokio::test]
