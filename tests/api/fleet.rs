@@ -17,7 +17,7 @@ async fn start(change: impl FnOnce(&mut Config)) -> Fixture {
     config.fleet.member_id = "one".to_owned();
     config.fleet.rack_id = "a".to_owned();
     change(&mut config);
-    let fixture = Fixture::detached(config, one_broker(2, "10.0.0.5:26501"));
+    let fixture = Fixture::detached(config, one_broker(2, "127.0.0.5:1"));
     let fleet = fixture.gateway.fleet();
     fleet.serve(1001, Some(1002));
     eventually("the gateway is in its fleet view", || !fleet.view().members.is_empty()).await;
@@ -94,7 +94,7 @@ fn broker_of(topology: &Value) -> (&Value, &Value) {
 async fn topology_lists_brokers_unless_configured_to_list_gateways() {
     let fixture = start(|_| {}).await;
     let topology = get(fixture.rest, "/v2/topology").await.json();
-    assert_eq!(broker_of(&topology), (&json!("10.0.0.5"), &json!(26501)));
+    assert_eq!(broker_of(&topology), (&json!("127.0.0.5"), &json!(1)));
     let gateways = |config: &mut Config| {
         config.fleet.topology_addresses = TopologyAddresses::Gateways;
     };
@@ -108,7 +108,7 @@ async fn topology_lists_brokers_unless_configured_to_list_gateways() {
     let fixture = start(exact).await;
     let rest = fixture.rest;
     let topology = get(rest, "/v2/topology").await.json();
-    assert_eq!(broker_of(&topology), (&json!("10.0.0.5"), &json!(26501)));
+    assert_eq!(broker_of(&topology), (&json!("127.0.0.5"), &json!(1)));
     assert_eq!(get(rest, "/cluster/gateways").await.status, 404);
 }
 
