@@ -7,8 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
+use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use harness::{Retry, TEST_TIMEOUT, soon, web};
 use tokio::task::JoinHandle;
+use tonic::transport::Channel;
 
 use crate::process::{MIB, Process, never_sent, poll};
 use harness::raw::{
@@ -317,18 +319,27 @@ async fn each_request_head_has_its_own_timeout() {
     assert_eq!(ended(&process, "grpc", &["slow_headers"]).await, 1);
 }
 
+/// Opens gRPC connections until `limit` refuses one, and checks that the first is still served.
+async fn fill(process: &Process, limit: &str) -> (GatewayClient<Channel>, Vec<Raw>) {
+    let mut client = process.client().await;
+    client.topology(pb::TopologyRequest {}).await.expect("is admitted");
+    let mut held = Vec::new();
+    while process.metric(&series("grpc", limit)).await == 0 {
+        assert!(held.len() < 10, "the limit is not enforced");
+        let mut raw = Raw::greeted(&process.grpc).await;
+        // The kernel completes a connection before the gateway has admitted or refused it.
+        raw.read_some().await;
+        held.push(raw);
+    }
+    client.topology(pb::TopologyRequest {}).await.expect("existing connections stay open");
+    (client, held)
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn connections_and_calls_have_limits() {
     let settings = ["limits.connections=4", "limits.calls_per_connection=3", "threads.http=1"];
     let process = Process::start(&settings).await;
-    let full = series("grpc", "limits.connections");
-    let mut client = process.client().await;
-    let mut held = Vec::new();
-    while process.metric(&full).await == 0 {
-        assert!(held.len() < 10, "the limit is not enforced");
-        held.push(Raw::greeted(&process.grpc).await);
-    }
-    client.topology(pb::TopologyRequest {}).await.expect("existing connections stay open");
+    let held = fill(&process, "limits.connections").await;
     drop(held);
     // REST responds with an error.
     let rest = format!("{}/v2/topology", process.rest);
@@ -368,14 +379,7 @@ async fn connections_and_calls_have_limits() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn connections_per_address_are_limited() {
     let process = Process::start(&["limits.connections_per_address=3", "threads.http=1"]).await;
-    let full = series("grpc", "limits.connections_per_address");
-    let mut client = process.client().await;
-    let mut held = Vec::new();
-    while process.metric(&full).await == 0 {
-        assert!(held.len() < 10, "the limit is not enforced");
-        held.push(Raw::greeted(&process.grpc).await);
-    }
-    client.topology(pb::TopologyRequest {}).await.expect("existing connections stay open");
+    let _held = fill(&process, "limits.connections_per_address").await;
     let mut other = Raw::connect_from([127, 0, 0, 2], &process.grpc).await;
     assert!(other.send(&[PREFACE, &frame(SETTINGS, 0, 0, &[])].concat()).await);
     assert_eq!(frames(&other.read_some().await)[0].0, SETTINGS, "another address is served");

@@ -35,7 +35,7 @@ async fn health(process: &Process) -> i32 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_drain_completes_every_kind_of_call() {
-    let mut leaving = Process::start(&["drain.delay=2s", "drain.timeout=20s"]).await;
+    let mut leaving = Process::start(&["drain.delay=6s", "drain.timeout=20s"]).await;
     let staying = Process::with_broker(leaving.broker(), &[]).await;
     leaving.deploy("work").await;
     let mut worker = staying.client().await;
@@ -102,7 +102,7 @@ async fn a_drain_completes_every_kind_of_call() {
     assert_eq!(leaving.metric("beegate_leaving").await, 1);
 
     reaches(&leaving, "draining").await;
-    assert!(begin.elapsed() >= Duration::from_secs(2), "after {:?}", begin.elapsed());
+    assert!(begin.elapsed() >= Duration::from_secs(6), "after {:?}", begin.elapsed());
     assert!(matches!(parked.await.expect("not cancelled"), Ok(None)), "a poll ends without jobs");
     assert!(
         matches!(stream.await.expect("not cancelled"), Ok(None)),

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::abuse::{attack_on, series};
-use super::restart::{Backend, Balancer};
+use super::restart::{Backend, Balancer, DRAIN};
 use crate::process::Process;
 use harness::raw::{
     CONTINUATION, END_HEADERS, END_STREAM, Ended, GOAWAY, HEADERS, PING, PREFACE, PRIORITY,
@@ -171,9 +171,8 @@ async fn an_idle_connection_closes_with_two_goaways() {
 /// One of two gateways behind a balancer shuts down under HTTP/1.1 and HTTP/2 load.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_gateway_shuts_down_without_failing_a_request() {
-    let settings = ["drain.delay=500ms", "drain.timeout=20s"];
-    let mut leaving = Process::start(&settings).await;
-    let staying = Process::with_broker(leaving.broker(), &settings).await;
+    let mut leaving = Process::start(&DRAIN).await;
+    let staying = Process::with_broker(leaving.broker(), &DRAIN).await;
     let backend = |process: &Process| Backend {
         address: process.rest.clone(),
         monitoring: process.monitoring.clone(),

@@ -252,11 +252,12 @@ fn load(address: &str, tally: &Arc<Tally>) -> JoinSet<()> {
     all
 }
 
-const SETTINGS: [&str; 2] = ["drain.delay=500ms", "drain.timeout=20s"];
+/// The delay must outlast a round of the balancer's probes, even on a busy machine.
+pub const DRAIN: [&str; 2] = ["drain.delay=3s", "drain.timeout=20s"];
 
 /// Replaces a gateway, like a rolling update with a surge of one.
 async fn restart(balancer: &Balancer, mut old: Process) -> Process {
-    let new = Process::with_broker(old.broker(), &SETTINGS).await;
+    let new = Process::with_broker(old.broker(), &DRAIN).await;
     balancer.replace(&Backend::of(&old), Backend::of(&new));
     let begin = Instant::now();
     old.signal("TERM");
@@ -271,8 +272,8 @@ async fn restart(balancer: &Balancer, mut old: Process) -> Process {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_fails_no_call_and_loses_no_job() {
-    let first = Process::start(&SETTINGS).await;
-    let mut second = Process::with_broker(first.broker(), &SETTINGS).await;
+    let first = Process::start(&DRAIN).await;
+    let mut second = Process::with_broker(first.broker(), &DRAIN).await;
     let mut first = first;
     first.deploy("work").await;
     let mut client = first.client().await;
