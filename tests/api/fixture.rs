@@ -16,7 +16,7 @@ use beegate::model::ClusterView;
 use bytes::Bytes;
 pub use harness::models::one_task as task_process;
 use harness::models::{self, end, flows, start};
-use harness::{Retry, eventually};
+use harness::{Retry, TEST_TIMEOUT, eventually};
 use serde_json::Value;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -78,6 +78,10 @@ impl Fixture {
     async fn embedded(change: impl FnOnce(&mut Config), has_searches: bool) -> Self {
         let mut config = setup::config();
         config.drain.timeout = Duration::from_secs(2);
+        // A broker sends no notifications to a gateway that it suspects, and no jobs to one that it
+        // cannot dial. A busy machine must cause neither.
+        config.cluster.membership.probe_timeout = TEST_TIMEOUT;
+        config.cluster.connect_timeout = TEST_TIMEOUT;
         change(&mut config);
         let broker = setup::start_broker(&config);
         if has_searches {

@@ -251,7 +251,8 @@ async fn gzip_requests_are_accepted_and_responses_are_not_compressed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn errors_have_the_codes_of_the_table() {
-    let stage = stage(|config| config.cluster.request_timeout = Duration::from_millis(300)).await;
+    let impatient = stage(|it| it.cluster.request_timeout = Duration::from_millis(300)).await;
+    let stage = stage(|_| ()).await;
     let complete = |key| pb::CompleteJobRequest { job_key: key, ..Default::default() };
     let mut client = stage.client();
     let missing = client.complete_job(complete(0)).await.unwrap_err();
@@ -266,8 +267,8 @@ async fn errors_have_the_codes_of_the_table() {
         let status = client.complete_job(complete(1 << 51)).await.unwrap_err();
         assert_eq!(status.code(), code, "{status}");
     }
-    let _unanswered = stage.broker.fake.hold();
-    let late = client.complete_job(complete(1 << 51)).await.unwrap_err();
+    let _unanswered = impatient.broker.fake.hold();
+    let late = impatient.client().complete_job(complete(1 << 51)).await.unwrap_err();
     assert_eq!(late.code(), Code::DeadlineExceeded);
     assert!(late.message().starts_with("Time out between gateway and broker: "), "{late}");
     let tenant = pb::PublishMessageRequest { tenant_id: "foo".into(), ..Default::default() };
@@ -408,6 +409,7 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_a_pause() {
         let key = stage.broker.state().add_job(1, &Bytes::from(variables));
         let response = poll(&stage, activation(300)).await;
         assert_eq!(response.unwrap(), [], "it waits and ends as if empty");
+        eventually("the job is failed", || !stage.broker.state().failed.is_empty()).await;
         let state = stage.broker.state();
         let [(failed, retries, reason)] = &state.failed[..] else { panic!("{:?}", state.failed) };
         assert_eq!((*failed, &state.pauses[..]), (key, &[10_000][..]));

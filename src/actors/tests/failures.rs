@@ -224,12 +224,14 @@ async fn stopping_waits_for_the_grace_period_and_then_fails_commands() {
     let call = |n| call(&session, keyed(1, n));
     let (responded, stuck) = (call(1), call(2));
     let (first, _second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
-    let stopping = tokio::spawn(shutdown.stop(Duration::from_millis(300)));
-    eventually("refusing", || gateway.is_stopping()).await;
+    // It only begins here, so that it cannot give up before the test has responded.
+    let mut stopping = std::pin::pin!(shutdown.stop(Duration::from_millis(300)));
+    assert!(futures::poll!(&mut stopping).is_pending() && gateway.is_stopping());
     assert_eq!(session.execute(keyed(1, 3)).await, Err(GatewayError::ShuttingDown));
     let key = first.request.key;
     first.complete();
-    assert_eq!(stopping.await.unwrap(), 1);
+    eventually("one has its response", || responded.is_finished() || stuck.is_finished()).await;
+    assert_eq!(stopping.await, 1);
     let mut responses = [responded.await.unwrap(), stuck.await.unwrap()];
     responses.sort_by_key(Result::is_err);
     assert_eq!(responses[0].as_ref().unwrap().key.0, key);
@@ -250,6 +252,7 @@ async fn jobs_of_an_abandoned_activation_are_returned() {
         timeout: Some(Duration::from_millis(timeout)),
         ..keyed(1, 1)
     };
+    connected(&gateway).await;
     // Two time out, the third's client leaves. All reach the broker before they are abandoned.
     let started = |timeout| call(&session, poll(timeout));
     let mut timed_out = async || {

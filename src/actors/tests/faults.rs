@@ -2,19 +2,9 @@
 
 use std::time::Instant;
 
-use serde_json::Value;
-
 use super::broker::{Arrived, FakeBroker, view};
 use super::failures::raw_broker;
 use super::*;
-
-/// The published state of a partition's leader connection.
-fn observed(gateway: &Gateway, partition: u16) -> Value {
-    let name = format!("leader-connection[partition={partition}]");
-    let actors = gateway.actors();
-    let found = actors.into_iter().find(|actor| actor.name == name);
-    found.map_or(Value::Null, |actor| actor.observed)
-}
 
 fn rest(command: Command) -> Command {
     Command { transport_retry: false, ..command }
@@ -76,6 +66,7 @@ async fn a_partition_that_times_out_is_probed_until_it_responds() {
     let (gateway, shutdown) =
         gateway(config(), view(1, &[Some(&bad.address), Some(&well.address)]));
     let session = session(&gateway);
+    connected(&gateway).await;
     // Only these commands reveal that the partition is unhealthy, because its broker is alive.
     let mut timed_out = Vec::new();
     for n in 0..3 {
@@ -139,7 +130,9 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
         let returns =
             [creation(), unrepeatable(1, 1), rest(unrepeatable(1, 2))].map(|c| call(&session, c));
         let mut timed_out = Vec::new();
-        while timed_out.len() < 2 {
+        // The creation may arrive here too.
+        let is_keyed = |arrived: &&Arrived| arrived.request.key != Key::NONE.0;
+        while timed_out.iter().filter(is_keyed).count() < 2 {
             timed_out.push(held.recv().await.unwrap());
         }
         gateway.publish(with(term, successor));
@@ -195,7 +188,7 @@ async fn a_suspected_leader_that_responds_is_restored() {
     let clear = view(1, &[Some(&first.address), Some(&second.address)]);
     let (gateway, shutdown) = gateway(config(), clear.clone());
     let session = session(&gateway);
-    eventually("connected", || observed(&gateway, 1)["connection"]["state"] == "connected").await;
+    connected(&gateway).await;
     let mut suspicious = clear.clone();
     suspicious.members.push(beegate_model::MemberView {
         id: beegate_model::MemberId::new("0"),

@@ -104,8 +104,8 @@ async fn a_late_response_is_cached_for_the_retry() {
     let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let brief = Command { timeout: Some(Duration::from_millis(100)), ..creation() };
-    let error =
-        response_of(create(&session, "late", brief.clone())).await.expect_err("no response yet");
+    connected(&gateway).await;
+    let error = response_of(create(&session, "late", brief)).await.expect_err("no response yet");
     assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
     // A client that goes away does not cancel the attempt either.
     let gone = create(&session, "gone", creation());
@@ -114,7 +114,7 @@ async fn a_late_response_is_cached_for_the_retry() {
     gone.abort();
     late.complete();
     abandoned.complete();
-    assert!(response_of(create(&session, "late", brief)).await.is_ok());
+    assert!(response_of(create(&session, "late", creation())).await.is_ok());
     assert!(response_of(create(&session, "gone", creation())).await.is_ok());
     assert!(arrived.try_recv().is_err(), "the broker saw each once");
     shutdown.stop(TEST_TIMEOUT).await;
@@ -179,6 +179,8 @@ async fn joined_with(
     config.threads.data = 1;
     config.cluster.member_id = name.to_owned();
     config.cluster.membership.gossip_interval = Duration::from_millis(20);
+    // A suspect would lose its keys, and a busy machine must not make one.
+    config.cluster.membership.probe_timeout = TEST_TIMEOUT;
     config.fleet.cluster_id = "fleet".to_owned();
     config.fleet.secret = SECRET.to_owned();
     config.fleet.load_interval = Duration::from_millis(100);

@@ -35,6 +35,7 @@ fn config() -> Config {
     harness::raise_file_limit();
     let mut config = Config::defaults();
     config.threads.data = 2;
+    config.cluster.connect_timeout = TEST_TIMEOUT;
     config
 }
 
@@ -83,6 +84,19 @@ fn creation() -> Command {
 
 async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, GatewayError> {
     tokio::time::timeout(TEST_TIMEOUT, session.execute(command)).await.expect("a response in time")
+}
+
+/// Waits for the connection to the leader of partition 1, so that a short timeout need not cover
+/// the dialling.
+async fn connected(gateway: &Gateway) {
+    eventually("connected", || observed(gateway, 1)["connection"]["state"] == "connected").await;
+}
+
+/// The published state of a partition's leader connection.
+fn observed(gateway: &Gateway, partition: u16) -> serde_json::Value {
+    let name = format!("leader-connection[partition={partition}]");
+    let found = gateway.actors().into_iter().find(|actor| actor.name == name);
+    found.map(|actor| actor.observed).unwrap_or_default()
 }
 
 type Call = tokio::task::JoinHandle<Result<Reply, GatewayError>>;

@@ -51,6 +51,7 @@ async fn an_unresponsive_broker_times_out_with_the_recorded_message() {
     let broker = FakeBroker::start(&[1]).await;
     let _silent = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    connected(&gateway).await;
     let command = Command { timeout: Some(Duration::from_millis(300)), ..creation() };
     let started = Instant::now();
     let error = execute(&session(&gateway), command).await.unwrap_err();

@@ -112,6 +112,7 @@ async fn a_poll_that_has_sent_a_job_does_not_fail() {
     }
     let request = pb::ActivateJobsRequest { timeout: 3_600_000, ..poll("t", 2, 60_000) };
     let response = narrow(&fixture).await.activate_jobs(request).await.expect("begins");
+    eventually("both jobs are activated", || fixture.count("jobs_activated") == 2).await;
     // A request in flight holds memory too, and its job would find none if it came after the others.
     let is_stuck = || {
         let mut actors = fixture.gateway.actors().into_iter().map(|actor| actor.observed);

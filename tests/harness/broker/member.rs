@@ -41,7 +41,7 @@ impl Member {
         let port = crate::ports::next();
         let (listener, udp) = membership::bind("127.0.0.1", port).await.expect("the port is free");
         let address = Address::new("127.0.0.1", port);
-        let endpoint = super::patient_endpoint(cluster, address.clone());
+        let endpoint = super::endpoint_in(cluster, address.clone());
         let messenger = Messenger::new(endpoint, Default::default());
         let (candidate, stop) = (Candidate::new(), CancellationToken::new());
         let member = Self {

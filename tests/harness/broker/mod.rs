@@ -8,7 +8,6 @@ mod jobs;
 mod member;
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use beegate_model::ClusterView;
 use beegate_net::{Endpoint, EndpointOptions, Handlers, Listener, Messenger};
@@ -98,17 +97,15 @@ pub async fn serve(port: u16, handlers: Handlers) -> (Address, DropGuard) {
 
 /// The transport of a member of [`CLUSTER`].
 pub fn endpoint(advertised: Address) -> Endpoint {
-    let connect_timeout = Duration::from_secs(1);
-    let options = EndpointOptions { connect_timeout, frame_bytes_max: FRAME_BYTES_MAX };
-    Endpoint::new(CLUSTER, advertised, options)
+    endpoint_in(CLUSTER, advertised)
 }
 
 /// Sends requests in the name of a member with this address.
 pub fn messenger(advertised: Address) -> Messenger {
-    Messenger::new(patient_endpoint(CLUSTER, advertised), Default::default())
+    Messenger::new(endpoint(advertised), Default::default())
 }
 
-fn patient_endpoint(cluster: &str, advertised: Address) -> Endpoint {
+fn endpoint_in(cluster: &str, advertised: Address) -> Endpoint {
     let connect_timeout = crate::TEST_TIMEOUT;
     let options = EndpointOptions { connect_timeout, frame_bytes_max: FRAME_BYTES_MAX };
     Endpoint::new(cluster, advertised, options)
