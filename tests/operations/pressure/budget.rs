@@ -4,6 +4,8 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use harness::{Retry, TEST_TIMEOUT, soon, web};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
@@ -230,9 +232,13 @@ async fn a_stalled_connection_gets_most_of_the_budget_but_leaves_room_for_others
         body.send_data(message.clone().into(), false).expect("sends");
         (response, body)
     }));
-    let refusal = soon(&mut calls[99].0).await.expect("the last one is refused");
-    let refusal = Status::from_header_map(refusal.headers()).expect("a status");
-    assert!(is_over_the_limit(&refusal), "{refusal:?}");
+    // 64 fit into its share. Their frames interleave, so any 36 of the calls may be refused.
+    let mut responses: FuturesUnordered<_> = calls.iter_mut().map(|call| &mut call.0).collect();
+    for _ in 0..36 {
+        let refusal = soon(responses.next()).await.expect("a call").expect("a response");
+        let refusal = Status::from_header_map(refusal.headers()).expect("a status");
+        assert!(is_over_the_limit(&refusal), "{refusal:?}");
+    }
     let used = process.request_bytes_metric("beegate_limit_used").await;
     assert!(used > 6_000_000, "{used}");
 
