@@ -224,14 +224,16 @@ async fn stopping_waits_for_the_grace_period_and_then_fails_commands() {
     let call = |n| call(&session, keyed(1, n));
     let (responded, stuck) = (call(1), call(2));
     let (first, _second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
+    let (began, grace) = (std::time::Instant::now(), Duration::from_millis(300));
     // It only begins here, so that it cannot give up before the test has responded.
-    let mut stopping = std::pin::pin!(shutdown.stop(Duration::from_millis(300)));
+    let mut stopping = std::pin::pin!(shutdown.stop(grace));
     assert!(futures::poll!(&mut stopping).is_pending() && gateway.is_stopping());
     assert_eq!(session.execute(keyed(1, 3)).await, Err(GatewayError::ShuttingDown));
     let key = first.request.key;
     first.complete();
     eventually("one has its response", || responded.is_finished() || stuck.is_finished()).await;
     assert_eq!(stopping.await, 1);
+    assert!(began.elapsed() >= grace, "it gave up after {:?}", began.elapsed());
     let mut responses = [responded.await.unwrap(), stuck.await.unwrap()];
     responses.sort_by_key(Result::is_err);
     assert_eq!(responses[0].as_ref().unwrap().key.0, key);
