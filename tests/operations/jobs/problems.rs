@@ -265,6 +265,16 @@ async fn two_gateways_with_one_member_id_are_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn two_gateways_with_one_name_in_the_fleet_are_reported() {
+    let broker = Broker::start();
+    let (first, _second) = (member(&broker, "twin").await, member(&broker, "twin").await);
+    first.logged("event=fleet_name_taken_twice").await;
+    reports(&first, "errors_logged", "its own fleet.member_id").await;
+    let body = first.admin_json("/problems").await;
+    assert_eq!(find(&body, "errors_logged").unwrap()["severity"], "warning", "{body}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
     static STATUS: AtomicU16 = AtomicU16::new(200);
     let signer = harness::tokens::Signer::rsa("k1", harness::tokens::RSA_1, "RS256");
