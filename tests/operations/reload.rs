@@ -1,6 +1,6 @@
 //! Reloading the configuration at runtime.
 
-use harness::{Retry, soon};
+use harness::{Retry, TEST_TIMEOUT, soon};
 use serde_json::json;
 
 use crate::process::{Process, Running, on_loopback};
@@ -46,6 +46,13 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     assert_eq!(gateway.admin_json("/config").await["last_reload"]["result"], "unchanged");
 }
 
+/// Opens a named pipe, which waits for its writer.
+fn open_pipe(path: std::path::PathBuf) -> std::fs::File {
+    let (sender, opened) = std::sync::mpsc::channel();
+    std::thread::spawn(move || sender.send(std::fs::File::open(path)));
+    opened.recv_timeout(TEST_TIMEOUT).expect("the gateway opens it").expect("opens")
+}
+
 /// The logs are named pipes, so the start waits until the test opens each of them.
 #[test]
 fn a_change_during_a_slow_start_is_applied() {
@@ -63,9 +70,9 @@ fn a_change_during_a_slow_start_is_applied() {
     };
     write(100);
     let gateway = Running::start(on_loopback().arg("--config").arg(&file));
-    let _access = std::fs::File::open(&access).expect("opens");
+    let _access = open_pipe(access.clone());
     write(200);
-    let _audit = std::fs::File::open(&audit).expect("opens");
+    let _audit = open_pipe(audit);
     gateway.err.until("event=configuration_reloaded cause=file keys=\"limits.in_flight\"");
 }
 
