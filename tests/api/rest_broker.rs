@@ -1,16 +1,17 @@
 //! The REST frontend in front of the embedded broker, over its real protocol.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use beegate::broker::BrokerHandle;
 use beegate::config::Config;
 use beegate::model::ClusterView;
 use harness::TEST_TIMEOUT;
+use harness::broker::FakeBroker;
 use harness::models::{end, flows, process_with, start, task};
 use harness::views::one_broker;
 use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 use crate::fixture::Fixture;
 use crate::http::{FORM, Request, Response, form, post};
@@ -233,18 +234,18 @@ async fn clocks_are_set_on_every_partition() {
 /// A client that closes its connection cancels its request: nothing waits for the timeout.
 #[tokio::test]
 async fn a_client_disconnect_cancels_its_request() {
-    // A broker that accepts connections and never replies.
-    let silent = TcpListener::bind(harness::ports::address()).await.expect("listens");
-    let view = one_broker(1, &silent.local_addr().expect("bound").to_string());
-    let fixture = Fixture::detached(config(), view);
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let mut config = config();
+    config.cluster.request_timeout = 3 * TEST_TIMEOUT;
+    let fixture = Fixture::detached(config, one_broker(1, &broker.address.to_string()));
     let series = r#"http_server_requests_active{method="POST",uri="/v2/process-instances"}"#;
     let mut client = TcpStream::connect(fixture.rest).await.expect("connects");
     let request =
         Request::new("POST", "/v2/process-instances").json(r#"{"processDefinitionId":"a"}"#);
     client.write_all(&request.bytes()).await.expect("writes");
-    harness::eventually("the request arrives", || fixture.metric(series) == Some(1)).await;
+    let _held = harness::soon(arrived.recv()).await.expect("the command arrives");
+    assert_eq!(fixture.metric(series), Some(1));
     drop(client);
-    let left = Instant::now();
     harness::eventually("the request ends", || fixture.metric(series) == Some(0)).await;
-    assert!(left.elapsed() < Duration::from_secs(5), "it waited for a client that is gone");
 }
