@@ -15,7 +15,7 @@ use beegate_wire::sbe::stream::{
 };
 
 /// A broker that records stream registrations, and a gateway without gossip in front of it.
-struct Fixture {
+struct StreamFixture {
     added: Arc<Mutex<Vec<AddStreamRequest>>>,
     removed: Arc<Mutex<Vec<RemoveStreamRequest>>>,
     /// The keys of returned jobs.
@@ -28,14 +28,14 @@ struct Fixture {
     _ports: (FakeBroker, tokio_util::sync::DropGuard),
 }
 
-async fn fixture() -> Fixture {
+async fn fixture() -> StreamFixture {
     let mut config = config();
     config.broker.enabled = false;
     config.limits.pushed_jobs = 1;
     fixture_with(config).await
 }
 
-async fn fixture_with(config: Config) -> Fixture {
+async fn fixture_with(config: Config) -> StreamFixture {
     let (added, removed) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
     let mut handlers = Handlers::new();
     let (all_added, all_removed) = (Arc::clone(&added), Arc::clone(&removed));
@@ -57,7 +57,7 @@ async fn fixture_with(config: Config) -> Fixture {
     let mut handlers = Handlers::new();
     shutdown.jobs().register(&mut handlers);
     let (gateway_address, stop_gateway) = serve(harness::ports::next(), handlers).await;
-    Fixture {
+    StreamFixture {
         added,
         removed,
         returned_keys,
@@ -70,7 +70,7 @@ async fn fixture_with(config: Config) -> Fixture {
     }
 }
 
-impl Fixture {
+impl StreamFixture {
     fn open(&self, worker: &str) -> JobDeliveries {
         self.open_type("t", worker)
     }
@@ -235,7 +235,10 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
 }
 
 /// Opens a stream and has a job accepted for it that its client does not fetch.
-async fn stream_with_queued_job(fixture: &Fixture, stream: JobDeliveries) -> (JobDeliveries, i64) {
+async fn stream_with_queued_job(
+    fixture: &StreamFixture,
+    stream: JobDeliveries,
+) -> (JobDeliveries, i64) {
     let (id, Key(key)) = (fixture.only_stream().await, Key::new(PartitionId(1), 7));
     assert!(PushStreamResponse::decode(&fixture.push(id, key).await).is_ok());
     (stream, key)
@@ -281,7 +284,7 @@ async fn expired_credentials_end_only_their_own_stream() {
 const TYPES: usize = 24;
 
 /// A gateway with three cluster threads and its maximum of streams, one per job type.
-async fn large_fixture() -> (Fixture, Vec<JobDeliveries>) {
+async fn large_fixture() -> (StreamFixture, Vec<JobDeliveries>) {
     let mut config = config();
     (config.threads.data, config.limits.job_streams) = (10, TYPES);
     // With a fixed member id it removes its old streams at the brokers.
@@ -292,7 +295,7 @@ async fn large_fixture() -> (Fixture, Vec<JobDeliveries>) {
     (fixture, streams)
 }
 
-impl Fixture {
+impl StreamFixture {
     /// Pushes a job to the newest stream of each type, and checks that it arrives.
     async fn push_to_each(&self, streams: &mut [JobDeliveries]) {
         for (n, stream) in (0..).zip(streams) {
@@ -356,7 +359,7 @@ async fn brokers_know_the_streams_of_all_actors_after_any_one_panicked() {
 
 /// A stream of sixteen clients with a window of two jobs, on a gateway with two cluster threads.
 struct Crowd {
-    fixture: Fixture,
+    fixture: StreamFixture,
     stream: uuid::Uuid,
     clients: Vec<JobDeliveries>,
 }
