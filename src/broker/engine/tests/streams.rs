@@ -6,6 +6,7 @@ use super::harness::{Cluster, creation, json as to_json};
 use super::models::{flows, for_each, one_task, process, repeated, start, task};
 use crate::{Access, Input, JobStream, StreamId};
 use beegate_model::{CommandKind, Millis, Release};
+use beegate_wire::record::JobRecord;
 
 fn stream(id: u64, worker: &str) -> JobStream {
     JobStream {
@@ -58,6 +59,19 @@ fn a_job_that_was_not_accepted_is_announced() {
     cluster.complete(key, json!({}));
     cluster.input(1, Input::PushFailed { key, deadline });
     assert!(cluster.activate(1, "work", 1).is_empty());
+}
+
+#[test]
+fn a_job_whose_timeout_was_updated_stays_locked_when_its_push_fails() {
+    let mut cluster = streaming(vec![stream(1, "w1")]);
+    cluster.create(1, "p", json!({}));
+    let (_, key, job) = cluster.pushed.remove(0);
+    let update = JobRecord { timeout: 120_000, ..JobRecord::default() };
+    cluster.call(1, CommandKind::UpdateJobTimeout, key, &update);
+    cluster.input(1, Input::PushFailed { key, deadline: Millis(job.deadline) });
+    assert!(cluster.activate(1, "work", 1).is_empty());
+    cluster.advance(120_000);
+    assert_eq!(cluster.take(1, "work").0, key);
 }
 
 #[test]
