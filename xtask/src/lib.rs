@@ -3,6 +3,7 @@
 pub mod bench_options;
 pub mod cluster;
 pub mod dist;
+pub mod fault_options;
 pub mod gateway;
 pub mod gateway_only;
 pub mod java;

@@ -97,14 +97,7 @@ enum Task {
         seeds: RangeInclusive<u64>,
     },
     /// Kill, suspend and move brokers under load, and check requests and jobs.
-    Faults {
-        /// `[--short] [--only NAME] [--seeds 1-6] [--parallel 3] [--set KEY=VALUE] [--ports 30000]`
-        ///
-        /// The case `histories` draws overlapping faults from each seed, and passes --set to its
-        /// clusters.
-        #[arg(allow_hyphen_values = true)]
-        options: Vec<String>,
-    },
+    Faults(xtask::fault_options::Options),
     /// Check that no limit harms healthy clients on slow links, beside a broker or client in trouble.
     Links(load::links::Options),
     /// Let DNS, servers, logs, files and the clock fail under load; needs Linux.
@@ -114,11 +107,7 @@ enum Task {
     /// It compares the acknowledged responses with the engine, the searches and the export.
     Storage { seeds: Vec<u64> },
     /// Run mixed load against three brokers, and check memory and errors.
-    Soak {
-        /// `[--minutes 10] [--ports 30000]`
-        #[arg(allow_hyphen_values = true)]
-        options: Vec<String>,
-    },
+    Soak(xtask::fault_options::SoakOptions),
     /// Measure the release binary, and print the tables of docs/development/benchmarks.md.
     ///
     /// It needs Linux, Go, HAProxy and nginx.
@@ -156,11 +145,10 @@ impl Task {
             Self::Peers(options) => peers::run(options),
             Self::Differential { all } => differential::run(all),
             Self::Spring { seeds } => spring::run(&seeds),
-            Self::Faults { options } => fault_suite("faults", &options),
+            Self::Faults(_) | Self::Soak(_) => fault_suite(),
             Self::Links(options) => load::links::run(options),
             Self::Neighbours { rows } => neighbours::run_matrix(&rows),
             Self::Storage { seeds } => storage::run_faults(&seeds),
-            Self::Soak { options } => fault_suite("soak", &options),
             Self::Bench { test: true, .. } => interop::benchmark_test(&bench::release_binary()?),
             Self::Bench { options, .. } => bench::run(&options),
             Self::Pgo => pgo::build().map(|binary| println!("{}", binary.display())),
@@ -169,9 +157,10 @@ impl Task {
     }
 }
 
-/// Runs a suite of `beegate-faults`, which reads the options itself.
-fn fault_suite(name: &str, options: &[String]) -> Result<()> {
-    run(cargo().args(["run", "--quiet", "--package", "beegate-faults", "--", name]).args(options))
+/// Passes the command line on to `beegate-faults`.
+fn fault_suite() -> Result<()> {
+    let arguments = std::env::args().skip(1);
+    run(cargo().args(["run", "--quiet", "--package", "beegate-faults", "--"]).args(arguments))
 }
 
 fn main() -> ExitCode {

@@ -15,78 +15,25 @@ mod soak;
 mod stage;
 mod verdict;
 
-use std::num::NonZeroU16;
-use std::ops::RangeInclusive;
 use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail};
+use anyhow::Result;
+use clap::Parser;
 use tokio::runtime::Runtime;
 use xtask::cluster::Shape;
+use xtask::fault_options::{Options, SoakOptions};
 
 use stage::Stage;
 use verdict::Verdicts;
 
-/// Command-line options.
-#[derive(Debug)]
-pub struct Options {
-    /// The CI mode, with fewer and shorter cases.
-    pub short: bool,
-    only: Option<String>,
-    minutes: u64,
-    ports: u16,
-    /// The seeds of the histories, and how many of them run at once.
-    seeds: Option<RangeInclusive<u64>>,
-    parallel: NonZeroU16,
-    /// Further settings of their clusters, each as `KEY=VALUE`.
-    settings: Vec<String>,
-}
-
-impl Options {
-    fn from_args(words: &[&str]) -> Result<Self> {
-        let mut options = Self {
-            short: false,
-            only: None,
-            minutes: 10,
-            ports: 30000,
-            seeds: None,
-            parallel: 3.try_into()?,
-            settings: Vec::new(),
-        };
-        let mut words = words.iter();
-        while let Some(word) = words.next() {
-            let mut value = || words.next().with_context(|| format!("{word} needs a value"));
-            match *word {
-                "--short" => options.short = true,
-                "--only" => options.only = Some((*value()?).to_owned()),
-                "--minutes" => options.minutes = value()?.parse()?,
-                "--ports" => options.ports = value()?.parse()?,
-                "--set" => options.settings.push((*value()?).to_owned()),
-                "--parallel" => options.parallel = value()?.parse()?,
-                "--seeds" => {
-                    let range = *value()?;
-                    let (first, last) = range.split_once('-').unwrap_or((range, range));
-                    options.seeds = Some(first.parse()?..=last.parse()?);
-                }
-                other => bail!("unknown option {other}"),
-            }
-        }
-        Ok(options)
-    }
-
-    /// Whether a case is selected.
-    pub fn wants(&self, name: &str, in_short: bool) -> bool {
-        match &self.only {
-            Some(only) => name.starts_with(only.as_str()),
-            None => in_short || !self.short,
-        }
-    }
+#[derive(Parser)]
+enum Suite {
+    Faults(Options),
+    Soak(SoakOptions),
 }
 
 fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let done = run(&words);
-    match done {
+    match run(Suite::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("faults: {error:#}");
@@ -95,15 +42,12 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(words: &[&str]) -> Result<()> {
-    let Some((&suite, words)) = words.split_first() else { bail!("`faults` or `soak`?") };
-    let options = Options::from_args(words)?;
+fn run(suite: Suite) -> Result<()> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     match suite {
-        "faults" => faults(&runtime, &options),
-        "soak" => runtime.block_on(soak::run(&options)),
-        other => bail!("unknown suite {other}"),
+        Suite::Faults(options) => faults(&runtime, &options),
+        Suite::Soak(options) => runtime.block_on(soak::run(&options)),
     }
 }
 

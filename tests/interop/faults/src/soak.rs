@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use crate::Options;
+use crate::SoakOptions;
 use crate::stage::Stage;
 use crate::verdict::Verdicts;
 use load::Mix;
@@ -23,7 +23,7 @@ const SAMPLE: Duration = Duration::from_secs(5);
 const SLOPE_MAX: f64 = 300.0;
 
 /// Runs the soak test and prints the results.
-pub async fn run(options: &Options) -> Result<()> {
+pub async fn run(options: &SoakOptions) -> Result<()> {
     let mut verdicts = Verdicts::default();
     let stage = Stage::set(xtask::cluster::Shape::at(options.ports)).await?;
     let minutes = options.minutes;
