@@ -235,7 +235,8 @@ impl Checker<'_> {
                 if later.activated + CLOCK_ERROR < earlier.activated + JOB_TIMEOUT
                     && !failures.iter().any(|failure| may_act_in(failure, between))
                 {
-                    self.violated(Guarantee::OneWorker, (earlier, later));
+                    let is_exception = self.exceptions.was_unconfirmed(history, earlier, between);
+                    self.violated_unless(is_exception, Guarantee::OneWorker, (earlier, later));
                 }
                 let is_before = |call: &Call| call.span.end + CLOCK_ERROR < later.activated;
                 if completions.iter().any(|call| is_accepted(call) && is_before(call)) {

@@ -13,6 +13,10 @@ use xtask::cluster::{Dev, Shape, Status};
 use super::history::{GATEWAYS, KEY_TTL, Time, now};
 use super::schedule::{Member, Step};
 
+/// The exceptions rest on debug events of these modules.
+const LOG_MODULES: &str =
+    "actix_server=warn,beegate_actors::idempotency=debug,beegate_broker::jobs::delivery=debug";
+
 /// The ports of a gateway, as the first one's offsets from the cluster's first port.
 #[derive(Clone, Copy)]
 pub enum Port {
@@ -53,7 +57,7 @@ impl Cluster {
             format!("--set=admin.port={}", Port::Admin.of(shape, 0)),
             format!("--set=idempotency.ttl={KEY_TTL}ms"),
             "--set=idempotency.enabled=true".to_owned(),
-            "--set=log.modules=actix_server=warn,beegate_actors::idempotency=debug".to_owned(),
+            format!("--set=log.modules={LOG_MODULES}"),
         ];
         arguments.extend(settings.iter().map(|setting| format!("--set={setting}")));
         let ((reader, writer), file) = (io::pipe()?, File::create(folder.join("cluster.log"))?);

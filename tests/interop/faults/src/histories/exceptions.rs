@@ -1,8 +1,8 @@
-//! When the manual promises less. Each exception rests on a recorded fault or on a gateway's log, so
+//! When the manual promises less. Each exception rests on a recorded fault or on a member's log, so
 //! a busy machine causes more exceptions, but no violations.
 
 use super::history::{Call, GATEWAYS, History, Job, KEY_TTL, NEVER, Outcome, Span, Time};
-use super::schedule::Member::Gateway;
+use super::schedule::Member::{Broker, Gateway};
 use super::schedule::Step;
 
 /// For how long after a fault clients may still notice it, and how late a log line may arrive.
@@ -94,6 +94,21 @@ impl Exceptions {
                 || doubtful.iter().any(|call| touches(away, call.span) || touches(alone, call.span))
         };
         whole.end - whole.start >= KEY_TTL || self.0.iter().any(is_to_blame)
+    }
+
+    /// Whether a broker unlocked a delivered job within this span, because a fault kept the
+    /// confirmation of its push from arriving in time. A refused push is no excuse.
+    pub fn was_unconfirmed(&self, history: &History, job: &Job, span: Span) -> bool {
+        let event = format!("event=job_push_failed key={} ", job.key);
+        let timed_out = history.log.iter().any(|(at, line)| {
+            line.contains(&event)
+                && line.contains("timed out")
+                && touches(&[span], Span { start: *at, end: *at })
+        });
+        let broker_froze = history.faults.iter().any(|fault| {
+            matches!(fault.step, Step::Freeze(Broker(_))) && touches(&[span], fault.span)
+        });
+        timed_out && (broker_froze || self.was_away(job.gateway, span))
     }
 
     /// Whether a job's gateway had restarted while the other one could not give it the rules.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::checks::{Guarantee, Guarantee::*, ORDERED_PANIC, check};
 use super::history::*;
 use super::models::*;
-use super::schedule::{Member::Gateway, Step};
+use super::schedule::{Member::Broker, Member::Gateway, Step};
 
 /// The instance of the correct history, and its first job.
 const INSTANCE: i64 = 100;
@@ -155,6 +155,26 @@ fn a_duplicate_is_admitted_only_if_the_retry_could_not_find_the_key() {
     assert!(is_admitted(|it| _ = it.fault(15, Step::Panic { gateway: 1, actor: "idempotency" })));
     assert!(!is_admitted(|it| _ = it.fault(15, Step::Panic { gateway: 1, actor: "fleet" })));
     assert_eq!(violations(|it| it.duplicate_key(40)), [], "the key has expired");
+}
+
+#[test]
+fn a_second_worker_is_admitted_only_if_a_fault_made_the_push_time_out() {
+    let is_admitted = |frozen, second, failure: &str| {
+        let found = violations(|it| {
+            it.job(10, "b", LAST, 200).key = 201;
+            it.job(18, "b", LAST, 200).key = 201;
+            it.fault(10, Step::Freeze(frozen));
+            it.log.push((at(second).start, format!("broker 2: event=job_push_failed {failure}")));
+        });
+        found.is_empty()
+    };
+    let timeout = r#"key=201 error="request stream-push to a:1 timed out in 5s""#;
+    assert!(is_admitted(Broker(2), 18, timeout));
+    assert!(is_admitted(Gateway(0), 15, timeout));
+    assert!(!is_admitted(Gateway(1), 15, timeout), "its own gateway could confirm it");
+    assert!(!is_admitted(Broker(2), 5, timeout), "that was an earlier push");
+    assert!(!is_admitted(Broker(2), 18, &timeout.replace("201", "2010")));
+    assert!(!is_admitted(Broker(2), 18, r#"key=201 error="refused: EXHAUSTED""#));
 }
 
 #[test]
