@@ -76,4 +76,6 @@ mod manual_tests;
 #[cfg(test)]
 mod reference_tests;
 #[cfg(test)]
+mod schema_tests;
+#[cfg(test)]
 mod shipped_tests;

@@ -15,6 +15,10 @@ const HEADER: &str = "\
 
 Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](../concepts/configuration.md) explains the sources and the syntax of values.
 The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `enabled` in `[grpc.tls]`. Keys marked ↻ change without a restart.
+
+With the [JSON Schema](config.schema.json), an editor that uses Taplo completes and explains the keys, and marks misspelt ones. Begin `config.toml` with the comment
+`#:schema PATH`, where PATH is that of the schema. The npm package installs it as `./node_modules/beegate/config.schema.json`, and the wheel as
+`./.venv/share/beegate/config.schema.json`. The schema checks keys and types; `beegate check` also checks the values.
 ";
 const TABLE: &str = "\n| key | default | description |\n|---|---|---|\n";
 

@@ -21,6 +21,7 @@ pub fn run() -> Result<()> {
     python(&bin)?;
     javascript()?;
     workflows()?;
+    configurations()?;
     dependencies(&bin)?;
     features()?;
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
@@ -70,6 +71,15 @@ fn workflows() -> Result<()> {
     crate::run(
         Command::new(shellcheck).args([".ci/run", "tests/interop/windows/wine.sh"]).args(scripts),
     )
+}
+
+/// Checks the shipped configurations against their JSON Schema.
+fn configurations() -> Result<()> {
+    let taplo = match conda(&["taplo"]) {
+        Ok(bin) => bin.join("taplo"),
+        Err(error) => return skipped::<()>(Err(error)).map(drop),
+    };
+    crate::run(Command::new("python3").arg("tests/interop/shipping/schema.py").arg(taplo))
 }
 
 /// Checks the licenses and sources of all crates. Advisories need a network, so the workflow

@@ -1,0 +1,122 @@
+//! Generates the JSON Schema of `config.toml` from `defaults.toml`, and fails when it is outdated.
+//! `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
+//!
+//! The schema has the keys and their types. Only `beegate check` knows which values are valid.
+
+use std::collections::HashMap;
+use std::path::Path;
+
+use serde_json::{Map, Value, json};
+
+use crate::sources::key_aliases::KEY_ALIASES;
+use crate::value::{duration, size};
+use crate::{CertificateSource, DEFAULTS, TenantRule, User};
+
+/// The comment above each section and key, by its path.
+fn comments() -> HashMap<String, String> {
+    let mut comments = HashMap::new();
+    let mut prefix = String::new();
+    let mut comment = Vec::new();
+    for line in DEFAULTS.lines() {
+        if let Some(text) = line.strip_prefix('#') {
+            comment.push(text.trim());
+            continue;
+        }
+        if line.starts_with('[') {
+            let section = line.trim_matches(['[', ']']);
+            prefix = format!("{section}.");
+            comments.insert(section.to_owned(), comment.join("\n"));
+        } else if let Some((name, _)) = line.split_once(" = ") {
+            comments.insert(format!("{prefix}{name}"), comment.join("\n"));
+        }
+        comment.clear();
+    }
+    comments
+}
+
+/// The types that the loader accepts for a key with this default.
+fn types(default: &Value) -> Value {
+    match default {
+        Value::Bool(_) => json!("boolean"),
+        Value::Number(number) if number.is_f64() => json!("number"),
+        Value::Number(_) => json!("integer"),
+        Value::String(text) if duration::parse(text).is_ok() || size::parse(text).is_ok() => {
+            json!(["string", "integer"])
+        }
+        Value::Array(_) => json!(["array", "string"]),
+        _ => json!("string"),
+    }
+}
+
+/// The schema of a list's items. Lists of tables are empty by default, so a sample gives their keys.
+fn items(path: &str) -> Value {
+    let sample = match path {
+        "authentication.users" => {
+            let hash = format!("$pbkdf2-sha256$i=10000${0}${0}", "A".repeat(32));
+            let password_hash = hash.try_into().expect("a hash");
+            json!(User { name: String::new(), password_hash, tenants: Vec::new() })
+        }
+        "authentication.tenant_mapping" => {
+            let certificate_source = Some(CertificateSource::Uri);
+            json!(TenantRule { certificate_source, ..TenantRule::default() })
+        }
+        _ => return json!({ "type": "string" }),
+    };
+    let mut properties = Map::new();
+    for (name, value) in sample.as_object().expect("a table") {
+        let kind = if value.is_array() { "array" } else { "string" };
+        properties.insert(name.clone(), json!({ "type": kind }));
+    }
+    closed_table(properties)
+}
+
+fn closed_table(properties: Map<String, Value>) -> Value {
+    json!({ "type": "object", "properties": properties, "additionalProperties": false })
+}
+
+fn section(
+    prefix: &str,
+    defaults: &Map<String, Value>,
+    comments: &HashMap<String, String>,
+) -> Value {
+    let mut properties = Map::new();
+    for (name, default) in defaults {
+        let path = format!("{prefix}{name}");
+        let mut schema = match default {
+            Value::Object(inner) => section(&format!("{path}."), inner, comments),
+            _ => json!({ "type": types(default), "default": default }),
+        };
+        if default.is_array() {
+            schema["items"] = items(&path);
+        }
+        if !comments[&path].is_empty() {
+            schema["description"] = json!(comments[&path]);
+        }
+        for (alias, key) in KEY_ALIASES {
+            if key == path {
+                properties.insert(alias.trim_start_matches(prefix).to_owned(), schema.clone());
+            }
+        }
+        properties.insert(name.clone(), schema);
+    }
+    closed_table(properties)
+}
+
+#[test]
+fn the_manual_has_the_current_schema() {
+    let mut schema = section("", &toml::from_str(DEFAULTS).expect("valid"), &comments());
+    schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
+    schema["title"] = json!("beegate's config.toml");
+    schema.sort_all_objects();
+    let text = format!("{schema:#}\n");
+
+    let file = "docs/reference/config.schema.json";
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file);
+    if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
+        std::fs::write(&path, &text).expect("writable");
+    }
+    assert!(
+        std::fs::read_to_string(&path).is_ok_and(|stored| stored == text),
+        "{file} is outdated; run BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
+    );
+}
