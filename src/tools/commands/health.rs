@@ -4,7 +4,7 @@
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use http::Request;
@@ -16,6 +16,8 @@ use crate::error::{CallError, execute};
 use crate::output::hints::duration_option;
 use crate::output::warn;
 use beegate_config::Config;
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Arguments of `beegate health`.
 #[derive(Args, Debug)]
@@ -30,18 +32,29 @@ pub struct HealthArguments {
     /// Timeout for connecting, and again for the response.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration_option)]
     timeout: Duration,
+
+    /// How long to try again, for a gateway that is starting.
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration_option)]
+    wait: Duration,
 }
 
 /// Requests the path and prints the status unless it is 200.
 #[must_use]
 pub fn run(arguments: &HealthArguments, config: &Config) -> ExitCode {
     execute(async {
-        warn(match probe(arguments, config).await {
-            Ok(Some(200) | None) => return Ok(ExitCode::SUCCESS),
-            Ok(Some(status)) => format!("{} returned {status}", arguments.path),
-            Err(error) => format!("monitoring port {}: {error}", config.monitoring.port),
-        });
-        Ok(ExitCode::FAILURE)
+        let began = Instant::now();
+        loop {
+            let problem = match probe(arguments, config).await {
+                Ok(Some(200) | None) => return Ok(ExitCode::SUCCESS),
+                Ok(Some(status)) => format!("{} returned {status}", arguments.path),
+                Err(error) => format!("monitoring port {}: {error}", config.monitoring.port),
+            };
+            if began.elapsed() >= arguments.wait {
+                warn(problem);
+                return Ok(ExitCode::FAILURE);
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
     })
 }
 
@@ -72,29 +85,38 @@ mod tests {
 
     use super::*;
 
-    fn probed(response: &'static str) -> Result<Option<u16>, CallError> {
+    const READY: &str = "HTTP/1.1 200 OK\r\n\r\n{}";
+    const NOT_READY: &str = "HTTP/1.1 503 Service Unavailable\r\n\r\n";
+
+    /// Runs the command against a server that gives these responses in turn, and then closes its port.
+    fn exit_code(responses: &'static [&str], wait: Duration) -> ExitCode {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let mut config = Config::defaults();
         config.monitoring.port = listener.local_addr().expect("bound").port();
-        let serve = std::thread::spawn(move || {
-            let (mut stream, _) = listener.accept().expect("a client");
-            let mut request = [0; 1024];
-            let read = stream.read(&mut request).expect("a request");
-            stream.write_all(response.as_bytes()).expect("written");
-            String::from_utf8_lossy(&request[..read]).into_owned()
+        std::thread::spawn(move || {
+            for response in responses {
+                let (mut stream, _) = listener.accept().expect("a client");
+                let mut request = [0; 1024];
+                let read = stream.read(&mut request).expect("a request");
+                assert!(request[..read].starts_with(b"GET /ready HTTP/1.1\r\n"));
+                stream.write_all(response.as_bytes()).expect("written");
+            }
         });
-        let arguments =
-            HealthArguments { path: "/ready".to_owned(), timeout: Duration::from_secs(10) };
-        let result = tokio::runtime::Runtime::new()?.block_on(probe(&arguments, &config));
-        assert!(serve.join().expect("served").starts_with("GET /ready HTTP/1.1\r\n"));
-        result
+        let timeout = Duration::from_secs(10);
+        run(&HealthArguments { path: "/ready".to_owned(), timeout, wait }, &config)
     }
 
     #[test]
-    fn the_status_is_read_from_the_response() {
-        assert_eq!(probed("HTTP/1.1 200 OK\r\n\r\n{}").expect("a response"), Some(200));
-        assert_eq!(probed("HTTP/1.1 503 Service Unavailable\r\n\r\n").expect("one"), Some(503));
-        assert!(probed("SSH-2.0-x\r\n").is_err());
+    fn only_the_first_response_counts_by_default() {
+        assert_eq!(exit_code(&[READY], Duration::ZERO), ExitCode::SUCCESS);
+        assert_eq!(exit_code(&[NOT_READY, READY], Duration::ZERO), ExitCode::FAILURE);
+        assert_eq!(exit_code(&["SSH-2.0-x\r\n"], Duration::ZERO), ExitCode::FAILURE);
+    }
+
+    #[test]
+    fn waiting_ends_when_the_gateway_is_ready_or_the_time_is_up() {
+        assert_eq!(exit_code(&["", NOT_READY, READY], Duration::from_secs(90)), ExitCode::SUCCESS);
+        assert_eq!(exit_code(&[NOT_READY; 10], 2 * RETRY_INTERVAL), ExitCode::FAILURE);
     }
 
     #[test]
