@@ -140,15 +140,21 @@ jobs:
           path: artifacts
       - name: Combine and verify the checksums
         run: |
-          mv artifacts/*/*.tar.gz artifacts/*/*.zip artifacts/*/*.deb .
+          mv artifacts/*/*.{tar.gz,zip,deb,whl,tgz} .
           cat artifacts/*/SHA256SUMS > SHA256SUMS
           sha256sum --check --strict SHA256SUMS
+      - name: Combine the npm packages into one for all platforms
+        run: |
+          for file in ./*.tgz; do tar -xzf "$file"; done
+          combined=beegate-${GITHUB_REF_NAME#v}.tgz
+          tar -czf "$combined" package
+          sha256sum "$combined" >> SHA256SUMS
       - name: Publish the release
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" ./*.tar.gz ./*.zip ./*.deb SHA256SUMS
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" ./*.{tar.gz,zip,deb,whl,tgz} SHA256SUMS
 
   manual:
     if: github.event_name == 'push' && !contains(github.ref_name, '-')

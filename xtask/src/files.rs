@@ -31,3 +31,15 @@ pub fn read(file: &Path) -> Result<String> {
     let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
+
+/// Packs the folder `name` of `parent` as a compressed tar file.
+pub fn archive(parent: &Path, name: &str, file: &Path) -> Result<()> {
+    ignore_umask(&parent.join(name))?;
+    let mut tar = Command::new("tar");
+    if cfg!(target_os = "macos") {
+        tar.args(["--uid=0", "--gid=0", "--no-xattrs"]).env("COPYFILE_DISABLE", "1");
+    } else {
+        tar.args(["--owner=0", "--group=0"]);
+    }
+    run(tar.args(["--numeric-owner", "-czf"]).arg(file).arg("-C").arg(parent).arg(name))
+}

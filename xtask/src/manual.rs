@@ -21,7 +21,7 @@ const INDEX: &str = "docs/README.md";
 const SETTINGS: &str = "docs/book.toml";
 const INCLUDED: [&str; 7] =
     ["README.md", "SECURITY.md", "NOTICE", "config.toml", "docs", "deploy", "examples/README.md"];
-const EXCLUDED: [&str; 3] = ["docs/development", "deploy/debian", SETTINGS];
+const EXCLUDED: [&str; 4] = ["docs/development", "deploy/debian", "deploy/npm", SETTINGS];
 
 /// Adds the manual to a package: the site, and the Markdown files that beegate's messages name.
 pub fn ship(folder: &Path) -> Result<()> {

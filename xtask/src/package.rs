@@ -1,8 +1,11 @@
-//! Builds the release packages for this machine: an archive, on Linux a Debian package, and their
-//! checksums. The archive for Windows is cross-compiled on Linux.
+//! Builds the release packages for this machine: an archive, a wheel, an npm package, on Linux a
+//! Debian package, and their checksums. Those for Windows are cross-compiled on Linux.
 
 mod debian;
 mod licences;
+mod npm;
+mod platform;
+mod wheel;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,13 +14,17 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 use xtask::{dist, output};
 
-use crate::files::{copy, ignore_umask, write};
+use self::platform::Platform;
+use crate::files::{archive, copy, write};
 use crate::metadata::Metadata;
 use crate::{manual, pgo, root, run, systems};
 
 /// Each shell's completion script, under the name that the shell looks for.
 const COMPLETIONS: [(&str, &str); 3] =
     [("bash", "beegate.bash"), ("zsh", "_beegate"), ("fish", "beegate.fish")];
+/// The files of the archive that the wheel and the npm package have too.
+const LICENCE_FILES: [&str; 3] = ["LICENSE", "NOTICE", licences::FILE];
+const SCHEMA: &str = "docs/reference/config.schema.json";
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -30,7 +37,7 @@ pub struct Options {
     /// Package the suites' binary, which saves two builds.
     #[arg(long)]
     no_pgo: bool,
-    /// Cross-compile the archive for Windows instead; needs MinGW.
+    /// Cross-compile the packages for Windows instead; needs MinGW.
     #[arg(long)]
     windows: bool,
 }
@@ -58,7 +65,8 @@ pub fn run_task(Options { out, test, no_pgo, windows }: Options) -> Result<()> {
 /// Writes the packages of this binary to `out`.
 fn build(binary: &Path, target: &str, out: &Path) -> Result<()> {
     let metadata = Metadata::read(&["--filter-platform", target])?;
-    let version = &metadata.package("beegate")?.version;
+    let package = metadata.package("beegate")?;
+    let version = &package.version;
 
     let scratch = tempfile::tempdir()?;
     let name = format!("beegate-{version}-{target}");
@@ -66,18 +74,27 @@ fn build(binary: &Path, target: &str, out: &Path) -> Result<()> {
     manual::ship(&contents)?;
     copy(&root().join("LICENSE"), &contents.join("LICENSE"))?;
     fs::write(contents.join(licences::FILE), licences::text(&metadata, target)?)?;
+    let mut files = Vec::new();
     if target == systems::WINDOWS {
         copy(binary, &contents.join("beegate.exe"))?;
         let file = format!("{name}.zip");
         let create = ["-m", "zipfile", "--create"];
-        run(Command::new("python3").args(create).args([out.join(&file), contents]))?;
-        return checksums(out, &[file]);
+        run(Command::new("python3").args(create).arg(out.join(&file)).arg(&contents))?;
+        files.push(file);
+    } else {
+        collect(binary, &contents)?;
+        let file = format!("{name}.tar.gz");
+        archive(scratch.path(), &name, &out.join(&file))?;
+        files.push(file);
     }
-
-    collect(binary, &contents)?;
-    let mut files = vec![archive(scratch.path(), &name, out)?];
-    if cfg!(target_os = "linux") {
+    if target.contains("-linux-") {
         files.push(debian::build(&contents, version, &scratch.path().join("deb"), out)?);
+    }
+    if let Some(platform) = Platform::of(target) {
+        files.push(wheel::build(&contents, package, &platform, out)?);
+        files.push(npm::build(&contents, package, &platform, out)?);
+    } else {
+        eprintln!("there is no wheel or npm package for {target}");
     }
     checksums(out, &files)
 }
@@ -98,25 +115,6 @@ fn collect(binary: &Path, folder: &Path) -> Result<()> {
         write(&folder.join("completions").join(file), &(script + "\n"))?;
     }
     run(Command::new(&beegate).arg("man").arg(folder.join("man")))
-}
-
-/// Packs the folder `name` of `parent`, and returns the archive's file name.
-fn archive(parent: &Path, name: &str, out: &Path) -> Result<String> {
-    let file = format!("{name}.tar.gz");
-    ignore_umask(&parent.join(name))?;
-    let mut tar = Command::new("tar");
-    if cfg!(target_os = "macos") {
-        tar.args(["--uid=0", "--gid=0", "--no-xattrs"]).env("COPYFILE_DISABLE", "1");
-    } else {
-        tar.args(["--owner=0", "--group=0"]);
-    }
-    run(tar
-        .args(["--numeric-owner", "-czf"])
-        .arg(out.join(&file))
-        .arg("-C")
-        .arg(parent)
-        .arg(name))?;
-    Ok(file)
 }
 
 fn checksums(out: &Path, files: &[String]) -> Result<()> {

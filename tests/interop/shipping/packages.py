@@ -15,6 +15,7 @@ import tempfile
 from pathlib import Path
 
 import image
+import projects
 from service import Machine
 from tap import finish, missing, report, run, skip
 
@@ -39,7 +40,7 @@ def checksums(folder: Path) -> list[Path]:
         digest, name = line.split("  ")
         report(hashlib.sha256((folder / name).read_bytes()).hexdigest() == digest, f"the checksum of {name} matches")
         files.append(folder / name)
-    expected = [".gz", ".deb"] if LINUX else [".gz"]
+    expected = [".gz", ".deb", ".whl", ".tgz"] if LINUX else [".gz", ".whl", ".tgz"]
     report([file.suffix for file in files] == expected, "every package has a checksum", str(files))
     return files
 
@@ -149,9 +150,10 @@ def debian(file: Path, folder: Path) -> None:
 
 
 def main() -> None:
+    tests = {".gz": archive, ".deb": debian, ".whl": projects.wheel, ".tgz": projects.npm}
     for file in checksums(Path(sys.argv[1])):
         with tempfile.TemporaryDirectory(prefix="beegate-package-") as folder:
-            (debian if file.suffix == ".deb" else archive)(file, Path(folder))
+            tests[file.suffix](file, Path(folder))
     finish()
 
 
