@@ -42,7 +42,8 @@ def shipped() -> Iterator[tuple[str, str]]:
         yield manifest.name, textwrap.dedent(indented)
     for page in sorted(ROOT.glob("docs/**/*.md")):
         for block in re.findall(r"(?s)```toml\n(.*?)```", page.read_text()):
-            yield f"an example in {page.relative_to(ROOT)}", block
+            if re.search(r"(?m)^\s*\[", block):  # Without a section, it is a part of another example.
+                yield f"an example in {page.relative_to(ROOT)}", block
 
 
 def check(text: str) -> tuple[bool, str]:
