@@ -177,6 +177,18 @@ impl RequestBytes {
         })
     }
 
+    /// Checks an ordinary request again, once its body has shown that it will wait.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`] if it exceeds the share of [`Purpose::Waiting`].
+    pub fn admit_waiting(&self) -> Result<(), GatewayError> {
+        if self.purpose != Purpose::Ordinary {
+            return Ok(());
+        }
+        let budget = self.budget();
+        budget.claim(0, self.held(), Purpose::Waiting).inspect_err(|it| budget.count_refusal(it))
+    }
+
     async fn wait_for(&self, total: usize) {
         let (budget, overflow) = (self.budget(), &self.budgets.overflow);
         let (Some(sender), Some(timeout)) = (&self.sender, self.timeout) else { return };
