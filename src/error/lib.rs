@@ -272,7 +272,7 @@ pub enum ErrorClass {
 }
 
 impl ErrorClass {
-    /// All classes with their gRPC code and default HTTP status.
+    /// All classes with their gRPC code and HTTP status.
     pub const TABLE: &'static [(ErrorClass, Code, u16)] = &[
         (ErrorClass::InvalidArgument, Code::InvalidArgument, 400),
         (ErrorClass::NotFound, Code::NotFound, 404),
@@ -376,9 +376,7 @@ impl GatewayError {
                 "Unexpected error occurred between gateway and broker (code: {code}) (message: \
                  {message})"
             ),
-            Self::PartitionInactive(_) | Self::NoRemoteHandler { .. } => {
-                format!("Unexpected error occurred during the request processing: {self}")
-            }
+            Self::PartitionInactive(_) | Self::NoRemoteHandler { .. } => self.unexpected(),
             _ => self.to_string(),
         }
     }
@@ -386,21 +384,7 @@ impl GatewayError {
     /// The HTTP status.
     #[must_use]
     pub fn http_status(&self) -> u16 {
-        match self {
-            // Over REST, the JVM gateway has no specific status for overload of all partitions or
-            // for a missing topology (command-api §5.3).
-            Self::NoTopology | Self::NoPartitionForMessage { .. } | Self::JobsExhausted { .. } => {
-                500
-            }
-            Self::Broker { code, .. } => match code {
-                ErrorCode::ProcessNotFound => 404,
-                ErrorCode::ResourceExhausted => 429,
-                ErrorCode::PartitionLeaderMismatch | ErrorCode::PartitionUnavailable => 503,
-                _ if self.class() == ErrorClass::TooLarge => 413,
-                _ => 500,
-            },
-            other => other.class().row().1,
-        }
+        self.class().row().1
     }
 
     /// The title of the HTTP problem document (rest-v2 §3.1). Some are Java class names, because
@@ -411,6 +395,7 @@ impl GatewayError {
             _ if self.class() == ErrorClass::TooLarge => "MESSAGE_TOO_LARGE",
             Self::Rejected { rejection, .. } => rejection.name(),
             Self::Broker { code: ErrorCode::PartitionUnavailable, .. } => "UNAVAILABLE",
+            Self::Broker { code: ErrorCode::MalformedRequest, .. } => "INVALID_ARGUMENT",
             Self::Broker { code, .. } => code.name(),
             Self::Timeout { .. } => "java.util.concurrent.TimeoutException",
             Self::InvalidArgument(_) | Self::IdempotencyKeyReused => "INVALID_ARGUMENT",
@@ -477,26 +462,22 @@ impl GatewayError {
             Self::PartitionNotFound(_) => "Expected to handle REST API request, but request could \
                                            not be delivered"
                 .to_owned(),
-            Self::NoTopology
-            | Self::NoPartitionForMessage { .. }
-            | Self::PartitionInactive(_)
+            Self::PartitionInactive(_)
             | Self::NoRemoteHandler { .. }
             | Self::JobsExhausted { .. }
-            | Self::JobsNotSent { .. } => {
-                format!("Unexpected error occurred during the request processing: {self}")
-            }
+            | Self::JobsNotSent { .. } => self.unexpected(),
             other => other.to_string(),
         }
     }
 
-    /// The REST message of 8.6 for an unexpected broker error.
+    /// The message of 8.6 for an error that has no status of its own there.
     #[must_use]
     pub fn unexpected(&self) -> String {
-        let code = match self {
-            Self::Broker { code, .. } => code.name(),
-            _ => ErrorCode::InternalError.name(),
+        let Self::Broker { code, .. } = self else {
+            return format!("Unexpected error occurred during the request processing: {self}");
         };
-        format!("Received an unexpected error from the broker, code: {code}, message: {self}")
+        let name = code.name();
+        format!("Received an unexpected error from the broker, code: {name}, message: {self}")
     }
 
     /// The machine-readable reason for RESOURCE_EXHAUSTED: `BACKPRESSURE`, `DISK_FULL`,

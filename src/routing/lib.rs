@@ -23,7 +23,7 @@ pub use creation::Candidates;
 pub use health::{CircuitBreaker, FailureDetector, Fault};
 pub use hold::{Awaited, HoldEvent, HoldQueue, Place, Slot};
 pub use idempotency::IdempotencyKey;
-pub use partition::{Router, partition_by_number};
+pub use partition::Router;
 pub use queue_time::QueueTime;
 pub use retry::{Next, RetryPolicy};
 pub use round_robin::RoundRobin;

@@ -4,7 +4,7 @@ use super::correlation::correlation_partition;
 use super::creation::Candidates;
 use super::round_robin::RoundRobin;
 use beegate_error::GatewayError;
-use beegate_model::{ClusterView, Command, PartitionId, PartitionView, Route};
+use beegate_model::{ClusterView, Command, PartitionId, PartitionView, RejectionType, Route};
 
 /// The partition for round-robin commands when no partition has a leader.
 const FALLBACK: PartitionId = PartitionId(1);
@@ -82,20 +82,20 @@ impl Router {
     }
 }
 
-/// The partition with this number.
-///
-/// # Errors
-/// [`GatewayError::PartitionNotFound`] if it is unknown. This also covers keys that no broker can
-/// have generated.
-pub fn partition_by_number(
-    view: &ClusterView,
-    number: i64,
-) -> Result<&PartitionView, GatewayError> {
-    view.partition(number).ok_or(GatewayError::PartitionNotFound(number))
+/// The rejection of a command whose key no partition can have. The JVM gateway gets it from any
+/// broker.
+#[must_use]
+pub fn impossible_key(command: &Command) -> GatewayError {
+    let key = if let Route::Key(key) = command.route { key } else { command.key };
+    GatewayError::Rejected {
+        intent: command.kind.intent_name(),
+        rejection: RejectionType::NotFound,
+        reason: format!("Expected to find an entity with key '{key}', but none can have this key"),
+    }
 }
 
 fn specific(view: &ClusterView, number: i64) -> Result<PartitionId, GatewayError> {
-    let partition = partition_by_number(view, number)?;
+    let partition = view.partition(number).ok_or(GatewayError::PartitionNotFound(number))?;
     check_active(partition)?;
     Ok(partition.id)
 }

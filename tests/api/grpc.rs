@@ -255,9 +255,9 @@ async fn errors_have_the_codes_of_the_table() {
     let stage = stage(|_| ()).await;
     let complete = |key| pb::CompleteJobRequest { job_key: key, ..Default::default() };
     let mut client = stage.client();
-    let missing = client.complete_job(complete(0)).await.unwrap_err();
+    let missing = client.complete_job(complete(4 << 51)).await.unwrap_err();
     assert_eq!(missing.code(), Code::Unavailable);
-    assert!(missing.message().contains("partition 0"), "{missing}");
+    assert!(missing.message().contains("partition 4"), "{missing}");
     for (error, code) in [
         (ErrorCode::ResourceExhausted, Code::ResourceExhausted),
         (ErrorCode::MalformedRequest, Code::InvalidArgument),

@@ -183,8 +183,10 @@ async fn multi_tenancy_without_identity_is_as_recorded() {
 }
 
 #[tokio::test]
-async fn without_brokers_commands_fail_as_recorded() {
-    let fixture = Fixture::without_brokers(config());
+async fn without_brokers_exact_mode_fails_as_recorded() {
+    let mut config = config();
+    config.compatibility.exact = true;
+    let fixture = Fixture::without_brokers(config);
     for step in steps("rest", "22-no-brokers-known.json") {
         let name = step["name"].as_str().expect("a name");
         // Polling needs job activation, which is not running in this gateway.
@@ -196,13 +198,29 @@ async fn without_brokers_commands_fail_as_recorded() {
         if name == "topology" {
             let mut ours = response.json();
             ours["gatewayVersion"] = "{{any:string}}".into();
-            let fields = ours.as_object_mut().expect("an object");
-            for newer in ["clusterId", "lastCompletedChangeId"] {
-                assert!(fields.remove(newer).is_some(), "{newer}");
-            }
             assert_eq!(ours, step["expect"]["body_json"]);
             continue;
         }
         check(name, &sent, &response, &step["expect"]);
     }
+}
+
+#[tokio::test]
+async fn without_brokers_commands_are_unavailable_and_the_topology_is_complete() {
+    let fixture = Fixture::without_brokers(config());
+    let mut recorded = steps("rest", "22-no-brokers-known.json");
+    recorded.retain(|step| step["expect"]["status"] != 200);
+    let hashed = [
+        ("/v2/messages/correlation", r#"{"name": "n"}"#),
+        ("/v2/process-instances", r#"{"processDefinitionId": "p", "businessId": "b"}"#),
+    ];
+    let others = hashed.map(|(path, body)| Request::new("POST", path).json(body));
+    for sent in recorded.iter().map(request).chain(others) {
+        assert_eq!(sent.send(fixture.rest).await.status, 503, "{}", sent.path);
+    }
+    let expected = serde_json::json!({
+        "brokers": [], "clusterSize": -1, "partitionsCount": 0, "replicationFactor": 0,
+        "gatewayVersion": "8.6.0", "clusterId": null, "lastCompletedChangeId": "-1",
+    });
+    assert_eq!(crate::http::get(fixture.rest, "/v2/topology").await.json(), expected);
 }

@@ -30,7 +30,7 @@ use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, CommandKind, Millis, PartitionId, Route};
-use beegate_routing::partition::by_correlation;
+use beegate_routing::partition::{by_correlation, impossible_key};
 use beegate_routing::{Awaited, CircuitBreaker, Next, QueueTime, RetryPolicy, Router};
 use beegate_runtime::clock::instant;
 use beegate_runtime::random;
@@ -222,6 +222,11 @@ impl Dispatcher {
             GatewayError::PartitionInactive(number) => {
                 ticket.route_to(partition(number));
                 self.after(ticket, error, context);
+            }
+            // Partitions are numbered from 1, so no retry can help.
+            GatewayError::PartitionNotFound(..=0) => {
+                let rejection = impossible_key(ticket.command());
+                self.refuse(ticket, rejection);
             }
             // A gateway that has just started may not have heard from its brokers yet.
             GatewayError::PartitionNotFound(number) if existing.contains(&number) => {

@@ -185,7 +185,9 @@ impl<'a> ErrorForm<'a> {
             }
             GatewayError::Timeout { cause } => Self::Timeout(cause.into()),
             GatewayError::InvalidArgument(text) => Self::InvalidArgument(text.into()),
-            GatewayError::NoTopology => Self::NoTopology,
+            GatewayError::NoTopology | GatewayError::NoPartitionForMessage { .. } => {
+                Self::NoTopology
+            }
             GatewayError::AllPartitionsFailed { attempts } => {
                 let overloaded = attempts.iter().find(|one| one.exhausted_reason().is_some());
                 Self::AllPartitionsFailed(match overloaded.or(attempts.first()) {
@@ -370,6 +372,9 @@ mod tests {
             assert_eq!(decode_response(&bytes, "CREATE"), Ok(Some(response)));
         }
         assert_eq!(decode_response(&encode_response(None), "CREATE"), Ok(None));
+        let unrouted = Err(GatewayError::NoPartitionForMessage { correlation_key: detail() });
+        let relayed = decode_response(&encode_response(Some(&unrouted)), "CREATE");
+        assert_eq!(relayed, Ok(Some(Err(GatewayError::NoTopology))));
         let ours = GatewayError::Overloaded { limit: Limit::InFlight, detail: detail() };
         let read = decode_response(&encode_response(Some(&Err(ours))), "CREATE").expect("readable");
         let Some(Err(error @ GatewayError::Overloaded { .. })) = read else { panic!("{read:?}") };

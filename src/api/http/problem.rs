@@ -9,7 +9,8 @@ use actix_web::http::{StatusCode, header};
 use super::json::{Object, Unreadable, plain_object};
 use beegate_config::DevCluster;
 use beegate_error::{ErrorClass, GatewayError};
-use beegate_model::RejectionType;
+use beegate_model::ErrorCode;
+use beegate_model::RejectionType::{ExceededBatchRecordSize, Forbidden, Unauthorized};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::JsonError;
 
@@ -158,21 +159,21 @@ impl From<GatewayError> for Problem {
             whole.saturating_add(u32::from(after.subsec_nanos() > 0)).max(1)
         };
         let title = error.http_title();
-        let in_8_6 = match error.class() {
+        let internal = StatusCode::INTERNAL_SERVER_ERROR;
+        let in_8_6 = match &error {
             // 8.6 has no limits of its own; its brokers' are 429.
-            ErrorClass::Overloaded => (StatusCode::TOO_MANY_REQUESTS, title, None),
-            ErrorClass::TooLarge => {
-                let (title, detail) = match &error {
-                    GatewayError::Broker { code, .. } => (code.name(), Some(error.unexpected())),
-                    _ => (RejectionType::ExceededBatchRecordSize.name(), None),
-                };
-                (StatusCode::INTERNAL_SERVER_ERROR, title, detail)
+            GatewayError::Overloaded { .. } => (StatusCode::TOO_MANY_REQUESTS, title, None),
+            // 8.6.0 has no status for the following (command-api §5.3).
+            GatewayError::NoTopology
+            | GatewayError::NoPartitionForMessage { .. }
+            | GatewayError::JobsExhausted { .. } => (internal, title, Some(error.unexpected())),
+            GatewayError::Broker { code: code @ ErrorCode::MalformedRequest, .. } => {
+                (internal, code.name(), Some(error.unexpected()))
             }
-            ErrorClass::PermissionDenied | ErrorClass::Forbidden
-                if matches!(error, GatewayError::Rejected { .. }) =>
-            {
-                (StatusCode::INTERNAL_SERVER_ERROR, title, None)
-            }
+            GatewayError::Rejected {
+                rejection: kind @ (ExceededBatchRecordSize | Unauthorized | Forbidden),
+                ..
+            } => (internal, kind.name(), None),
             _ => (status, title, None),
         };
         Self {
@@ -254,5 +255,41 @@ impl Violations {
             return Ok(());
         }
         Err(Problem::invalid(self.0.join(". ") + "."))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_that_8_6_0_reports_as_internal_have_their_own_status() {
+        let malformed = |message: &str| GatewayError::Broker {
+            code: ErrorCode::MalformedRequest,
+            message: message.to_owned(),
+        };
+        let rejected = |rejection| GatewayError::Rejected {
+            intent: "CREATE",
+            rejection,
+            reason: String::new(),
+        };
+        for (error, status, title) in [
+            (GatewayError::NoTopology, 503, "UNAVAILABLE"),
+            (
+                GatewayError::NoPartitionForMessage { correlation_key: "k".into() },
+                503,
+                "UNAVAILABLE",
+            ),
+            (GatewayError::JobsExhausted { job_type: "t".into() }, 503, "RESOURCE_EXHAUSTED"),
+            (malformed("unreadable"), 400, "INVALID_ARGUMENT"),
+            (malformed("above maxMessageSize"), 413, "MESSAGE_TOO_LARGE"),
+            (rejected(ExceededBatchRecordSize), 413, "MESSAGE_TOO_LARGE"),
+            (rejected(Unauthorized), 401, "UNAUTHORIZED"),
+            (rejected(Forbidden), 403, "FORBIDDEN"),
+        ] {
+            let today = Problem::from(error.clone()).into_8_8();
+            assert_eq!((today.status.as_u16(), &*today.title), (status, title), "{error}");
+            assert_eq!(Problem::from(error.clone()).into_8_6().status, 500, "{error}");
+        }
     }
 }

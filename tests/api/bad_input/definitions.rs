@@ -124,8 +124,9 @@ async fn unknown_processes_and_keys_are_not_found_and_unknown_partitions_are_una
         fixture.post("/v2/process-instances", br#"{"processDefinitionId":"cvec-nope"}"#).await;
     assert_eq!((response.status, &response.json()["detail"]), (404, &text.into()));
 
-    for partition in 1..=3 {
-        let key = Key::new(PartitionId(partition), 999_999).0;
+    let unused = [1, 2, 3].map(|partition| Key::new(PartitionId(partition), 999_999).0);
+    let impossible = [0, 123, (1 << 51) - 1, -1, i64::MIN];
+    for key in unused.into_iter().chain(impossible) {
         let (code, message) = refused(complete(&mut client, key).await);
         assert_eq!(code, Code::NotFound, "{message}");
         assert!(message.contains(&key.to_string()), "{message}");
@@ -140,8 +141,8 @@ async fn unknown_processes_and_keys_are_not_found_and_unknown_partitions_are_una
             assert_eq!((response.status, &response.json()["title"]), (404, &"NOT_FOUND".into()));
         }
     }
-    // Nonexistent partitions: 0, one past the last, the highest possible and a negative one.
-    for key in [0, 1, -1, i64::MIN, i64::MAX, Key::new(PartitionId(4), 1).0] {
+    // These partitions may be added later.
+    for key in [i64::MAX, Key::new(PartitionId(4), 1).0] {
         let (code, message) = refused(complete(&mut client, key).await);
         let expected = format!(
             "Expected to execute command on partition {}, but either it does not exist, or the \

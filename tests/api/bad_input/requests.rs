@@ -211,7 +211,7 @@ async fn malformed_rest_bodies_are_rejected() {
     for key in ["0", "-1", "abc", "99999999999999999999", "1e3", "%00"] {
         let path = format!("/v2/process-instances/{key}/cancellation");
         let response = fixture.post(&path, b"{}").await;
-        let wanted = if matches!(key, "0" | "-1") { 503 } else { 400 };
+        let wanted = if matches!(key, "0" | "-1") { 404 } else { 400 };
         assert_eq!(response.status, wanted, "{path}: {response:?}");
     }
     fixture.end().await;

@@ -98,8 +98,13 @@ async fn check(stage: &Stage, file: &str, exact: bool) -> usize {
         let rpc = step["rpc"].as_str().unwrap();
         let failed = failure(stage, rpc, request(step)).await.expect(&name);
         let expected = &step["expect"];
-        assert_eq!(i64::from(failed.code() as i32), expected["code_number"], "{name}: {failed}");
         let text = expected["message"].as_str().unwrap();
+        // Patches of 8.6 changed the status of a key that no partition can have.
+        if !exact && (text.contains("on partition 0,") || text.contains("on partition -1,")) {
+            assert_eq!(failed.code(), Code::NotFound, "{name}: {failed}");
+            continue;
+        }
+        assert_eq!(i64::from(failed.code() as i32), expected["code_number"], "{name}: {failed}");
         assert_eq!(without_position(failed.message()), without_position(text), "{name}");
         // Not recorded for streaming rpcs, where they are sent, too.
         if expected["status_details"].is_object() {

@@ -25,6 +25,7 @@ _TOO_LARGE = (
     {"status": 413},
 )
 _LIMIT_NAMED = ("the response names the limit", {"status": 413})
+_IMPOSSIBLE_KEY = "a key that no partition can have is not found, as in patches of 8.6"
 INTENDED_DIFFERENCES: dict = {
     "rest/02-deployments/larger than 4 MB": _LIMIT_NAMED,
     "rest/03-process-instances/requestTimeout is ignored: the gateway default of 15 s applies": (
@@ -88,6 +89,23 @@ INTENDED_DIFFERENCES: dict = {
     "rest/14-size-limits/string longer than 20,000,000 characters: rejected by the JSON parser":
         _TOO_LARGE,
     "rest/11-admin/create user": ("users can be created, as in 8.8", {"status": 201}),
+    "rest/22-no-brokers-known/publish": ("clients may retry, as in patches of 8.6", {"status": 503}),
+    "rest/03-process-instances/cancel key 0": (_IMPOSSIBLE_KEY, {"status": 404}),
+    "rest/05-jobs/complete key 0": (_IMPOSSIBLE_KEY, {"status": 404}),
+} | {
+    f"grpc/{name}": (_IMPOSSIBLE_KEY, {"code": "NOT_FOUND"})
+    for name in (
+        "05-cancel/key 0",
+        "05-cancel/key -1",
+        "05-cancel/key 1 (partition 0)",
+        "05-cancel/key 2^51-1",
+        "07-complete-job/key 0",
+        "08-fail-job-incident/resolve key 0",
+        "08-fail-job-incident/fail key 0",
+        "13-set-variables/key 0",
+        "14-modify/key 0",
+        "16-delete-resource/key 0",
+    )
 } | {
     f"rest/{name}": (
         "an unknown path gets a problem document, as in 8.8",
@@ -148,6 +166,7 @@ ADDED = {
     "physicalTenantId": "jobs name their physical tenant, as in 8.10",
     "decisionEvaluationInstanceKey": "evaluated decisions have a key, as in 8.8",
     "decisionDefinitionType": "evaluated decisions report their type, as in 8.8",
+    "brokers": "the topology has this list even if it is empty, as 8.9 requires",
     "clusterId": "the topology has a cluster id, as in 8.9",
     "lastCompletedChangeId": "the topology reports the last change, as in 8.8",
     "brokerId": "brokers have an id with their zone, as in 8.10",
@@ -172,11 +191,6 @@ TEXTS: list = [
         "the error names the null field; the JVM gateway reports a NullPointerException",
         r"^(Cannot invoke \".*|[\w.\[\]]+ must not be null)$",
         "(a member is null)",
-    ),
-    (
-        "a title is a status instead of a Java class, as in 8.8",
-        r"^io\.camunda\.[\w.]+\.PartitionNotFoundException$",
-        "UNAVAILABLE",
     ),
     ("topics of brokers have a prefix, as in 8.10", r"(?<=Request )default-(?=command-api)", ""),
     (

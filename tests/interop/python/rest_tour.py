@@ -145,6 +145,8 @@ def problems() -> None:
                               "-H", "Content-Type: application/json", "-d", "{not json")
     check(status == 400 and problem["detail"] == "Failed to read request", "malformed JSON is a 400")
     status, _, _ = call("POST", "/v2/jobs/1/completion", {})
+    check(status == 404, "a key that no partition can have is not found")
+    status, _, _ = call("POST", f"/v2/jobs/{500 << 51}/completion", {})
     check(status == 503, "a key of an unknown partition cannot be routed")
     status, _, _ = call("GET", "/v2/no-such-path")
     check(status == 404, "an unknown path is a 404")

@@ -186,7 +186,7 @@ async fn lasting_failures_of_calls_and_connections_are_reported_with_their_cause
     ];
     let (mut client, mut retry) = (gateway.client().await, harness::Retry::default());
     loop {
-        for path in ["incidents/search", "jobs/12345/completion"] {
+        for path in ["incidents/search", "jobs/92251799813685249/completion"] {
             post(&gateway, path, json!({})).await;
         }
         client.create_process_instance(creation("pay", document(20_000))).await.unwrap_err();

@@ -5,14 +5,14 @@ use crate::call::topology::{broker_id, gateway_version};
 use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
 use beegate_wire::DecodeError;
 
-/// Writes the same data as gRPC's Topology (command-api §6.1). `brokers` is omitted while none is
-/// known.
+/// Writes the same data as gRPC's Topology (command-api §6.1). 8.6 omits an empty `brokers`, which
+/// later clients require.
 pub(in crate::http) fn topology(
     view: &ClusterView,
     emulate_8_6: bool,
     out: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
-    if !view.brokers.is_empty() {
+    if !emulate_8_6 || !view.brokers.is_empty() {
         out.array("brokers", |brokers| {
             view.brokers.iter().try_for_each(|b| brokers.object(|o| broker(o, view, b)))
         })?;
