@@ -82,14 +82,9 @@ pub fn about(kind: fn(Short<63>) -> About, name: &str) {
     }
 }
 
-/// Records a tenant of the current call.
+/// Records the tenant of the current call.
 pub fn tenant(name: &str) {
-    let name = Short::new(name);
-    note(|note| match note.tenant {
-        None => note.tenant = Some(name),
-        Some(first) if first == name => {}
-        Some(_) => note.more_tenants = note.more_tenants.saturating_add(1),
-    });
+    note(|note| note.tenant = Some(Short::new(name)));
 }
 
 /// One thread's handle to the request log.
@@ -210,28 +205,6 @@ impl<F: Future> Future for During<'_, F> {
         let During { entry, serving } = self.get_mut();
         let _entered = Entered::new(entry);
         serving.as_mut().poll(cx)
-    }
-}
-
-/// A copy of the current call, for work on another thread. The call keeps its own entry, because it
-/// may be cancelled meanwhile.
-#[derive(Debug)]
-pub struct Detached(Option<Box<Entry>>);
-
-impl Detached {
-    /// Copies the current call.
-    #[must_use]
-    pub fn current() -> Self {
-        Self(CURRENT.with_borrow(Clone::clone))
-    }
-
-    /// Runs `work` with the copy as the current call. Returns its result, and the annotations that
-    /// the call should now have.
-    pub fn run<T>(mut self, work: impl FnOnce() -> T) -> (T, Note) {
-        let entered = Entered::new(&mut self.0);
-        let result = work();
-        drop(entered);
-        (result, self.0.map(|entry| entry.note).unwrap_or_default())
     }
 }
 

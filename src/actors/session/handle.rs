@@ -53,6 +53,8 @@ pub struct SessionHandle {
     is_client: bool,
     /// When the caller's credentials expire, in wall-clock time.
     expires: Option<Millis>,
+    /// The tenants whose quotas its polls and job streams use.
+    tenants: Vec<String>,
 }
 
 /// Stops the actor when the last handle is dropped.
@@ -86,7 +88,15 @@ impl SessionHandle {
         sessions.insert(mailbox.clone(), Arc::clone(&state));
         let next_call = AtomicU64::new(0);
         let inner = Arc::new(OpenSession { path, sessions, mailbox, state, next_call });
-        Ok(Self { inner, other_group: None, caller: None, is_client: false, expires: None })
+        let tenants = Vec::new();
+        Ok(Self {
+            inner,
+            other_group: None,
+            caller: None,
+            is_client: false,
+            expires: None,
+            tenants,
+        })
     }
 
     /// Puts the session in charge of its connection. `metrics` counts why connections end.
@@ -98,14 +108,20 @@ impl SessionHandle {
     /// Returns a handle whose calls count against the quotas of `caller`.
     #[must_use]
     pub fn with_caller(&self, caller: Option<Arc<str>>, is_client: bool) -> Self {
-        let other_group = self.other_group.clone();
-        Self { inner: Arc::clone(&self.inner), other_group, caller, is_client, expires: None }
+        let (inner, other_group) = (Arc::clone(&self.inner), self.other_group.clone());
+        Self { inner, other_group, caller, is_client, expires: None, tenants: Vec::new() }
     }
 
     /// Returns a handle whose polls and job streams end when the caller's credentials expire.
     #[must_use]
     pub fn with_expiry(self, expires: Option<Millis>) -> Self {
         Self { expires, ..self }
+    }
+
+    /// Returns a handle whose polls and job streams count against the quotas of `tenants`.
+    #[must_use]
+    pub fn with_job_quotas(self, tenants: Vec<String>) -> Self {
+        Self { tenants, ..self }
     }
 
     pub(crate) fn with_path(&self, path: Arc<DataPath>) -> Self {
@@ -265,8 +281,7 @@ impl SessionHandle {
     /// Polls for jobs. The deliveries end when the poll is complete.
     #[must_use]
     pub fn activate_jobs(&self, mut poll: ActivateJobs) -> JobDeliveries {
-        let tenants = poll.tenant_ids.iter().map(String::as_str);
-        let held = self.quota(QuotaUse::Work(Use::Call), tenants);
+        let held = self.quota(QuotaUse::Work(Use::Call), self.tenants.iter().map(String::as_str));
         let presence =
             self.record(Some(PollSize::of(&poll)), &poll.job_type, &poll.worker, &poll.tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut poll.fetch_variables);
@@ -282,8 +297,7 @@ impl SessionHandle {
     /// Opens a job stream for a library whose workers do or do not poll beside their streams.
     #[must_use]
     pub fn stream_jobs_for(&self, mut stream: StreamJobs, library_polls: bool) -> JobDeliveries {
-        let tenants = stream.tenant_ids.iter().map(String::as_str);
-        let held = self.quota(QuotaUse::Work(Use::Stream), tenants);
+        let held = self.quota(QuotaUse::Work(Use::Stream), self.tenants.iter().map(String::as_str));
         let StreamJobs { job_type, worker, tenant_ids, .. } = &stream;
         let presence = self.record(None, job_type, worker, tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut stream.fetch_variables);

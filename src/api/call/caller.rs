@@ -163,27 +163,16 @@ impl Caller {
         Self { multi_tenancy, tenants, cluster: None, ..self.clone() }
     }
 
-    /// The caller of a request about the cluster's tenants that no broker will see.
-    pub(crate) fn without_brokers(&self) -> Self {
-        let cluster = self.cluster.map(|it| ClusterTenancy { brokers_check: false, ..it });
-        Self { cluster, ..self.clone() }
-    }
-
     /// Whether tenants exist for it.
     pub(super) fn has_multi_tenancy(&self) -> bool {
-        self.multi_tenancy
+        self.multi_tenancy && !self.cluster.is_some_and(|it| it.is_disabled(self.tenants()))
     }
 
     /// Whether it is known to belong to this tenant. Brokers may know of more.
     pub(super) fn has_tenant(&self, tenant: &str) -> bool {
-        self.multi_tenancy && (self.any_tenant || self.tenants().any(|one| one == tenant))
-    }
-
-    /// Records a tenant for the logs, if the caller has it. The brokers check it.
-    pub(crate) fn record_tenant(&self, tenant: &str) {
-        if self.has_tenant(tenant) {
-            request_log::tenant(tenant);
-        }
+        self.has_multi_tenancy()
+            && !tenant.is_empty()
+            && (self.any_tenant || self.tenants().any(|one| one == tenant))
     }
 
     /// The access that the cluster granted, if it is the authority.
@@ -260,12 +249,9 @@ impl Caller {
         granted.iter().map(String::as_str).chain(default)
     }
 
-    /// The tenants that `tenantFilter = ASSIGNED` stands for, if brokers cannot look them up: they
-    /// have no assignments for an anonymous caller.
-    #[must_use]
-    pub fn tenants_unknown_to_brokers(&self) -> Option<Vec<String>> {
-        let is_unknown = self.subject.anonymous && !self.any_tenant;
-        is_unknown.then(|| self.tenants().map(str::to_owned).collect())
+    /// Whether brokers can look up its tenants. They have no assignments for an anonymous caller.
+    pub(super) fn has_assigned_tenants(&self) -> bool {
+        !self.subject.anonymous || self.any_tenant
     }
 
     /// The caller of a request to the embedded broker's REST API.
@@ -301,12 +287,22 @@ impl Caller {
         })
     }
 
-    /// Checks the tenants of a job activation, which are then sent unchanged. The JVM gateway never
+    /// Checks and logs the tenant of a request that no broker will see.
+    pub(crate) fn own_tenant(&self, request: &str, given: &str) -> Result<String, GatewayError> {
+        let cluster = self.cluster.map(|it| ClusterTenancy { brokers_check: false, ..it });
+        let tenant = Self { cluster, ..self.clone() }.tenant(request, given.to_owned())?;
+        if self.has_multi_tenancy() {
+            request_log::tenant(&tenant);
+        }
+        Ok(tenant)
+    }
+
+    /// Checks the tenants of a job activation, and returns those to send. The JVM gateway never
     /// checks them over REST; beegate skips the check only without multi-tenancy.
     ///
     /// # Errors
     /// As [`Caller::tenant`], for the first invalid tenant.
-    pub fn job_tenants(
+    pub(super) fn job_tenants(
         &self,
         request: &str,
         given: Vec<String>,
@@ -327,7 +323,7 @@ impl Caller {
             }
             // Brokers treat an empty list as the default tenant, so the caller needs that one.
             (Frontend::Rest, true) if given.is_empty() => {
-                self.tenant(request, DEFAULT_TENANT.to_owned())?;
+                return Ok(vec![self.tenant(request, DEFAULT_TENANT.to_owned())?]);
             }
             _ => {}
         }
@@ -362,9 +358,7 @@ impl Caller {
     /// Checks a tenant, in the same order as the JVM gateway.
     fn check(&self, tenant: Option<&str>) -> Result<(), TenantError> {
         let tenant = tenant.filter(|tenant| !is_blank(tenant));
-        if !self.multi_tenancy
-            || self.cluster.is_some_and(|cluster| cluster.is_disabled(self.tenants()))
-        {
+        if !self.has_multi_tenancy() {
             return match tenant {
                 None | Some(DEFAULT_TENANT) => Ok(()),
                 Some(_) => Err(TenantError::Disabled),
@@ -378,20 +372,12 @@ impl Caller {
         if tenant != DEFAULT_TENANT && !tenant.chars().all(legal) {
             return Err(TenantError::Illegal);
         }
-        if self.any_tenant {
-            request_log::tenant(tenant);
-            return Ok(());
-        }
         // An unauthenticated caller has the default tenant over REST, and none over gRPC.
-        if self.tenants.is_none() && self.frontend == Frontend::Grpc {
+        if !self.any_tenant && self.tenants.is_none() && self.frontend == Frontend::Grpc {
             return Err(TenantError::Unauthenticated);
         }
-        if !self.tenants().any(|one| one == tenant) {
-            let deferred = self.cluster.is_some_and(|cluster| cluster.defers_to_brokers(tenant));
-            return if deferred { Ok(()) } else { Err(TenantError::NotGranted) };
-        }
-        request_log::tenant(tenant);
-        Ok(())
+        let deferred = self.cluster.is_some_and(|cluster| cluster.defers_to_brokers(tenant));
+        if deferred || self.has_tenant(tenant) { Ok(()) } else { Err(TenantError::NotGranted) }
     }
 
     /// Words the error as the JVM gateway's frontend does, because clients parse it.
@@ -422,155 +408,4 @@ pub fn is_blank(value: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn message<T: std::fmt::Debug>(result: Result<T, GatewayError>) -> String {
-        result.expect_err("must be refused").to_string()
-    }
-
-    fn granted(frontend: Frontend, multi_tenancy: bool, tenants: &[&str]) -> Caller {
-        let tenants = tenants.iter().map(|&one| one.to_owned()).collect();
-        let subject = Subject::user("demo").into();
-        let identity = Identity { name: None, subject, tenants: Some(tenants), expires: None };
-        Caller::new(frontend, multi_tenancy, identity)
-    }
-
-    #[test]
-    fn without_multi_tenancy_only_the_default_tenant_is_accepted() {
-        let caller = Caller::anonymous(Frontend::Grpc, false);
-        assert_eq!(caller.tenant("DeployResource", " ".to_owned()).unwrap(), DEFAULT_TENANT);
-        assert_eq!(
-            message(caller.tenant("DeployResource", "foo".to_owned())),
-            "Expected to handle gRPC request DeployResource with tenant identifier 'foo', but \
-             multi-tenancy is disabled"
-        );
-        let jobs = |tenants: &[&str]| {
-            let tenants = tenants.iter().map(|&one| one.to_owned()).collect();
-            caller.job_tenants("ActivateJobs", tenants)
-        };
-        assert_eq!(jobs(&[]).unwrap(), [DEFAULT_TENANT]);
-        assert_eq!(jobs(&[""]).unwrap(), [""]);
-        assert!(jobs(&["<default>", "x"]).is_err());
-    }
-
-    #[test]
-    fn checks_run_in_order_with_the_messages_of_each_frontend() {
-        let table = [
-            (" ", "no tenant identifier was provided.", "no tenant identifier was provided."),
-            (&"!".repeat(32), "longer than 31 characters", "longer than 31 characters."),
-            ("ä", "contains illegal characters", "contains illegal characters."),
-            ("a", "could not be retrieved from the request context", "to perform this request"),
-        ];
-        for (tenant, grpc, rest) in table {
-            for (frontend, end) in [(Frontend::Grpc, grpc), (Frontend::Rest, rest)] {
-                let caller = Caller::anonymous(frontend, true);
-                let message = message(caller.tenant("Publish Message", tenant.to_owned()));
-                assert!(message.ends_with(end), "{message}");
-            }
-        }
-        for frontend in [Frontend::Grpc, Frontend::Rest] {
-            let caller = granted(frontend, true, &["a"]);
-            assert_eq!(caller.tenant("PublishMessage", "a".to_owned()).unwrap(), "a");
-            let error = caller.tenant("PublishMessage", "b".to_owned()).unwrap_err();
-            assert!(matches!(error, GatewayError::TenantNotAuthorized(_)));
-        }
-        let anonymous = Caller::anonymous(Frontend::Grpc, true);
-        assert!(message(anonymous.job_tenants("ActivateJobs", vec![])).contains("'[]'"));
-    }
-
-    #[test]
-    fn an_empty_list_of_a_poll_over_rest_needs_the_default_tenant() {
-        let jobs = |caller: Caller| caller.job_tenants("Activate Jobs", vec![]);
-        assert_eq!(jobs(granted(Frontend::Rest, true, &["<default>"])), Ok(vec![]));
-        assert!(jobs(granted(Frontend::Rest, true, &["a"])).is_err());
-        assert_eq!(jobs(Caller::anonymous(Frontend::Rest, true)), Ok(vec![]));
-    }
-
-    #[test]
-    fn only_brokers_that_check_tenants_are_left_to_decide() {
-        let caller = |frontend, required, brokers_check| {
-            let (subject, tenants) = (Subject::user("demo").into(), Some(["a".to_owned()].into()));
-            let identity = Identity { name: None, subject, tenants, expires: None };
-            let tenancy =
-                ClusterTenancy { required, brokers_check, checks: Some(TenantChecks::On) };
-            Caller::of_cluster(frontend, tenancy, identity)
-        };
-        for frontend in [Frontend::Grpc, Frontend::Rest] {
-            let newer = caller(frontend, false, true);
-            assert_eq!(newer.tenant("Publish", "b".to_owned()).unwrap(), "b");
-            assert_eq!(newer.tenant("Publish", String::new()).unwrap(), DEFAULT_TENANT);
-            assert_eq!(newer.job_tenants("Activate", vec![]).unwrap(), [DEFAULT_TENANT]);
-            assert!(message(newer.tenant("Publish", "ä".to_owned())).contains("illegal"));
-            assert!(newer.for_local_data().tenant("Get", "a".to_owned()).is_err());
-
-            let required = caller(frontend, true, true);
-            assert!(message(required.tenant("Publish", None)).contains("no tenant identifier"));
-            assert!(required.for_local_data().tenant("Get", "a".to_owned()).is_ok());
-            assert!(required.for_local_data().tenant("Get", "b".to_owned()).is_err());
-
-            let older = caller(frontend, false, false);
-            assert_eq!(older.job_tenants("Stream", vec!["a".to_owned()]).unwrap(), ["a"]);
-            assert!(older.job_tenants("Stream", vec!["b".to_owned()]).is_err());
-        }
-    }
-
-    #[test]
-    fn a_tenant_that_nobody_would_check_is_refused() {
-        const DISABLED: Option<TenantError> = Some(TenantError::Disabled);
-        const NOT_GRANTED: Option<TenantError> = Some(TenantError::NotGranted);
-        let off = Some(TenantChecks::Off);
-        // The errors for the tenants `a` and `typo`.
-        for (checks, required, listed, expected) in [
-            (off, false, "a", [DISABLED, DISABLED]),
-            (off, true, "a", [None, NOT_GRANTED]),
-            (None, false, DEFAULT_TENANT, [DISABLED, DISABLED]),
-            (None, false, "a", [None, NOT_GRANTED]),
-            (None, true, DEFAULT_TENANT, [None, None]),
-            (Some(TenantChecks::On), false, DEFAULT_TENANT, [None, None]),
-        ] {
-            let tenancy = ClusterTenancy { required, brokers_check: true, checks };
-            let caller =
-                Caller { cluster: Some(tenancy), ..granted(Frontend::Rest, true, &[listed]) };
-            let errors = ["a", "typo"].map(|tenant| caller.check(Some(tenant)).err());
-            assert_eq!(errors, expected, "{tenancy:?}, {listed}");
-            assert_eq!(caller.check(Some(DEFAULT_TENANT)), Ok(()), "{tenancy:?}, {listed}");
-            let poll = caller.job_tenants("Activate Jobs", vec!["typo".to_owned()]);
-            assert_eq!(poll.is_err(), expected[1].is_some(), "{tenancy:?}, {listed}");
-        }
-    }
-
-    #[test]
-    fn developers_use_all_tenants() {
-        for frontend in [Frontend::Grpc, Frontend::Rest] {
-            let caller = Caller::developer(frontend);
-            assert_eq!(caller.tenant("PublishMessage", "a".to_owned()).unwrap(), "a");
-            assert!(message(caller.tenant("PublishMessage", "ä".to_owned())).contains("illegal"));
-            assert!(
-                message(caller.tenant("PublishMessage", None)).contains("no tenant identifier")
-            );
-            assert_eq!(caller.for_embedded_broker().tenants, Tenants::All);
-            let all = AuthInfo::unrestricted();
-            assert_eq!((caller.authorization(), caller.job_authorization()), (all.clone(), all));
-        }
-        let tenants = |multi_tenancy, granted_tenants: &[&str]| {
-            granted(Frontend::Rest, multi_tenancy, granted_tenants).for_embedded_broker().tenants
-        };
-        assert_eq!(tenants(true, &["x,a", "*"]), Tenants::Listed(vec!["x,a".into(), "*".into()]));
-        assert_eq!(tenants(false, &["a"]), Tenants::All);
-    }
-
-    #[test]
-    fn commands_name_the_granted_tenants() {
-        let both = ["tenant-a", "tenant.b"];
-        let caller = granted(Frontend::Grpc, true, &both);
-        let demo = Subject::user("demo");
-        assert_eq!(caller.authorization(), AuthInfo::of(&demo, &both));
-        let ignored = granted(Frontend::Grpc, false, &both);
-        assert_eq!(ignored.authorization(), AuthInfo::of(&demo, &[DEFAULT_TENANT]));
-        let unknown = Caller::anonymous(Frontend::Rest, true);
-        assert_eq!(unknown.authorization(), AuthInfo::anonymous());
-        let without_tenants = AuthInfo::anonymous().with_legacy(AuthInfo::unknown());
-        assert_eq!(unknown.job_authorization(), without_tenants);
-    }
-}
+mod tests;

@@ -1,49 +1,42 @@
-//! Executes the commands of the current call, and records their outcome in the request log.
+//! Executes the command, poll or stream of the current call.
 
-use super::caller::Caller;
-use beegate_actors::gateway::SessionHandle;
+use super::{Caller, NameLimit, account};
+use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
 use beegate_auth::Lease;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, ErrorCode, Key, RejectionType, Reply, ValueType};
+use beegate_model::{
+    ActivateJobs, Command, CommandKind, ErrorCode, RejectionType, Reply, StreamJobs, ValueType,
+};
 use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
-use beegate_wire::DecodeError;
-use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 
 /// The headers and metadata keys that carry an idempotency key. Both frontends accept both.
 pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 
-/// Sends a command and waits for its reply.
-///
-/// # Errors
-/// As [`SessionHandle::execute`].
-pub(crate) async fn execute(
-    session: &SessionHandle,
-    command: Command,
-    caller: &Caller,
-) -> Result<Reply, GatewayError> {
-    execute_with_key(session, command, None, caller).await
+/// What a frontend knows about a call besides its command.
+pub(crate) struct Context<'a> {
+    pub(crate) caller: &'a Caller,
+    pub(crate) session: &'a SessionHandle,
+    pub(crate) gateway: &'a Gateway,
+    pub(crate) name_limit: NameLimit,
+    /// The memory of the request, unless the gateway made that itself.
+    pub(crate) bytes: Option<&'a RequestBytes>,
+    /// It applies only to creations.
+    pub(crate) idempotency_key: Option<&'a [u8]>,
 }
 
-/// Like [`execute`], with an optional idempotency key. The key applies only to creations, whose
-/// response is checked against the present rights of `caller`.
-///
-/// # Errors
-/// As [`SessionHandle::execute_once`].
-pub(crate) async fn execute_with_key(
-    session: &SessionHandle,
-    command: Command,
-    idempotency_key: Option<&[u8]>,
-    caller: &Caller,
-) -> Result<Reply, GatewayError> {
-    let (key, kind) = (command.key, command.kind);
-    let tenant = quota_tenant(&command, caller)?;
+/// Sends a command and waits for its reply.
+pub(crate) async fn execute(command: Command, call: &Context<'_>) -> Result<Reply, GatewayError> {
+    let (Context { caller, session, .. }, kind) = (call, command.kind);
+    let charged = account::command(&command, caller)?;
+    let tenant = charged.as_ref().map(Short::as_str);
+    call.name_limit.check(&command, call.gateway)?;
+    if Purpose::of(kind) == Purpose::Waiting {
+        note(|note| note.waits = true);
+        call.bytes.map_or(Ok(()), RequestBytes::admit_waiting)?;
+    }
     note(|note| {
-        note.waits |= kind == CommandKind::CreateProcessInstanceWithResult;
-        if key != Key::NONE {
-            note.key = Some(key);
-        }
         if let Some(began) = note.traced_since {
             note.admitted = Some(instant().saturating_duration_since(began));
         }
@@ -51,17 +44,12 @@ pub(crate) async fn execute_with_key(
             note.payload = Some(Box::new(Payload::new(command.value.clone())));
         }
     });
-    let tenant = tenant.as_ref().map(|name| name.as_str());
-    let creates = matches!(
-        kind,
-        CommandKind::CreateProcessInstance | CommandKind::CreateProcessInstanceWithResult
-    );
-    let (result, dispatch) = match idempotency_key.filter(|_| creates) {
+    let (result, dispatch) = match call.idempotency_key {
         // Boxed, so that the future of a call without a key stays small.
-        Some(name) => {
+        Some(key) if kind.value_type() == ValueType::ProcessInstanceCreation => {
             Box::pin(async {
                 let (result, dispatch) =
-                    session.execute_once(name, caller.id().as_deref(), command, tenant).await;
+                    session.execute_once(key, caller.id().as_deref(), command, tenant).await;
                 match (result, caller.lease()) {
                     (Ok(reply), Some(lease)) => {
                         (if_still_permitted(lease, kind, reply).await, dispatch)
@@ -71,7 +59,7 @@ pub(crate) async fn execute_with_key(
             })
             .await
         }
-        None => session.execute_traced(command, tenant).await,
+        _ => session.execute_traced(command, tenant).await,
     };
     note(|note| {
         note.dispatch = dispatch;
@@ -79,50 +67,27 @@ pub(crate) async fn execute_with_key(
             payload.with_response(reply.value.clone());
         }
     });
-    if let Err(error) = &result {
-        session.record_error(error);
-    }
-    result
+    let reply = result.inspect_err(|error| session.record_error(error))?;
+    account::reply(&reply).map_err(|e| GatewayError::Internal(format!("unreadable reply: {e}")))?;
+    Ok(reply)
 }
 
-/// The tenant whose quota a command counts against: the one in its record, if the caller chose it
-/// and belongs to it. So nobody can use up the quota of another tenant.
-///
-/// # Errors
-/// [`GatewayError::Internal`] if the record cannot be read.
-pub(crate) fn quota_tenant(
-    command: &Command,
+/// Polls for jobs, at most until the caller loses its access.
+pub(crate) fn poll(poll: ActivateJobs, caller: &Caller, session: SessionHandle) -> JobDeliveries {
+    let tenants = account::jobs(&poll.job_type, &poll.tenant_ids, caller);
+    session.with_job_quotas(tenants).activate_jobs(poll).end_when(caller.revoked())
+}
+
+/// Like [`poll`], for a stream.
+pub(crate) fn stream(
+    stream: StreamJobs,
+    library_polls: bool,
     caller: &Caller,
-) -> Result<Option<Short<31>>, GatewayError> {
-    // Other commands address an entity by its key, and their records have a default.
-    let caller_chooses = matches!(
-        command.kind.value_type(),
-        ValueType::ClusterVariable
-            | ValueType::ConditionalEvaluation
-            | ValueType::DecisionEvaluation
-            | ValueType::Deployment
-            | ValueType::Expression
-            | ValueType::Message
-            | ValueType::MessageCorrelation
-            | ValueType::ProcessInstanceCreation
-            | ValueType::Signal
-    );
-    if !caller.has_multi_tenancy() || !caller_chooses {
-        return Ok(None);
-    }
-    let tenant = tenant_of(Reader::new(&command.value))
-        .map_err(|error| GatewayError::Internal(format!("unreadable command: {error}")))?;
-    Ok((!tenant.is_empty() && caller.has_tenant(tenant)).then(|| Short::new(tenant)))
-}
-
-fn tenant_of(mut record: Reader<'_>) -> Result<&str, DecodeError> {
-    for _ in 0..record.map()? {
-        if record.str_bytes()? == b"tenantId" {
-            return record.str();
-        }
-        record.skip()?;
-    }
-    Ok("")
+    session: SessionHandle,
+) -> JobDeliveries {
+    let tenants = account::jobs(&stream.job_type, &stream.tenant_ids, caller);
+    let deliveries = session.with_job_quotas(tenants).stream_jobs_for(stream, library_polls);
+    deliveries.end_when(caller.revoked())
 }
 
 /// Returns the reply of a creation if its caller may still start that process. A stored reply has
@@ -151,9 +116,4 @@ async fn if_still_permitted(
             ),
         }),
     }
-}
-
-/// Records the key of the created entity in the request log.
-pub(crate) fn created(key: i64) {
-    note(|note| note.key = Some(Key(key)));
 }

@@ -3,6 +3,7 @@
 use super::caller::Caller;
 use super::fields::{LEASE_TOKEN, RESULT, TENANT_FILTER, WITH_LEASE};
 use super::versioned::VersionedFields;
+use beegate_error::GatewayError;
 use beegate_wire::record::{JobResult, JobResultCorrections, Symbol};
 
 /// A task listener's corrections to a user task. `None` keeps an attribute; an empty value clears it.
@@ -54,11 +55,27 @@ pub(crate) fn result_type(name: Option<&str>) -> Symbol {
 }
 
 impl VersionedFields {
-    /// Adds the options of a poll or stream. `assigned` selects all tenants of the caller.
-    pub(crate) fn activation(&mut self, caller: &Caller, assigned: bool, with_lease: bool) {
-        let filter = || caller.tenants_unknown_to_brokers().map_or("ASSIGNED", |_| "PROVIDED");
-        self.value(&TENANT_FILTER, assigned.then(filter).map(Symbol::Borrowed));
+    /// Adds the options of a poll or stream, and returns the tenants to send. With `assigned`, the
+    /// caller's tenants replace the `named` ones. The brokers look them up, if they can.
+    pub(crate) fn activation(
+        &mut self,
+        request: &str,
+        caller: &Caller,
+        named: Vec<String>,
+        assigned: bool,
+        with_lease: bool,
+    ) -> Result<Vec<String>, GatewayError> {
+        let (filter, tenants) = if !assigned {
+            (None, caller.job_tenants(request, named)?)
+        } else if caller.has_assigned_tenants() {
+            (Some("ASSIGNED"), Vec::new())
+        } else {
+            let own = caller.tenants().map(str::to_owned).collect();
+            (Some("PROVIDED"), caller.job_tenants(request, own)?)
+        };
+        self.value(&TENANT_FILTER, filter.map(Symbol::Borrowed));
         self.flag(&WITH_LEASE, Some(with_lease));
+        Ok(tenants)
     }
 
     /// Adds the token that proves the lease of a job.

@@ -12,13 +12,15 @@
 //! | The caller may use the tenant | [`Caller::tenant`] | `multi_tenancy` |
 //! | The brokers support its fields | [`VersionedFields::apply`] | the release of the oldest leader |
 //! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
+//! | If it awaits a result, it leaves memory for other calls | [`execute()`] | `limits.request_bytes` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | A partition can accept it now | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
-//! | With an idempotency key, the caller may still start the process | [`execute_with_key`] | `broker.authorizations` |
+//! | With an idempotency key, the caller may still start the process | [`execute()`] | `broker.authorizations` |
 //!
 //! [`RequestBytes`]: beegate_actors::gateway::RequestBytes
 //! [`SessionHandle`]: beegate_actors::gateway::SessionHandle
 
+pub(crate) mod account;
 pub(crate) mod business_id;
 mod caller;
 mod execute;
@@ -35,7 +37,7 @@ mod user_task;
 mod versioned;
 
 pub(crate) use caller::{Caller, is_blank};
-pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_with_key, quota_tenant};
+pub(crate) use execute::{Context, IDEMPOTENCY_HEADERS, execute, poll, stream};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
 pub(crate) use large::{is_large, job_bytes, offload, offload_if_large, reply_bytes};

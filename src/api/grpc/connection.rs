@@ -195,10 +195,15 @@ impl Connection {
         Ok(match rpc.action {
             Action::Command { translate, respond, .. } => {
                 let command = input.translate(translate).await?;
-                self.common.name_limit.check(&command, gateway).map_err(|e| self.status(&e))?;
-                let key = call.head.idempotency_key();
-                let reply = call::execute_with_key(session, command, key, caller).await;
-                let reply = reply.map_err(|e| self.status(&e))?;
+                let context = call::Context {
+                    caller,
+                    session,
+                    gateway,
+                    name_limit: self.common.name_limit,
+                    bytes: Some(&call.bytes),
+                    idempotency_key: call.head.idempotency_key(),
+                };
+                let reply = call::execute(command, &context).await.map_err(|e| self.status(&e))?;
                 let bytes = call::reply_bytes(&reply);
                 let charge = unread::charge(gateway, bytes).map_err(Status::aborted)?;
                 let message =
@@ -206,14 +211,13 @@ impl Connection {
                 Content::Message(message.map_err(|e| self.status(&e))?, charge)
             }
             Action::Poll => {
-                let deliveries =
-                    session.activate_jobs(input.poll(limit)?).end_when(caller.revoked());
+                let deliveries = call::poll(input.poll(limit)?, caller, session.clone());
                 Content::Jobs(self.jobs(deliveries, Form::Poll, gateway))
             }
             Action::Stream => {
                 let agent = call.head.request_log.user_agent;
-                let deliveries = session.stream_jobs_for(input.stream()?, workers_poll(agent));
-                let deliveries = deliveries.end_when(caller.revoked());
+                let deliveries =
+                    call::stream(input.stream()?, workers_poll(agent), caller, session.clone());
                 let form = Form::Stream(Library::of(agent));
                 let renewal = self.renewal(call, input, session).map(Box::new);
                 if renewal.is_some() {

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::rpcs::Input;
-use crate::call::{Caller, Guard};
+use crate::call::{self, Caller, Guard};
 use beegate_actors::gateway::{Gateway, JobDeliveries, SessionHandle};
 use beegate_config::Compatibility;
 use beegate_model::{DEFAULT_GROUP, event};
@@ -89,7 +89,7 @@ impl Renewal {
             compatibility,
         };
         let session = self.session.clone().with_expiry(caller.expires());
-        Ok(Some(session.stream_jobs_for(input.stream()?, true).end_when(caller.revoked())))
+        Ok(Some(call::stream(input.stream()?, true, &caller, session)))
     }
 
     async fn next_caller(&mut self) -> Option<Arc<Caller>> {

@@ -28,12 +28,12 @@ use super::response::jobs_body::JobsBody;
 use super::transport::connection::{Connection, HalfClose};
 use super::unknown_fields::Circumstances;
 use super::v2;
-use crate::call::{
-    self, Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload,
-};
+use crate::call::{self, Caller, IDEMPOTENCY_HEADERS, is_large, offload};
 use crate::command_path::CommandPath;
 use crate::fleet::FleetQuery;
-use beegate_actors::gateway::{Charge, Gateway, JobDeliveries, JobDelivery, SessionHandle};
+use beegate_actors::gateway::{
+    Charge, Gateway, JobDeliveries, JobDelivery, RequestBytes, SessionHandle,
+};
 use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
@@ -72,6 +72,7 @@ pub(super) struct Call<'a> {
     pub(super) key: Key,
     pub(super) named: Names,
     pub(super) body: Bytes,
+    pub(super) bytes: Option<&'a RequestBytes>,
     pub(super) parts: Vec<Part>,
     pub(super) response_format: ResponseFormat,
 }
@@ -128,8 +129,8 @@ impl Call<'_> {
         self.check_unknown(kind, &unknown).and(translated)
     }
 
-    /// The tenant whose quota counts a command that is left to the cluster's REST API.
-    pub(super) async fn quota_tenant(&self) -> Result<Option<Short<31>>, Problem> {
+    /// Logs a command that is left to the cluster's REST API, and returns the tenant to charge.
+    pub(super) async fn account(&self) -> Result<Option<Short<31>>, Problem> {
         let (Action::Command { kind, translate, .. }
         | Action::Create { kind, translate, .. }
         | Action::CommandOf89 { kind, translate, .. }) = self.action
@@ -140,7 +141,7 @@ impl Call<'_> {
         let (Ok(command), _) = self.translate_known(kind, translate).await? else {
             return Ok(None);
         };
-        Ok(call::quota_tenant(&command, self.caller)?)
+        Ok(call::account::command(&command, self.caller)?)
     }
 
     /// Like [`Call::read`], but a large request is translated on another thread.
@@ -328,6 +329,18 @@ impl Call<'_> {
         })
     }
 
+    async fn execute(&self, command: Command) -> Result<Reply, Problem> {
+        let context = call::Context {
+            caller: self.caller,
+            session: &self.session()?,
+            gateway: self.gateway(),
+            name_limit: self.frontend.name_limit,
+            bytes: self.bytes,
+            idempotency_key: self.idempotency_key(),
+        };
+        Ok(call::execute(command, &context).await?)
+    }
+
     async fn command(
         &self,
         kind: CommandKind,
@@ -335,9 +348,7 @@ impl Call<'_> {
         respond: Option<WriteResponse>,
     ) -> Result<HttpResponse, Problem> {
         let command = self.translate(kind, translate).await?;
-        self.frontend.name_limit.check(&command, self.gateway())?;
-        let key = self.idempotency_key();
-        let reply = execute_with_key(&self.session()?, command, key, self.caller).await?;
+        let reply = self.execute(command).await?;
         match respond {
             Some(respond) => self.json_of(reply, respond).await,
             None => Ok(HttpResponse::NoContent().finish()),
@@ -346,7 +357,7 @@ impl Call<'_> {
 
     async fn plain(&self, plain: Plain) -> Result<HttpResponse, Problem> {
         let command = self.translate(plain.kind, move |input| plain.translate(input)).await?;
-        let reply = execute(&self.session()?, command, self.caller).await?;
+        let reply = self.execute(command).await?;
         let Some((status, fields)) = plain.response else {
             return Ok(HttpResponse::NoContent().finish());
         };
@@ -360,7 +371,7 @@ impl Call<'_> {
         let command = self.read(CommandKind::FetchResource, |input| {
             input.raw(Route::Key(self.key), self.key, v2::resources::fetch(self.key))
         });
-        let reply = execute(&self.session()?, command, self.caller).await?;
+        let reply = self.execute(command).await?;
         let (name, content) = v2::resources::content(&reply)?;
         let media_type = match (binary, name.ends_with(".rpa")) {
             (true, _) => OCTETS,
@@ -379,13 +390,12 @@ impl Call<'_> {
     async fn everywhere(&self, command: Command) -> Result<(), Problem> {
         let view = self.gateway().view();
         if self.frontend.emulate_8_6 || view.partitions.is_empty() {
-            execute(&self.session()?, command, self.caller).await?;
+            self.execute(command).await?;
             return Ok(());
         }
-        let session = self.session()?;
         let commands = view.partitions.iter().map(|partition| {
             let route = Route::Partition(partition.id);
-            execute(&session, Command { route, ..command.clone() }, self.caller)
+            self.execute(Command { route, ..command.clone() })
         });
         // Every partition is tried, even if others fail.
         for outcome in join_all(commands).await {
@@ -398,7 +408,7 @@ impl Call<'_> {
     /// sent; a delivery that is dropped before that returns its jobs to the broker.
     async fn activate_jobs(&self) -> Result<HttpResponse, Problem> {
         let poll = self.translate(CommandKind::ActivateJobs, v2::jobs::activation).await?;
-        let mut poll_stream = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
+        let mut poll_stream = call::poll(poll, self.caller, self.session()?);
         let half_close = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));
         let half_close = half_close.unwrap_or_default();
         let may_wait = half_close.is_supported(self.request.version());

@@ -102,6 +102,11 @@ async fn guarded(
     capacity: Result<(), GatewayError>,
 ) -> HttpResponse {
     let path = request.path();
+    let found = frontend.router.lookup(request.method(), path);
+    // Before any check, so that a refused command is audited too.
+    if let Some(found) = &found {
+        note(|note| note.operation = found.endpoint.operation());
+    }
     if let Err(full) = capacity {
         return failed(full.into(), frontend, path);
     }
@@ -126,7 +131,7 @@ async fn guarded(
     {
         return page;
     }
-    let route = match route(request, frontend).await {
+    let route = match route(request, frontend, found).await {
         Ok(route) => route,
         Err(problem) => return unrouted(problem),
     };
@@ -190,8 +195,11 @@ async fn guarded(
     response
 }
 
-async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<Route<'a>, Problem> {
-    let found = frontend.router.lookup(request.method(), request.path());
+async fn route<'a>(
+    request: &'a HttpRequest,
+    frontend: &'a Frontend,
+    found: Option<Found<'a>>,
+) -> Result<Route<'a>, Problem> {
     let Some(forwarder) = &frontend.forwarder else { return Ok(Route::Local(found)) };
     // Anyone can send a cookie, so it replaces the gateway's authentication only if the cluster
     // checks it.
@@ -199,7 +207,9 @@ async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<R
     let session = forwarder.routes.is_browser_session(request)
         && (!enforcing() || Box::pin(forwarder.cluster_authenticates()).await);
     let target = forwarder.routes.resolve(&frontend.router, request, found.as_ref(), session)?;
-    Ok(target.map_or(Route::Local(found), |target| Route::Forwarded(forwarder, target)))
+    let Some(target) = target else { return Ok(Route::Local(found)) };
+    note(|note| note.operation = target.operation);
+    Ok(Route::Forwarded(forwarder, target))
 }
 
 /// Whether a request that the gateway's authentication rejects is left to the cluster's.
@@ -221,13 +231,13 @@ async fn serve(
     route: Route<'_>,
 ) -> HttpResponse {
     let path = request.path();
-    let (index, operation, handler) = match route {
+    let (index, handler) = match route {
         Route::Forwarded(forwarder, target) => {
-            let (index, operation) = (target.index, target.operation);
+            let index = target.index;
             let forward =
                 forward(request, payload, frontend, caller, physical_tenant, forwarder, target);
             // Boxed, so that commands do not carry its state.
-            (index, operation, Either::Left(Box::pin(forward)))
+            (index, Either::Left(Box::pin(forward)))
         }
         Route::Local(found) => {
             if request.method() == Method::OPTIONS {
@@ -250,10 +260,9 @@ async fn serve(
             // Boxed, because each wrapper below would copy its state.
             let respond =
                 Box::pin(respond(request, payload, frontend, caller, physical_tenant, found));
-            (found.index, found.endpoint.operation(), Either::Right(respond))
+            (found.index, Either::Right(respond))
         }
     };
-    note(|note| note.operation = operation);
     let running = frontend.metrics.begin(index);
     let mut response = AssertUnwindSafe(handler).catch_unwind().await.unwrap_or_else(|_| {
         event!(Error, "rest_handler_panicked", path = escaped(path));
@@ -401,6 +410,7 @@ async fn respond(
         key,
         named,
         body,
+        bytes: Some(&bytes),
         parts,
         response_format,
     };

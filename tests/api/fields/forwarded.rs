@@ -58,7 +58,9 @@ async fn every_command_with_a_new_field_is_audited_and_only_those_of_jobs_stay()
         if route != "POST /v2/jobs/activation" {
             sent += 1;
             let entry = &audited(log.path(), "ann", sent).await[sent - 1];
-            assert_eq!(entry["key"].is_string(), route.contains("Key}"), "{route}: {entry}");
+            // The key of an expression's scope is in the body.
+            let has_key = route.contains("Key}") || route.contains("/expression/");
+            assert_eq!(entry["key"].is_string(), has_key, "{route}: {entry}");
         }
     }
     assert!(sent > 35, "{sent}");
@@ -77,6 +79,15 @@ async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
     tokio::select! {
         ended = create(awaited) => panic!("{ended:?}"),
         response = forwarded => assert_eq!(response.status, 429, "{response:?}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_forwarded_command_may_use_only_half_of_the_memory() {
+    let cluster = protected(|config| config.limits.request_bytes = 100_000).await;
+    for (size, status) in [(40_000, FORWARDED), (60_000, 503)] {
+        let body = json!({"signalName": "s", "tenantId": "a", "newField": "x".repeat(size)});
+        assert_eq!(send(&cluster, "POST /v2/signals/broadcast", body).await.status, status);
     }
 }
 

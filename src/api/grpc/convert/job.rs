@@ -21,10 +21,11 @@ pub fn activate(
     max_message_size: usize,
 ) -> Result<ActivateJobs, GatewayError> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
-    fields.activation(caller, assigned, request.with_lease);
+    let (named, with_lease) = (request.tenant_ids, request.with_lease);
+    let tenant_ids = fields.activation("ActivateJobs", caller, named, assigned, with_lease)?;
     Ok(ActivateJobs {
         frontend: Frontend::Grpc,
-        tenant_ids: tenants("ActivateJobs", assigned, request.tenant_ids, caller)?,
+        tenant_ids,
         extra_properties: Vec::new(),
         job_type: request.r#type,
         worker: request.worker,
@@ -48,17 +49,6 @@ fn is_assigned(filter: i32, fields: &VersionedFields) -> Result<bool, GatewayErr
     }
 }
 
-/// The tenants to activate jobs for. With `assigned` the brokers determine them, if they can.
-fn tenants(
-    rpc: &str,
-    assigned: bool,
-    requested: Vec<String>,
-    caller: &Caller,
-) -> Result<Vec<String>, GatewayError> {
-    let named = if assigned { caller.tenants_unknown_to_brokers() } else { Some(requested) };
-    named.map_or(Ok(Vec::new()), |tenants| caller.job_tenants(rpc, tenants))
-}
-
 /// StreamActivatedJobs. Tenants are checked before type and timeout (gateway-behaviour §9.1).
 ///
 /// # Errors
@@ -69,8 +59,9 @@ pub fn stream(
     fields: &mut VersionedFields,
 ) -> Result<StreamJobs, StreamRefused> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
-    fields.activation(caller, assigned, request.with_lease);
-    let tenant_ids = tenants("StreamActivatedJobs", assigned, request.tenant_ids, caller)?;
+    let (named, with_lease) = (request.tenant_ids, request.with_lease);
+    let tenant_ids =
+        fields.activation("StreamActivatedJobs", caller, named, assigned, with_lease)?;
     if is_blank(&request.r#type) {
         return Err(StreamRefused::BlankType);
     }

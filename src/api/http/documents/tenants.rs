@@ -14,14 +14,14 @@ const FIND: &str = "Get Document";
 /// only one.
 pub(super) fn for_new(caller: &Caller, given: Option<&str>) -> Result<String, Problem> {
     if let Some(given) = given {
-        return Ok(caller.tenant(CREATE, given.to_owned())?);
+        return Ok(caller.own_tenant(CREATE, given)?);
     }
     let mut tenants = caller.tenants();
     let first = tenants.next().unwrap_or(DEFAULT_TENANT);
     let (only, default) = (tenants.next().is_none(), caller.tenants().any(|t| t == DEFAULT_TENANT));
     match (default, only) {
-        (true, _) => Ok(caller.tenant(CREATE, DEFAULT_TENANT.to_owned())?),
-        (false, true) => Ok(caller.tenant(CREATE, first.to_owned())?),
+        (true, _) => Ok(caller.own_tenant(CREATE, DEFAULT_TENANT)?),
+        (false, true) => Ok(caller.own_tenant(CREATE, first)?),
         (false, false) => {
             let detail =
                 "The caller has several tenants: choose the document's tenant with ?tenantId=";
@@ -33,7 +33,7 @@ pub(super) fn for_new(caller: &Caller, given: Option<&str>) -> Result<String, Pr
 /// The tenants to search for a document, in order.
 pub(super) fn for_lookup(caller: &Caller, given: Option<&str>) -> Result<Vec<String>, Problem> {
     if let Some(given) = given {
-        return Ok(vec![caller.tenant(FIND, given.to_owned())?]);
+        return Ok(vec![caller.own_tenant(FIND, given)?]);
     }
     let mut tenants: Vec<String> = caller.tenants().map(str::to_owned).collect();
     tenants.sort_by_key(|tenant| tenant != DEFAULT_TENANT);

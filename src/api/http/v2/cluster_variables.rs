@@ -67,7 +67,6 @@ fn addressed(input: &Input<'_>, name: &str, violations: &mut Violations) -> Clus
     IdRule::Pattern.check("name", name, input.id_pattern, violations);
     if !tenant.is_empty() {
         IdRule::Tenant.check("tenantId", tenant, input.id_pattern, violations);
-        input.caller.record_tenant(tenant);
     }
     ClusterVariableRecord {
         name: name.to_owned(),

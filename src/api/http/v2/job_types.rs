@@ -22,7 +22,7 @@ pub(in crate::http) async fn status(
         return Err(Problem::bad_request(format!("There are more than {TYPES_MAX} job types")));
     }
     let tenant = tenant_id.unwrap_or_else(|| DEFAULT_TENANT.to_owned());
-    let tenant = caller.without_brokers().tenant("Get Job Type Status", Some(tenant))?;
+    let tenant = caller.own_tenant("Get Job Type Status", &tenant)?;
     let fleet = gateway.workers().report_for_clients(|it| job_types.contains(&it.job_type)).await;
     let rules = gateway.workers().rules();
     let status = |job_type: String| {

@@ -8,7 +8,6 @@ use crate::call::job::{Corrections, result_type};
 use crate::call::{UserTask, job_bytes};
 use beegate_actors::gateway::ActivatedJob;
 use beegate_model::{ActivateJobs, Command, Frontend};
-use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 
@@ -140,18 +139,13 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     }
     violations.check()?;
     let mut fields = input.versioned();
-    fields.activation(input.caller, assigned, request.with_lease == Some(true));
-    let properties = fields.properties(input.cluster)?;
-    let tenant_ids = request.tenant_ids.unwrap_or_default();
-    about(About::JobType, &job_type);
+    let (caller, named) = (input.caller, request.tenant_ids.unwrap_or_default());
     let (tenant_ids, authorization) = if input.emulate_8_6 {
-        (tenant_ids, input.caller.default_tenant_authorization())
-    } else if assigned {
-        let tenant_ids = input.caller.tenants_unknown_to_brokers().unwrap_or(tenant_ids);
-        (tenant_ids, input.caller.job_authorization())
+        (named, caller.default_tenant_authorization())
     } else {
-        let tenant_ids = input.caller.job_tenants("Activate Jobs", tenant_ids)?;
-        (tenant_ids, input.caller.job_authorization())
+        let with_lease = request.with_lease == Some(true);
+        let tenants = fields.activation("Activate Jobs", caller, named, assigned, with_lease)?;
+        (tenants, caller.job_authorization())
     };
     Ok(ActivateJobs {
         frontend: Frontend::Rest,
@@ -161,7 +155,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         max_jobs: request.max_jobs_to_activate.unwrap_or_default(),
         fetch_variables: request.fetch_variable.unwrap_or_default(),
         tenant_ids,
-        extra_properties: properties,
+        extra_properties: fields.properties(input.cluster)?,
         request_timeout_ms: request.request_timeout.unwrap_or_default(),
         authorization,
         max_response_bytes: None,

@@ -7,7 +7,6 @@ use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use crate::call::fields::BUSINESS_ID;
 use beegate_model::{Command, Reply, Route};
-use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, Record};
 
@@ -43,7 +42,6 @@ fn named(name: Option<String>, field: &str) -> Result<String, Problem> {
         violations.missing(field);
     }
     violations.check()?;
-    about(About::Message, &name);
     Ok(name)
 }
 

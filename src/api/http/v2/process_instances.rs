@@ -8,9 +8,8 @@ use super::super::problem::{Problem, Violations};
 use crate::call::fields::{
     INSTANCE_BUSINESS_ID, MOVES, RUNTIME_INSTRUCTIONS, TAGS, TERMINATED_ELEMENT, VERSION_TAG,
 };
-use crate::call::{FieldError, business_id, created as created_instance, is_at_least, is_blank};
+use crate::call::{FieldError, business_id, is_at_least, is_blank};
 use beegate_model::{Command, CommandKind, Reply, Route, ValueType};
-use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
     ActivateInstruction, BusinessIdRecord, CreationLabels, MappingInstruction, MoveInstruction,
@@ -141,7 +140,6 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         check_version_tag(input, tag, is_numbered, &mut violations);
     }
     violations.check()?;
-    about(About::Process, request.process_definition_id.as_deref().unwrap_or_default());
     let awaited = request.await_completion.ok_or_else(|| Problem::null("awaitCompletion"))?;
     let starts = request.start_instructions.ok_or_else(|| Problem::null("startInstructions"))?;
     let start_instructions = starts
@@ -235,7 +233,6 @@ pub(super) fn created(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeE
             ..ProcessInstanceResultRecord::default()
         }
     };
-    created_instance(result.process_instance_key);
     out.key("processDefinitionKey", result.process_definition_key);
     out.string("processDefinitionId", &result.bpmn_process_id);
     out.int("processDefinitionVersion", result.version);

@@ -4,7 +4,6 @@ use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use beegate_model::{Command, Reply, Route};
-use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{Record, SignalRecord};
 
@@ -21,7 +20,6 @@ pub(super) fn broadcast(input: &Input<'_>) -> Result<Command, Problem> {
     let request: BroadcastRequest<'_> = input.required()?;
     let tenant_id = input.caller.tenant("Broadcast Signal", request.tenant_id)?;
     let mut violations = Violations::default();
-    about(About::Signal, request.signal_name.as_deref().unwrap_or_default());
     if request.signal_name.is_none() {
         violations.missing("signalName");
     }

@@ -1,0 +1,117 @@
+//! What a call is charged and what is logged about it. Both follow from what the brokers get, so
+//! they cannot depend on the frontend.
+//!
+//! Only tenants that the caller has count. A call may name others and leave their check to the
+//! brokers, but it must not use up their quotas.
+
+use bytes::Bytes;
+use indexmap::IndexSet;
+
+use super::caller::Caller;
+use beegate_error::GatewayError;
+use beegate_model::{Command, Key, Reply, Route, ValueType};
+use beegate_request_log::{self as request_log, About, Short, about, note};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+
+/// Logs what a command is about, and returns the tenant whose quota it uses.
+pub(crate) fn command(
+    command: &Command,
+    caller: &Caller,
+) -> Result<Option<Short<31>>, GatewayError> {
+    let unreadable = |error| GatewayError::Internal(format!("unreadable command: {error}"));
+    let key = if let Route::Key(key) = command.route { key } else { command.key };
+    if key != Key::NONE {
+        note(|note| note.key = Some(key));
+    }
+    log_name(command.kind.value_type(), &command.value).map_err(unreadable)?;
+    if !caller.has_multi_tenancy() || !names_tenant(command.kind.value_type()) {
+        return Ok(None);
+    }
+    let tenant = text(Reader::new(&command.value), "tenantId").map_err(unreadable)?;
+    if !caller.has_tenant(tenant) {
+        return Ok(None);
+    }
+    request_log::tenant(tenant);
+    Ok(Some(Short::new(tenant)))
+}
+
+/// Logs what only a reply has: the new instance, and the name of a definition chosen by its key.
+pub(super) fn reply(reply: &Reply) -> Result<(), DecodeError> {
+    match reply.value_type {
+        ValueType::ProcessInstanceCreation | ValueType::ProcessInstanceResult => {
+            if let Some(mut value) = property(Reader::new(&reply.value), "processInstanceKey")? {
+                let key = Key(value.int()?);
+                note(|note| note.key = Some(key));
+            }
+            log_name(ValueType::ProcessInstanceCreation, &reply.value)
+        }
+        ValueType::DecisionEvaluation => log_name(reply.value_type, &reply.value),
+        _ => Ok(()),
+    }
+}
+
+/// Logs what a poll or stream is about, and returns the tenants whose quotas it uses.
+pub(super) fn jobs(job_type: &str, tenants: &[String], caller: &Caller) -> Vec<String> {
+    let own: IndexSet<_> = tenants.iter().filter(|tenant| caller.has_tenant(tenant)).collect();
+    about(About::JobType, job_type);
+    note(|note| {
+        note.tenant = own.first().map(|tenant| Short::new(tenant));
+        note.more_tenants = own.len().saturating_sub(1).try_into().unwrap_or(u16::MAX);
+    });
+    own.into_iter().cloned().collect()
+}
+
+/// Other commands address an entity by its key, and the tenant in their records is a default.
+fn names_tenant(value_type: ValueType) -> bool {
+    matches!(
+        value_type,
+        ValueType::ClusterVariable
+            | ValueType::ConditionalEvaluation
+            | ValueType::DecisionEvaluation
+            | ValueType::Deployment
+            | ValueType::Expression
+            | ValueType::Message
+            | ValueType::MessageCorrelation
+            | ValueType::ProcessInstanceCreation
+            | ValueType::Signal
+    )
+}
+
+fn log_name(value_type: ValueType, record: &Bytes) -> Result<(), DecodeError> {
+    let name = |property| text(Reader::new(record), property);
+    match value_type {
+        ValueType::ProcessInstanceCreation => about(About::Process, name("bpmnProcessId")?),
+        ValueType::DecisionEvaluation => about(About::Decision, name("decisionId")?),
+        ValueType::Message | ValueType::MessageCorrelation => about(About::Message, name("name")?),
+        ValueType::Signal => about(About::Signal, name("signalName")?),
+        ValueType::Deployment => {
+            if let Some(mut resources) = property(Reader::new(record), "resources")?
+                && resources.array()? > 0
+            {
+                about(About::Resource, text(resources, "resourceName")?);
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// A string property of a record; empty if it is absent.
+fn text<'a>(record: Reader<'a>, name: &str) -> Result<&'a str, DecodeError> {
+    property(record, name)?.map_or(Ok(""), |mut value| value.str())
+}
+
+/// Advances to the value of a property, without decoding the others.
+fn property<'a>(mut record: Reader<'a>, name: &str) -> Result<Option<Reader<'a>>, DecodeError> {
+    for _ in 0..record.map()? {
+        if record.str_bytes()? == name.as_bytes() {
+            return Ok(Some(record));
+        }
+        record.skip()?;
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests;
