@@ -1,7 +1,7 @@
 //! No request field is dropped silently: each one reaches the cluster, has a visible effect in the
 //! gateway, or is refused by name. The fields are those of Camunda's own definitions of 8.10.
 
-mod cluster;
+pub mod cluster;
 mod forwarded;
 mod records;
 mod table;

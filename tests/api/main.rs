@@ -33,6 +33,7 @@ mod rest_documents;
 mod rest_jobs;
 mod setup;
 mod tls;
+mod twins;
 mod vectors;
 mod xds;
 

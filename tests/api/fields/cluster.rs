@@ -86,6 +86,7 @@ impl Received {
         command["@key"] = json!(request.key);
         command["@intent"] = json!(request.intent);
         command["@operationReference"] = json!(request.operation_reference);
+        command["@authorization"] = json!(request.authorization.escape_ascii().to_string());
         self.commands.push(command);
         if let Some(response) = reply(&arrived, self.idle) {
             arrived.send(&response);
