@@ -45,8 +45,10 @@ pub struct Counters {
 /// The origin of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
-    /// From the member itself.
-    FirstHand,
+    /// From the member itself, in a request.
+    Request,
+    /// From the member itself, in its reply to our probe.
+    Reply,
     /// From another member.
     SecondHand,
 }
@@ -146,11 +148,18 @@ impl Members {
                 if state > known.state() {
                     self.advance(now, &id, state);
                     self.enqueue(&id, update);
+                } else if source == Source::Reply
+                    && state == MemberState::Alive
+                    && !self.may_accuse(&id)
+                {
+                    // A broker with a leased node id replies without refuting. We have told nobody
+                    // of our suspicion, so it needs no new incarnation.
+                    self.end_suspicion(&id);
                 }
             }
             Some(_) => {}
         }
-        if source == Source::FirstHand {
+        if source != Source::SecondHand {
             self.record_contact(now, &id);
         }
     }
@@ -159,7 +168,7 @@ impl Members {
     /// ones add defaults, so the member's own wins, and until then the one with extra fields.
     fn adopt_original(&mut self, update: &Member, source: Source) {
         let Some(known) = self.known.get_mut(&update.id) else { return };
-        let is_better = source == Source::FirstHand
+        let is_better = source != Source::SecondHand
             || (known.last_heard.is_none() && known.member.original.is_none());
         if is_better && update.timestamp == known.member.timestamp {
             known.member.original.clone_from(&update.original);
@@ -229,10 +238,8 @@ impl Members {
         if known.member.version.is_none() {
             known.member.version.clone_from(&update.version);
         }
-        if state == MemberState::Alive && known.state() != MemberState::Alive {
-            known.member.state = Some(MemberState::Alive);
-            known.suspect_since = None;
-            self.events.push_back(Event::ReachabilityChanged(known.member.clone()));
+        if state == MemberState::Alive {
+            self.end_suspicion(&id);
         } else if state == MemberState::Suspect && known.state() == MemberState::Suspect {
             // It refuted in between, so this suspicion is a new one.
             known.suspect_since = Some(now);
@@ -242,6 +249,14 @@ impl Members {
         }
         self.advance(now, &id, state);
         self.enqueue(&id, update);
+    }
+
+    fn end_suspicion(&mut self, id: &MemberId) {
+        let Some(known) = self.known.get_mut(id) else { return };
+        if known.suspect_since.take().is_some() {
+            known.member.state = Some(MemberState::Alive);
+            self.events.push_back(Event::ReachabilityChanged(known.member.clone()));
+        }
     }
 
     /// Applies a worse state at the same incarnation. A better state is ignored.

@@ -197,11 +197,11 @@ impl Swim {
         let response = match request {
             Request::Probe { prober, target } => {
                 self.refute_as_target(&target);
-                self.apply_update(now, *prober, Source::FirstHand);
+                self.apply_update(now, *prober, Source::Request);
                 Response::Member(Box::new(self.own.clone()))
             }
             Request::Sync(member) => {
-                self.apply_update(now, *member, Source::FirstHand);
+                self.apply_update(now, *member, Source::Request);
                 Response::Members(self.sync_members())
             }
             Request::ProbeFor(target) => {
@@ -361,7 +361,7 @@ impl Swim {
             (Purpose::Probe, Response::Member(member)) => self.probe_succeeded(now, *member),
             (Purpose::Search, Response::Member(member)) => {
                 self.next_search = Some(now + self.config.probe_interval);
-                self.apply_update(now, *member, Source::FirstHand);
+                self.apply_update(now, *member, Source::Reply);
             }
             (Purpose::Indirect, Response::Reachable(true)) => self.end_round(now),
             (Purpose::Sync, Response::Members(members)) => {
@@ -389,7 +389,7 @@ impl Swim {
     /// life.
     fn probe_succeeded(&mut self, now: Millis, member: Member) {
         let expected = self.round.as_ref().is_some_and(|r| r.contact || r.target == member.id);
-        self.apply_update(now, member, Source::FirstHand);
+        self.apply_update(now, member, Source::Reply);
         if expected {
             self.end_round(now);
         } else {

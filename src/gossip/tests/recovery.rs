@@ -66,3 +66,26 @@ fn extra_syncs_take_turns_at_a_bounded_rate_and_wait_for_no_response() {
     }
     assert_eq!(asked, [2, 3, 4, 2, 3, 4, 2, 3]);
 }
+
+/// A broker with a leased node id replies in this way.
+#[test]
+fn a_reply_at_the_same_incarnation_ends_only_the_suspicion_of_a_broker() {
+    use MemberState::{Alive, Suspect};
+    for (id, incarnation, expected) in
+        [("0", 10, Alive), ("east_1", 10, Alive), ("0", 9, Suspect), ("gw-2", 10, Suspect)]
+    {
+        let mut fixture = Fixture::with_members(&[id]);
+        fixture.run_alone(Millis(3_000));
+        assert_eq!(fixture.state(id), Some(Suspect));
+        fixture.now = fixture.now + Millis(1_000);
+        let member = other(id, 2, incarnation);
+        let probe = fixture.input(Input::Tick).into_iter().find_map(|output| match output {
+            Output::Send { token, request: Request::Probe { .. }, .. } => Some(token),
+            _ => None,
+        });
+        let response = Response::Member(Box::new(member.clone()));
+        let events = fixture.events(Input::Response { token: probe.expect("a probe"), response });
+        assert_eq!(fixture.state(id), Some(expected), "{id} at {incarnation}");
+        assert_eq!(events.contains(&Event::ReachabilityChanged(member)), expected == Alive);
+    }
+}
