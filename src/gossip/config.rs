@@ -60,8 +60,6 @@ impl Default for SwimConfig {
 pub struct Limits {
     /// Maximum number of members. Further ones are rejected and counted.
     pub members_max: usize,
-    /// Maximum number of properties per member.
-    pub properties_max: usize,
     /// Maximum size of a member's properties in bytes, names included.
     pub property_bytes_max: usize,
     /// Maximum number of updates per datagram or synchronisation. The rest are dropped and counted.
@@ -77,7 +75,6 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             members_max: 1_024,
-            properties_max: 64,
             property_bytes_max: 64 << 10,
             updates_max: 4_096,
             relays_max: 64,

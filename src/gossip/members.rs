@@ -177,7 +177,7 @@ impl Members {
 
     fn fits(&self, properties: &Properties) -> bool {
         let bytes: usize = properties.iter().map(|(name, value)| name.len() + value.len()).sum();
-        properties.len() <= self.limits.properties_max && bytes <= self.limits.property_bytes_max
+        bytes <= self.limits.property_bytes_max
     }
 
     fn apply_unknown(

@@ -1,5 +1,6 @@
 //! Tests of individual protocol rules. Whole clusters are simulated in `tests/simulation`.
 
+mod properties;
 mod recovery;
 
 use std::collections::VecDeque;

@@ -11,10 +11,13 @@ use crate::error::DecodeError;
 use crate::kryo::{Collection, Reader, class};
 use beegate_model::{MemberId, MemberState, Millis};
 
-/// Field names by class, as the payload itself lists them.
+/// The state of decoding one payload.
 #[derive(Default)]
 pub(super) struct Decoder {
+    /// Field names by class, as the payload itself lists them.
     described: Vec<(u32, Vec<String>)>,
+    /// The number of properties of all members so far.
+    properties: u32,
 }
 
 pub(super) fn pair(payload: &[u8]) -> Result<(Member, Member), DecodeError> {
@@ -163,7 +166,7 @@ impl Decoder {
                 fields.id = fields.id.take().or(id);
             }
             "incarnationNumber" => fields.incarnation = reader.zigzag64("an incarnation")?,
-            "properties" => fields.properties = read_properties(reader)?,
+            "properties" => fields.properties = read_properties(reader, &mut self.properties)?,
             "state" => fields.state = read_state(reader)?,
             "timestamp" => fields.timestamp = reader.zigzag64("a timestamp")?,
             "version" => fields.version = self.version(reader, &mut fields.original)?,
@@ -237,15 +240,16 @@ fn read_state(reader: &mut Reader<'_>) -> Result<Option<MemberState>, DecodeErro
     })
 }
 
-fn read_properties(reader: &mut Reader<'_>) -> Result<Properties, DecodeError> {
+fn read_properties(reader: &mut Reader<'_>, total: &mut u32) -> Result<Properties, DecodeError> {
     match reader.class()? {
         None => return Ok(Properties::new()),
         Some(class::PROPERTIES) => {}
         Some(_) => return Err(reader.invalid("properties of another class")),
     }
     let count = reader.varint("a property count")?.saturating_sub(1);
-    if count > PROPERTIES_MAX {
-        return Err(reader.invalid("a member with too many properties"));
+    *total = total.saturating_add(count);
+    if *total > PROPERTIES_MAX {
+        return Err(reader.invalid("a payload with too many properties"));
     }
     let mut properties = Properties::new();
     for _ in 0..count {

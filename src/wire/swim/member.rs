@@ -10,8 +10,8 @@ use beegate_model::{MemberId, MemberState, Millis};
 
 /// Maximum number of members in a received list.
 pub const MEMBERS_MAX: u32 = 4096;
-/// Maximum number of properties of a received member; Zeebe uses two.
-pub const PROPERTIES_MAX: u32 = 64;
+/// Maximum number of properties in a whole payload. Tiny ones take far more memory than bytes.
+pub const PROPERTIES_MAX: u32 = 1 << 18;
 
 /// A member's properties by name. Sorted, so that equal maps have equal encodings.
 pub type Properties = BTreeMap<String, String>;
