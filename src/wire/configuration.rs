@@ -255,11 +255,4 @@ impl ClusterTopology {
     pub fn member_ids(&self) -> Vec<MemberId> {
         self.members.keys().map(|id| MemberId::new(id.as_str())).collect()
     }
-
-    /// The member that handles management requests: the lexicographically smallest id, or `"0"` if
-    /// there are no members (cluster-protocol §5.4).
-    #[must_use]
-    pub fn coordinator(&self) -> MemberId {
-        MemberId::new(self.members.keys().next().map_or("0", String::as_str))
-    }
 }

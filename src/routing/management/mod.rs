@@ -44,7 +44,7 @@ pub fn targets(
 ) -> Result<Vec<Target>, ManagementError> {
     match operation {
         ManagementOperation::Configuration(request) => {
-            Ok(vec![Target::Coordinator(coordinator(request, &view.configured_members))])
+            Ok(vec![Target::Coordinator(coordinator(request, view))])
         }
         ManagementOperation::Exporting(_) => {
             let partitions = all_partitions(view)?;
@@ -72,9 +72,7 @@ pub fn targets(
 /// The coordinator, if exporting is part of the cluster configuration: all brokers run 8.10 or later.
 #[must_use]
 pub fn exporting_coordinator(view: &ClusterView) -> Option<Target> {
-    let oldest = view.brokers.iter().map(BrokerView::release).min()?;
-    let coordinator = coordinator(&ConfigurationRequest::Query, &view.configured_members);
-    (oldest >= Release::V8_10).then_some(Target::Coordinator(coordinator))
+    all_run_8_10(view).then(|| Target::Coordinator(coordinator(&ConfigurationRequest::Query, view)))
 }
 
 /// Returns the current location of a target.
@@ -189,17 +187,34 @@ fn flow_control(responses: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
     ManagementOutcome::FlowControl(limits.collect::<BTreeMap<_, _>>())
 }
 
-/// The coordinator for this change: the member with the lexicographically smallest id. For a forced
-/// removal, only the remaining members count.
-fn coordinator(request: &ConfigurationRequest, members: &[MemberId]) -> MemberId {
-    let first = match request {
-        ConfigurationRequest::ForceScaleDown { brokers, .. } => brokers.iter().min(),
+/// The coordinator for this change: the member with the smallest id. For a forced removal, only the
+/// remaining members count.
+fn coordinator(request: &ConfigurationRequest, view: &ClusterView) -> MemberId {
+    let members = view.configured_members.iter();
+    let remaining: Vec<_> = match request {
+        ConfigurationRequest::ForceScaleDown { brokers, .. } => brokers.iter().collect(),
         ConfigurationRequest::ForceRemoveBrokers { brokers, .. } => {
-            members.iter().filter(|member| !brokers.contains(member)).min()
+            members.filter(|member| !brokers.contains(member)).collect()
         }
-        _ => members.iter().min(),
+        _ => members.collect(),
+    };
+    let first = if all_run_8_10(view) {
+        remaining.into_iter().min_by_key(|id| node_and_zone(id))
+    } else {
+        remaining.into_iter().min()
     };
     first.cloned().unwrap_or_else(|| MemberId::new(FIRST_BROKER))
+}
+
+/// The order of ids from 8.10 on. Earlier releases compare them as text.
+fn node_and_zone(id: &MemberId) -> (u32, &str) {
+    let (zone, node) = id.as_str().rsplit_once('_').unwrap_or(("", id.as_str()));
+    (node.parse().unwrap_or(u32::MAX), zone)
+}
+
+/// Whether brokers are known, and none is older than 8.10.
+fn all_run_8_10(view: &ClusterView) -> bool {
+    view.brokers.iter().map(BrokerView::release).min() >= Some(Release::V8_10)
 }
 
 /// The known partitions, sorted by id.

@@ -113,6 +113,23 @@ fn the_coordinator_is_the_lexicographically_first_remaining_member() {
     assert_eq!(coordinator(remove, &["0", "1", "2"]), at("2"));
 }
 
+/// The order is that of Camunda's `MemberId.ID_COMPARATOR`.
+#[test]
+fn from_8_10_on_the_coordinator_has_the_lowest_node_and_then_zone() {
+    for (version, members, expected) in [
+        ("8.9.0", ["10", "2"], "10"),
+        ("8.10.0", ["10", "2"], "2"),
+        ("8.10.0", ["1", "east_0"], "east_0"),
+        ("8.10.0", ["east_0", "0"], "0"),
+        ("8.10.0", ["us-east-2_0", "us-east_0"], "us-east_0"),
+    ] {
+        let mut view = harness::views::led_by(&[Some(0)]);
+        view.brokers[0].version = version.into();
+        view.configured_members = ids(&members);
+        assert_eq!(coordinator(&ConfigurationRequest::Query, &view).as_str(), expected);
+    }
+}
+
 #[test]
 fn a_coordinator_is_found_as_a_member_and_partitions_at_command_addresses() {
     let mut view = view();

@@ -172,7 +172,7 @@ fn configuration_of_one_broker() {
     assert_eq!(fresh.cluster_size(), 1);
     assert_eq!((fresh.partitions_count(), fresh.replication_factor()), (3, 1));
     assert_eq!((&fresh.routing_state, fresh.correlation_partitions()), (&None, None));
-    assert_eq!(fresh.coordinator().as_str(), "0");
+    assert_eq!(fresh.member_ids()[0].as_str(), "0");
 }
 
 #[test]
