@@ -125,5 +125,7 @@ metadata:
   labels: {app.kubernetes.io/name: beegate}
 spec:
   minAvailable: 1
+  # Pods that have never joined a cluster must not block the drain of a node. Needs Kubernetes 1.27.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: beegate}

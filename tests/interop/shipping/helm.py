@@ -97,6 +97,10 @@ def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
     kinds = sorted(one["kind"] for one in decode(render(EVERYTHING)) or [])
     expected = "ConfigMap Deployment Ingress Ingress NetworkPolicy Pod PodDisruptionBudget Service Service"
     report(kinds == expected.split(), "it renders every object, and no Secret if one is named", str(kinds))
+    for version, is_supported in [("1.26.0", False), ("1.27.3-eks-1", True)]:
+        done = helm("template", {}, "beegate", f"--kube-version={version}")
+        is_right = done.returncode == 0 and ("unhealthyPodEvictionPolicy: AlwaysAllow" in done.stdout) == is_supported
+        report(is_right, f"its disruption budget suits Kubernetes {version}", done.stdout + done.stderr)
     monitored = render({"serviceMonitor": {"enabled": True}})
     report("kind: ServiceMonitor" in monitored and "kind: ServiceMonitor" not in render({}), "it has a ServiceMonitor")
     region = {"ipBlock": {"cidr": "10.202.0.0/16"}}
