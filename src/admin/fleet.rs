@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::responses::{json as json_response, problem};
 use beegate_actors::gateway::Gateway;
 use beegate_api::fleet::{Fleet, FleetQuery};
-use beegate_fleet::FleetMember;
+use beegate_fleet::{FleetMember, VanishedGateway};
 
 /// The client name that the mapping at `/fleet` is computed for.
 const OPERATOR: &str = "operator";
@@ -48,6 +48,10 @@ pub(super) fn status(gateway: &Gateway, fleet: &Fleet) -> Value {
             "load": announcement.load,
         })
     };
+    let vanished = |VanishedGateway { member_id, grpc, since }: &VanishedGateway| {
+        let age = now - *since;
+        json!({ "member_id": member_id, "grpc": grpc, "age_ms": age.0 })
+    };
     let mapping =
         fleet.respond(&FleetQuery { client: OPERATOR.to_owned(), ..FleetQuery::default() });
     json!({
@@ -59,6 +63,7 @@ pub(super) fn status(gateway: &Gateway, fleet: &Fleet) -> Value {
         "ignored": view.ignored,
         "strangers": view.unauthenticated,
         "members": view.members.iter().map(member).collect::<Vec<_>>(),
+        "vanished": view.vanished.iter().map(vanished).collect::<Vec<_>>(),
         "mapping": mapping.mapping,
     })
 }

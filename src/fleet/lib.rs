@@ -21,6 +21,8 @@ mod ownership;
 mod pace;
 mod seal;
 mod shedding;
+#[cfg(test)]
+mod tests;
 mod view;
 
 pub use announcement::{Announcement, AnnouncementError, Limit, Load, PROPERTY, is_listener};
@@ -29,4 +31,7 @@ pub use ownership::owners;
 pub use pace::Pace;
 pub use seal::{SEAL, SealError, Secret};
 pub use shedding::Shedding;
-pub use view::{Fleet, FleetMember, FleetView, Ignored, Peer, UnauthenticatedPeer, seal_context};
+pub use view::{
+    Fleet, FleetMember, FleetView, Ignored, Peer, UnauthenticatedPeer, VanishedGateway,
+    seal_context,
+};

@@ -1,7 +1,7 @@
 //! The fleet's membership, derived from gossip.
 //!
-//! Invariant: the view depends only on the members' current properties and on when each value was
-//! first seen.
+//! Invariant: apart from the vanished gateways, the view depends only on the members' current
+//! properties and on when each value was first seen.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use beegate_model::{MemberId, MemberState, Millis};
 
 /// Maximum number of gateways in a fleet; further ones are ignored.
 const MEMBERS_MAX: usize = 256;
+/// Gossip forgets a failed gateway within seconds, and the fleet would then look healthy.
+const REMEMBERED_FOR: Millis = Millis(300_000);
 
 /// Any member of the gossip cluster, whether a gateway or a broker.
 #[derive(Clone, Debug)]
@@ -126,6 +128,17 @@ pub struct UnauthenticatedPeer {
     pub reason: String,
 }
 
+/// A gateway that stopped responding without having announced its shutdown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VanishedGateway {
+    /// Its name in the fleet.
+    pub member_id: String,
+    /// The gRPC address that it advertised.
+    pub grpc: String,
+    /// When gossip gave it up.
+    pub since: Millis,
+}
+
 /// A snapshot of the fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FleetView {
@@ -141,6 +154,8 @@ pub struct FleetView {
     pub ignored: Ignored,
     /// Peers that failed authentication. They are never recommended to clients.
     pub unauthenticated: Vec<UnauthenticatedPeer>,
+    /// The gateways that failed in the last five minutes, and have not returned.
+    pub vanished: Vec<VanishedGateway>,
 }
 
 impl FleetView {
@@ -267,7 +282,7 @@ impl Fleet {
             }
             self.known.insert(peer.id.clone(), known);
         }
-        self.replace(members.into_values().collect(), ignored, unauthenticated)
+        self.replace(now, members.into_values().collect(), ignored, unauthenticated)
     }
 
     fn admit(&self, peer: &Peer<'_>, known: &Known, now: Millis) -> Result<FleetMember, Excluded> {
@@ -293,11 +308,13 @@ impl Fleet {
 
     fn replace(
         &mut self,
+        now: Millis,
         members: Vec<FleetMember>,
         ignored: Ignored,
         unauthenticated: Vec<UnauthenticatedPeer>,
     ) -> bool {
         let old = &self.view;
+        let vanished = vanished(old, &members, now);
         // The local gateway's `updated_at` always advances, which is not a change.
         let same = |(one, two): (&FleetMember, &FleetMember)| {
             one.shape() == two.shape()
@@ -307,7 +324,11 @@ impl Fleet {
         let alike = |same: &dyn Fn((&FleetMember, &FleetMember)) -> bool| {
             old.members.len() == members.len() && old.members.iter().zip(&members).all(same)
         };
-        if alike(&same) && old.ignored == ignored && old.unauthenticated == unauthenticated {
+        if alike(&same)
+            && old.ignored == ignored
+            && old.unauthenticated == unauthenticated
+            && old.vanished == vanished
+        {
             return false;
         }
         let shape_changed = !alike(&|(one, two)| one.shape() == two.shape());
@@ -318,6 +339,7 @@ impl Fleet {
             members,
             ignored,
             unauthenticated,
+            vanished,
         });
         true
     }
@@ -334,6 +356,23 @@ impl UnauthenticatedPeer {
         };
         Self { member_id, gossip_id: id.clone(), grpc, reason }
     }
+}
+
+/// The vanished gateways once `members` have replaced those of `old`, the latest first.
+fn vanished(old: &FleetView, members: &[FleetMember], now: Millis) -> Vec<VanishedGateway> {
+    let mut vanished = old.vanished.clone();
+    for FleetMember { announcement, suspect, .. } in &old.members {
+        // One that leaves in order is removed without a suspicion, unless that message is lost.
+        if *suspect && !announcement.draining {
+            let (member_id, grpc) = (announcement.member_id.clone(), announcement.grpc.clone());
+            vanished.insert(0, VanishedGateway { member_id, grpc, since: now });
+        }
+    }
+    let is_member = |name: &str| members.iter().any(|member| member.announcement.member_id == name);
+    vanished
+        .retain(|gateway| !is_member(&gateway.member_id) && now - gateway.since < REMEMBERED_FOR);
+    vanished.truncate(MEMBERS_MAX);
+    vanished
 }
 
 /// Adds a member. Of two with the same id the reachable one wins, then the authenticated one, then

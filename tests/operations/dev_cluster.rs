@@ -116,6 +116,17 @@ async fn a_killed_broker_is_missing_when_the_fault_returns() {
     }
 }
 
+#[tokio::test]
+async fn a_killed_gateway_is_a_notice_and_a_stopped_one_is_not() {
+    let dev = Dev::start(&["--gateways=3"]);
+    fault(&dev, "stop gateway 2");
+    fault(&dev, "kill gateway 1");
+    let command = format!("doctor --address {}", dev.address("admin"));
+    let doctor = || run(&mut dev.command(&command)).1;
+    eventually("the notice", || doctor().contains("NOTICE Gateway gateway-1 has vanished")).await;
+    assert!(!doctor().contains("gateway-2 has vanished"));
+}
+
 #[test]
 fn a_restarted_broker_is_listed_when_the_fault_returns_even_if_it_leads_nothing() {
     let [command, internal] = fixed_ports();

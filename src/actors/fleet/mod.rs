@@ -6,6 +6,7 @@
 //! [`beegate_fleet`].
 //!
 //! Invariant: the view is derived from the members' properties, so a restarted actor rebuilds it.
+//! It loses only the list of vanished gateways.
 
 mod board;
 mod handle;

@@ -4,6 +4,9 @@ import { $, code, link, num, rows, state, text } from './dom.js';
 import { NONE, count, span } from './format.js';
 import { show } from './gateway.js';
 
+export const VANISHED = state('bad', 'vanished');
+const NO_DETAILS = [NONE, NONE, NONE, num(NONE), num(NONE), num(NONE)];
+
 export function status(member) {
   if (member.suspect) return state('bad', 'unreachable');
   if (member.draining) return state('warn', 'draining');
@@ -35,26 +38,27 @@ function name({ member_id: id }) {
 function fleet(view) {
   if (!view) return;
   text($('fleet-note'), note(view));
-  rows(
-    $('fleet-rows'),
-    view.members.map((member) => ({
-      key: member.member_id,
-      cells: [
-        name(member),
-        status(member),
-        code(member.rack || NONE),
-        code(member.grpc),
-        code(member.rest || NONE),
-        member.version,
-        connections(member.load),
-        num(count(member.load.streams)),
-        num(count(member.load.polls)),
-        num(count(member.load.in_flight)),
-        num(member.own ? NONE : `${span(member.age_ms)} ago`),
-      ],
-    })),
-    'no gateway is serving yet',
-  );
+  const members = view.members.map((member) => ({
+    key: member.member_id,
+    cells: [
+      name(member),
+      status(member),
+      code(member.rack || NONE),
+      code(member.grpc),
+      code(member.rest || NONE),
+      member.version,
+      connections(member.load),
+      num(count(member.load.streams)),
+      num(count(member.load.polls)),
+      num(count(member.load.in_flight)),
+      num(member.own ? NONE : `${span(member.age_ms)} ago`),
+    ],
+  }));
+  const vanished = view.vanished.map(({ member_id: key, grpc, age_ms: age }) => ({
+    key,
+    cells: [code(key), VANISHED, NONE, code(grpc), ...NO_DETAILS, num(`${span(age)} ago`)],
+  }));
+  rows($('fleet-rows'), [...members, ...vanished], 'no gateway is serving yet');
   rows(
     $('mapping-rows'),
     view.mapping.map((one) => ({

@@ -2,7 +2,7 @@
 
 import { health, restarted } from './cluster.js';
 import { $, fill, make, text, tone } from './dom.js';
-import { connections, status, urls } from './fleet.js';
+import { VANISHED, connections, status, urls } from './fleet.js';
 import { count, span, sum } from './format.js';
 import { get, show } from './gateway.js';
 import { brokerLanes, clientLanes, counted, perSecond } from './map-lanes.js';
@@ -13,6 +13,7 @@ import { brokerLanes, clientLanes, counted, perSecond } from './map-lanes.js';
  *   messages_in: number, idle_ms: number, restarts: { panic: number, error: number }, last_panic: string | null,
  *   age_ms: number }} Actor
  * @typedef {{ member_id: string, own: boolean, load: { connections: number, rest_connections: number } }} Member
+ * @typedef {{ members: Member[], vanished: { member_id: string, age_ms: number }[] }} Fleet
  */
 
 /** With more brokers, each gets a single line, and those in trouble come first. */
@@ -117,19 +118,22 @@ function drawCurves() {
   });
 }
 
-/** @param {Member[]} members */
-function drawFleet(members) {
+/** @param {Fleet} fleet */
+function drawFleet({ members, vanished }) {
   const own = members.find((one) => one.own);
   text($('map-own'), own?.member_id ?? '');
   text($('map-load'), own ? `${connections(own.load)} connections` : '');
-  const others = members.filter((one) => !one.own).map((one) => ({ ...one, key: one.member_id }));
+  const others = members
+    .filter((one) => !one.own)
+    .map((one) => ({ key: one.member_id, shown: status(one), note: `${connections(one.load)} connections` }));
+  for (const one of vanished) others.push({ key: one.member_id, shown: VANISHED, note: `${span(one.age_ms)} ago` });
   const newGateway = () => make('li', { class: 'node' }, make('a'), make('span'), make('small'));
-  keyed($('map-fleet'), others, newGateway, (element, member) => {
-    const [[name, state, load], shown] = [element.children, status(member)];
-    text(name, member.key);
-    if (urls.has(member.key)) name.href = urls.get(member.key);
+  keyed($('map-fleet'), others, newGateway, (element, { key, shown, note }) => {
+    const [name, state, detail] = element.children;
+    text(name, key);
+    if (urls.has(key)) name.href = urls.get(key);
     tone(state, shown.tone, shown.text);
-    text(load, `${connections(member.load)} connections`);
+    text(detail, note);
     element.dataset.tone = shown.tone;
   });
 }
@@ -177,7 +181,7 @@ function facts(group) {
  * @param {import('./map-lanes.js').Cluster} cluster
  * @param {import('./map-lanes.js').Partition[]} partitions
  * @param {{ total: number, sessions: import('./map-lanes.js').Session[] }} clients
- * @param {{ members: Member[] }} fleet
+ * @param {Fleet} fleet
  * @param {Actor[]} all
  */
 function draw(cluster, partitions, clients, fleet, all) {
@@ -189,7 +193,7 @@ function draw(cluster, partitions, clients, fleet, all) {
     brokers.sort((a, b) => Number(!a.tone) - Number(!b.tone));
   drawLanes('map-clients', clientLanes(clients.sessions));
   drawLanes('map-brokers', brokers);
-  drawFleet(fleet.members);
+  drawFleet(fleet);
   drawCrashes(all);
   for (const button of buttonsIn('map-hub')) button.dataset.tone = actorTone(button.dataset.key);
   const listed = clients.sessions.length;

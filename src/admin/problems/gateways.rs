@@ -6,7 +6,7 @@ use super::calls::{PROVIDER_DOWN, REST_API_DOWN};
 use super::facts::{Facts, Finding, list};
 use super::kinds::Kind;
 use beegate_actors::gateway::MemberOutcome;
-use beegate_fleet::UnauthenticatedPeer;
+use beegate_fleet::{UnauthenticatedPeer, VanishedGateway};
 use beegate_model::{ActorSnapshot, ActorState, Millis};
 use beegate_request_log::iso_time;
 
@@ -52,6 +52,7 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     found.extend(facts.actors.iter().filter_map(stuck));
     found.extend(restarted(&facts.actors));
     found.extend(facts.gateways.iter().filter_map(unreachable));
+    found.extend(facts.fleet.vanished.iter().map(vanished));
     found.extend(skew(&facts.gateways));
     found.extend(facts.fleet.unauthenticated.iter().map(unauthenticated));
     let announcements = facts.fleet.members.iter().map(|member| &member.announcement);
@@ -101,6 +102,12 @@ fn restarted(actors: &[ActorSnapshot]) -> impl Iterator<Item = Finding> {
 fn unreachable(MemberOutcome { member_id, error, .. }: &MemberOutcome) -> Option<Finding> {
     let summary = format!("No report from gateway {member_id}");
     Some(Finding::new(Kind::GatewayUnreachable, member_id, summary, error.clone()?))
+}
+
+fn vanished(VanishedGateway { member_id, grpc, .. }: &VanishedGateway) -> Finding {
+    let summary = format!("Gateway {member_id} has vanished");
+    let evidence = format!("It served {grpc}, and stopped responding without a shutdown.");
+    Finding::new(Kind::GatewayVanished, member_id, summary, evidence)
 }
 
 /// One finding for the fleet, because no gateway can tell whose clock is right.

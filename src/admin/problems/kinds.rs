@@ -98,6 +98,8 @@ kinds! {
         "Check [workers.backlog], and the cluster's secondary storage.";
     GatewayUnreachable "gateway_unreachable", Warning after 0 s:
         "Check its process, its fleet.secret, and the network to its cluster port.";
+    GatewayVanished "gateway_vanished", Notice after 0 s:
+        "Find out whether it crashed, was killed or lost its network. This notice ends after five minutes.";
     ClockSkew "clock_skew", Notice after 0 s:
         "Synchronize the clocks of the gateways' machines.";
     VersionsDiffer "versions_differ", Notice after 30 s:

@@ -13,7 +13,7 @@ use super::tracker::{Tracker, truncated};
 use crate::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
-use beegate_fleet::{Announcement, FleetMember};
+use beegate_fleet::{Announcement, FleetMember, VanishedGateway};
 use beegate_model::{
     ActorSnapshot, ActorState, BrokerId, ClusterView, ErrorCode, Frontend, MemberId, MemberState,
     MemberView, Millis, PartitionHealth, Significance,
@@ -327,6 +327,11 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("backlog_not_counted", "401", |stage| stage.facts.backlog_error = Some("401".into())),
     ("gateway_unreachable", "gateway b", |stage| {
         stage.facts.gateways[1].error = Some("no response".into());
+    }),
+    ("gateway_vanished", "Gateway c", |stage| {
+        let gateway =
+            VanishedGateway { member_id: "c".into(), grpc: "c:1".into(), since: Millis(0) };
+        Arc::make_mut(&mut stage.facts.fleet).vanished.push(gateway);
     }),
     ("clock_skew", "-30 s", |stage| stage.facts.gateways[1].clock_offset = Millis(-30_000)),
     ("versions_differ", "a runs 1.0, b runs 1.1", |stage| stage.upgrade()),

@@ -19,9 +19,10 @@ const BROKER_DEFAULTS: [(&str, &str); 2] =
 /// How long a gateway still lists a member that does not respond.
 pub(super) const FAILURE_TIMEOUT: &str = "cluster.membership.failure_timeout";
 /// The short intervals let the map and `beegate status` show a fault within seconds.
-const GATEWAY_DEFAULTS: [(&str, &str); 6] = [
+const GATEWAY_DEFAULTS: [(&str, &str); 7] = [
     PROBE_TIMEOUT,
     ("cluster.membership.probe_interval", "100ms"),
+    ("cluster.membership.broadcast_updates", "true"),
     (FAILURE_TIMEOUT, "1s"),
     ("fleet.cluster_id", "dev"),
     ("fleet.load_interval", "1s"),

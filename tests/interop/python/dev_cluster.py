@@ -38,8 +38,6 @@ def publish(rest: str, agent: str, stop: threading.Event) -> None:
 def busy_cluster(*agents: str) -> Iterator[Cluster]:
     """Runs the cluster until the block ends, with a client for each user agent."""
     command = [os.environ["BEEGATE_BINARY"], "dev", "--ephemeral", "--brokers=3", "--gateways=2"]
-    # A dead gateway is a problem only until it is dropped, and the tour needs the time to look at that.
-    command.append("--set=cluster.membership.failure_timeout=10s")
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={}) as dev:
         assert dev.stdout
         addresses, stop = json.loads(dev.stdout.readline()), threading.Event()

@@ -109,12 +109,15 @@ def faults(page: Page, cluster: Cluster) -> None:
     cluster.fault("freeze broker 2")
     lane(page, 2, "bad")
     cluster.fault("kill gateway 1")
-    eventually("a dead gateway does not serve", lambda: "serving" not in page.text("map-fleet"), TIMEOUT)
+    for id in ("map-fleet", "fleet-rows"):
+        shows(page, id, r"gateway-1\s*vanished")
+    shows(page, "problems", "Gateway gateway-1 has vanished")
     fits(page)
     for member in ("broker 2", "gateway 1"):
         cluster.fault(f"start {member}")
     lane(page, 2, "(busy|warn)")
     shows(page, "map-fleet", r"gateway-1\s+serving")
+    check("vanished" not in page.text("map-fleet"), "a gateway that has returned is listed once")
 
 
 def large(page: Page) -> None:
