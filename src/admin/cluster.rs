@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use beegate_model::{BrokerView, ClusterView, MemberView, Millis, PartitionView};
+use beegate_model::{BrokerId, BrokerView, ClusterView, MemberView, Millis, PartitionView};
 
 /// The cluster view, with ages instead of timestamps.
 #[derive(Debug, Serialize)]
@@ -14,6 +14,7 @@ pub(super) struct Cluster<'a> {
     replication_factor: i32,
     members: Vec<Member<'a>>,
     brokers: &'a [BrokerView],
+    missing_brokers: Vec<String>,
     partitions: Vec<Partition<'a>>,
 }
 
@@ -37,6 +38,28 @@ fn age(now: Millis, then: Millis) -> i64 {
     (now - then).0.max(0)
 }
 
+/// A broker's id in gossip, which includes its zone.
+pub(crate) fn broker_name(view: &ClusterView, broker: &BrokerView) -> String {
+    let mut members = view.members.iter();
+    let member = members.find(|it| it.id.is_of_broker() && it.address == broker.internal_address);
+    member.map_or_else(|| broker.id.to_string(), |member| member.id.to_string())
+}
+
+/// The names of the brokers that belong to the cluster, but are not in gossip.
+pub(crate) fn missing_brokers(view: &ClusterView) -> Vec<String> {
+    if view.brokers.len() >= usize::try_from(view.cluster_size).unwrap_or(0) {
+        return Vec::new();
+    }
+    if view.configured_members.is_empty() {
+        // Without a configuration, brokers are numbered from 0.
+        let ids = (0..view.cluster_size.min(BrokerId::NODES)).map(BrokerId);
+        return ids.filter(|id| view.broker(*id).is_none()).map(|id| id.to_string()).collect();
+    }
+    let known: Vec<_> = view.brokers.iter().map(|broker| broker_name(view, broker)).collect();
+    let configured = view.configured_members.iter().map(ToString::to_string);
+    configured.filter(|name| !known.contains(name)).collect()
+}
+
 impl<'a> Cluster<'a> {
     /// The view as of `now`.
     pub(super) fn new(view: &'a ClusterView, now: Millis) -> Self {
@@ -57,6 +80,7 @@ impl<'a> Cluster<'a> {
             replication_factor: view.replication_factor,
             members: view.members.iter().map(member).collect(),
             brokers: &view.brokers,
+            missing_brokers: missing_brokers(view),
             partitions: view.partitions.iter().map(partition).collect(),
         }
     }
@@ -66,6 +90,27 @@ impl<'a> Cluster<'a> {
 mod tests {
     use super::*;
     use beegate_model::{MemberId, MemberState};
+
+    #[test]
+    fn missing_brokers_have_the_names_of_the_configuration() {
+        let mut view = ClusterView { cluster_size: 2, ..harness::views::led_by(&[Some(0)]) };
+        assert_eq!(missing_brokers(&view), ["1"]);
+        view.configured_members = ["0", "7"].map(MemberId::new).into();
+        assert_eq!(missing_brokers(&view), ["7"]);
+        view.configured_members = ["east_0", "west_0"].map(MemberId::new).into();
+        view.members = vec![MemberView {
+            id: MemberId::new("west_0"),
+            address: view.brokers[0].internal_address.clone(),
+            state: MemberState::Alive,
+            incarnation: 1,
+            version: None,
+            is_broker: true,
+            last_seen: Millis(0),
+        }];
+        assert_eq!(missing_brokers(&view), ["east_0"]);
+        view.cluster_size = 1;
+        assert!(missing_brokers(&view).is_empty(), "it has left the cluster");
+    }
 
     #[test]
     fn facts_carry_their_age_and_source() {

@@ -106,7 +106,7 @@ async fn a_killed_broker_is_missing_when_the_fault_returns() {
         fault(&dev, "kill broker 1");
         assert_has(&run(&mut dev.command("status")).1, "2 of 3 brokers");
         let doctor = format!("doctor --address {}", dev.address("admin"));
-        assert_has(&run(&mut dev.command(&doctor)).1, "2 of 3 brokers are up");
+        assert_has(&run(&mut dev.command(&doctor)).1, "2 of 3 brokers are up. Missing: broker 1.");
         if failover.ends_with("false") {
             let is_critical = || run(&mut dev.command(&doctor)).1.contains("[no_leader]");
             eventually("its partition has no leader", is_critical).await;

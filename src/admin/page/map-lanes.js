@@ -9,10 +9,12 @@ import { count, span, sum } from './format.js';
  *   open_polls: number, open_streams: number, peer: string | null }} Session
  * @typedef {{ id: number, leader: number | null, health?: string, requests: number, latency_ms?: number,
  *   connection?: { state: string } }} Partition
- * @typedef {{ cluster_size: number, brokers: { id: number, internal_address: string }[],
+ * @typedef {{ missing_brokers: string[], brokers: { id: number, internal_address: string }[],
  *   members: { address: string, state: string }[] }} Cluster
  */
 
+/** Puts 2 before 10. */
+export const NATURAL = new Intl.Collator('en', { numeric: true });
 const CLIENT_LANES = 5;
 const SESSION_CHIPS = 4;
 /** A broker is marked as slow above this latency, or above a fifth of it and five times the median. */
@@ -97,12 +99,14 @@ function named(partitions) {
 /**
  * The state of each broker in gossip, including the brokers that are missing there.
  * @param {Cluster} cluster
+ * @returns {[number | string, string | undefined][]}
  */
-function brokerStates({ brokers, members, cluster_size: size }) {
+export function brokerStates({ brokers, members, missing_brokers: missing }) {
   const alive = new Set(members.filter((one) => one.state === 'Alive').map((one) => one.address));
+  /** @type {Map<number | string, string | undefined>} */
   const states = new Map(brokers.map((one) => [one.id, alive.has(one.internal_address) ? undefined : 'unreachable']));
-  for (let id = 0; states.size < size; id += 1) if (!states.has(id)) states.set(id, 'missing');
-  return [...states].sort(([a], [b]) => a - b);
+  for (const name of missing) states.set(name, 'missing');
+  return [...states].sort(([a], [b]) => NATURAL.compare(String(a), String(b)));
 }
 
 /**
@@ -117,11 +121,10 @@ export function brokerLanes(cluster, partitions) {
   const latencies = (all) => all.filter((one) => rates.get(one.id) > 0).map((one) => one.latency_ms ?? 0);
   const sorted = latencies(partitions).sort((a, b) => a - b);
   const slow = Math.min(SLOW_MS, Math.max(SLOW_MS / 5, 5 * (sorted[(sorted.length - 1) >> 1] ?? 0)));
-  const byLeader = Map.groupBy(partitions, (one) => one.leader);
   const states = brokerStates(cluster);
-  if (byLeader.has(null)) states.push([null, undefined]);
+  if (partitions.some((one) => one.leader === null)) states.push([null, undefined]);
   return states.map(([id, absence]) => {
-    const led = byLeader.get(id) ?? [];
+    const led = partitions.filter((one) => one.leader === id);
     const [rate, latency] = [sum(led, (one) => rates.get(one.id)), Math.max(0, ...latencies(led))];
     const problem = led.map(fault).find(Boolean) ?? absence;
     const figures = [perSecond(rate), latency > 0 && span(latency), latency > slow && 'slow'];

@@ -2,6 +2,7 @@
 
 use super::facts::{Cluster, Facts, Finding, list, qualified};
 use super::kinds::Kind;
+use crate::cluster::{broker_name, missing_brokers};
 use beegate_model::{BrokerView, MemberState, Millis, PartitionHealth, Release};
 
 pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
@@ -29,13 +30,19 @@ fn topology(Cluster { physical_tenant, view, .. }: &Cluster, found: &mut Vec<Fin
     };
     let suspects = view.members.iter().filter(|member| member.state != MemberState::Alive);
     let suspects: Vec<_> = suspects.map(|member| &member.address).collect();
-    let alive = view.brokers.iter().filter(|broker| !suspects.contains(&&broker.internal_address));
-    let (up, size) = (alive.clone().count(), usize::try_from(view.cluster_size).unwrap_or(0));
-    let ids = list(alive.map(|broker| format!("broker {}", broker.id)));
-    let evidence = match up {
+    let (silent, alive): (Vec<_>, Vec<_>) =
+        view.brokers.iter().partition(|broker| suspects.contains(&&broker.internal_address));
+    let (up, size) = (alive.len(), usize::try_from(view.cluster_size).unwrap_or(0));
+    let mut missing = missing_brokers(view);
+    missing.extend(silent.iter().map(|broker| broker_name(view, broker)));
+    let mut evidence = match up {
         0 => "No broker responds.".to_owned(),
-        _ => format!("{up} of {size} brokers are up: {ids}."),
+        _ => format!("{up} of {size} brokers are up."),
     };
+    if !missing.is_empty() {
+        let names = list(missing.iter().map(|name| format!("broker {name}")));
+        evidence += &format!(" Missing: {names}.");
+    }
     // A gateway that started during the outage has no entry for such a partition.
     let active = (0..view.active_partition_count()).filter_map(|n| view.nth_active_partition(n));
     let leaderless = list(active.filter(|partition| view.announced_leader(*partition).is_none()));
@@ -43,7 +50,11 @@ fn topology(Cluster { physical_tenant, view, .. }: &Cluster, found: &mut Vec<Fin
         add(Kind::NoLeader, &format!("No leader for partition {leaderless}"), evidence.clone());
     }
     if up < size {
-        add(Kind::BrokersMissing, "Brokers are missing", evidence);
+        let summary = match missing.as_slice() {
+            [name] => &format!("Broker {name} is missing"),
+            _ => "Brokers are missing",
+        };
+        add(Kind::BrokersMissing, summary, evidence);
     }
     if let Some(BrokerView { id, version, .. }) = view.newer_broker() {
         let known = Release::SUPPORTED;

@@ -142,6 +142,18 @@ impl Stage<'_> {
         self.fail(GatewayError::NoTopology);
     }
 
+    fn suspect_broker(&mut self) {
+        self.view().members.push(MemberView {
+            id: MemberId("0".into()),
+            address: "broker-0:26502".into(),
+            state: MemberState::Suspect,
+            incarnation: 1,
+            version: None,
+            is_broker: true,
+            last_seen: Millis(0),
+        });
+    }
+
     fn lose_brokers(&mut self) {
         (self.view().brokers, self.view().partitions) = (vec![], vec![]);
         self.fail(GatewayError::NoTopology);
@@ -245,7 +257,8 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("no_broker", "every command fails", |stage| stage.lose_brokers()),
     ("broker_unresponsive", "broker-0:26501 is silent", |stage| stage.freeze_broker()),
     ("no_leader", "partition 2, 3", |stage| stage.view().partitions_count = 3),
-    ("brokers_missing", "1 of 3", |stage| stage.view().cluster_size = 3),
+    ("brokers_missing", "Missing: broker 1, broker 2.", |stage| stage.view().cluster_size = 3),
+    ("brokers_missing", "Broker 0 is missing", |stage| stage.suspect_broker()),
     ("partition_unhealthy", "partition 1", |stage| {
         stage.view().brokers[0].replicas[0].health = PartitionHealth::Dead;
     }),
@@ -463,17 +476,7 @@ fn without_harm_there_is_only_a_notice() {
             stage.facts.calls_in_minute = 3_000;
         }),
         ("backlog_overtaken", 900, |stage| stage.backlog(State::Busy, 500)),
-        ("brokers_missing", 10, |stage| {
-            stage.view().members.push(MemberView {
-                id: MemberId("0".into()),
-                address: "broker-0:26502".into(),
-                state: MemberState::Suspect,
-                incarnation: 1,
-                version: None,
-                is_broker: true,
-                last_seen: Millis(0),
-            });
-        }),
+        ("brokers_missing", 10, |stage| stage.suspect_broker()),
         ("brokers_missing", 240, |stage| stage.view().cluster_size = 2),
         ("gateway_unreachable", 5, |stage| stage.facts.gateways[1].error = Some("left".into())),
         ("jobs_failing", 900, |stage| stage.worker().last_minute.failed = 6_000),

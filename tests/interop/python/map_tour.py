@@ -20,7 +20,7 @@ ENLARGE = """
 const send = fetch;
 const times = (length, make) => Array.from({ length }, (_, index) => make(index));
 const changes = {
-  '/cluster': (view) => ({ ...view, cluster_size: 30,
+  '/cluster': (view) => ({ ...view, cluster_size: 30, missing_brokers: [],
     brokers: times(30, (id) => ({ ...view.brokers[0], id, internal_address: `broker-${id}:26502` })),
     members: times(30, (id) => ({ ...view.members[0], id: `${id}`, state: 'Alive', address: `broker-${id}:26502` })) }),
   '/partitions': ([first]) => times(150, (index) => ({ ...first, id: index + 1, leader: index % 30,
@@ -106,6 +106,11 @@ def faults(page: Page, cluster: Cluster) -> None:
     shows(page, "map-brokers", "partitions (1, 2|2, 3)")
     focused = page.browser.run("return document.activeElement.dataset.key")
     check(focused == "leader-connection 2", "the focus follows the partition", focused)
+    shows(page, "problem-line", "Broker 1 is missing")
+    page.tab("Cluster")
+    shows(page, "cluster", r"Broker 0\s+up.*\sBroker 1\s+missing.*\sBroker 2\s+up")
+    page.shoot("cluster")
+    page.tab("Map")
     cluster.fault("freeze broker 2")
     lane(page, 2, "bad")
     cluster.fault("kill gateway 1")
