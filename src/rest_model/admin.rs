@@ -23,6 +23,22 @@ pub struct JobType {
     pub rules: Vec<RuleReport>,
 }
 
+impl JobType {
+    /// Whether workers ask for this type in vain, while `other` has jobs and a similar name.
+    pub fn may_misspell(&self, other: &Self) -> bool {
+        let name = std::iter::once(self.report.name.job_type.as_str());
+        !self.report.workers.is_empty()
+            && !self.has_had_jobs()
+            && other.has_had_jobs()
+            && beegate_model::text::similar(&other.report.name.job_type, name).is_some()
+    }
+
+    fn has_had_jobs(&self) -> bool {
+        let Self { report, backlog, .. } = self;
+        report.announced_ms_ago.is_some() || report.jobs.activated > 0 || backlog.open > Some(0)
+    }
+}
+
 /// The state of a job type. `docs/concepts/workers.md` explains them to operators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 
 use super::facts::{Cluster, Facts, list};
 use super::kinds::{Definition, Kind};
-use super::observers;
 use super::probe::Probe;
 use super::tracker::{Tracker, is_same, merge, truncated};
+use super::{jobs, observers};
 use crate::backlog::Backlog;
 use crate::history::History;
 use crate::leaders;
@@ -108,8 +108,8 @@ impl Diagnosis {
         whole_fleet: bool,
         selects: impl Fn(&str) -> bool,
     ) -> Problems {
-        let (mut all, mut members) = self.run(true).await;
-        all.retain(|problem| problem.job_type.as_deref().is_none_or(&selects));
+        let (mut all, Facts { gateways: mut members, job_types, .. }) = self.run(true).await;
+        all.retain(|problem| jobs::concerns(problem, &job_types, &selects));
         let mut problems = truncated(&all);
         let omitted = all.len() - problems.len();
         members.retain(|member| member.own || (whole_fleet && member.problems.is_some()));
@@ -122,7 +122,7 @@ impl Diagnosis {
         Problems { problems, gateways, omitted, without_job_counts: obstacle.map(str::to_owned) }
     }
 
-    async fn run(&self, counts_jobs: bool) -> (Vec<Problem>, Vec<MemberOutcome>) {
+    async fn run(&self, counts_jobs: bool) -> (Vec<Problem>, Facts) {
         let counted = if counts_jobs { self.gateway.physical_tenants() } else { Vec::new() };
         let ((report, members), ()) = tokio::join!(
             self.gateway.workers().report(true),
@@ -135,7 +135,7 @@ impl Diagnosis {
         if !self.components.is_dev {
             log_changes(&earlier, &published);
         }
-        (problems, facts.gateways)
+        (problems, facts)
     }
 
     fn facts(&self, report: Report, gateways: Vec<MemberOutcome>) -> Facts {

@@ -9,7 +9,7 @@ use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_model::text::similar;
 use beegate_rest_model::admin::{JobType, State};
-use beegate_rest_model::problems::Severity;
+use beegate_rest_model::problems::{Problem, Severity};
 use beegate_rest_model::workers::{JobTypeName, WorkerReport};
 
 /// Fewer waiting jobs than this are no backlog.
@@ -48,6 +48,25 @@ pub(super) fn find(facts: &Facts, marks: &mut Marks, found: &mut Vec<Finding>) {
         };
         found.extend(finding.or_else(|| paused(job_type)));
     }
+}
+
+/// Whether a problem concerns the selected job types. Jobs of another type do if they lack a worker,
+/// and a selected type may be a misspelling of theirs.
+pub(super) fn concerns(
+    problem: &Problem,
+    job_types: &[JobType],
+    selects: impl Fn(&str) -> bool,
+) -> bool {
+    let Some(name) = &problem.job_type else { return true };
+    if selects(name) {
+        return true;
+    }
+    if problem.kind != Kind::NoWorker.definition().name {
+        return false;
+    }
+    let selected = job_types.iter().filter(|it| selects(&it.report.name.job_type));
+    let mut unserved = job_types.iter().filter(|it| it.report.name.job_type == *name);
+    unserved.any(|meant| selected.clone().any(|asked| asked.may_misspell(meant)))
 }
 
 /// Whether the type's workers, or a gateway that may serve them, are refused.

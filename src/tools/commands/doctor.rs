@@ -71,7 +71,7 @@ pub(crate) async fn run(
     };
     paragraphs.push(format!("{problems} on {}.", counted(body.gateways.len(), "gateway")));
     print_result(client.json, &body, paragraphs.join("\n\n"));
-    arguments.selection.warn_if_unknown(client).await;
+    arguments.selection.warn_if_misspelt(client).await;
     if let Some(file) = &arguments.report {
         save_report(client, file).await?;
     }

@@ -13,7 +13,7 @@ use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
 use crate::output::workers::{confirmed, text, warn_about};
 use crate::output::{cell, print_result, warn};
-use beegate_rest_model::admin::{Disconnection, Workers};
+use beegate_rest_model::admin::{Disconnection, JobType, Workers};
 
 #[derive(Args, Debug)]
 pub(crate) struct Selection {
@@ -38,8 +38,9 @@ impl Selection {
         query.finish()
     }
 
-    /// Warns if the gateways do not know the job type, because a misspelt one has no problems.
-    pub(crate) async fn warn_if_unknown(&self, client: &AdminClient) {
+    /// Warns if the gateways do not know the job type, or workers may have misspelt it.
+    /// A misspelt type has no problems.
+    pub(crate) async fn warn_if_misspelt(&self, client: &AdminClient) {
         let Some(job_type) = &self.job_type else { return };
         let path = format!("/workers?scope={}", self.scope());
         let listed = client.request::<Workers>(Method::GET, &path, None).await;
@@ -50,6 +51,19 @@ impl Selection {
             let suggestion = did_you_mean(job_type, &known);
             warn(format!("no worker or job of the type {job_type} is known{suggestion}"));
         }
+        for selected in listed.job_types.iter().filter(|it| it.report.name.job_type == *job_type) {
+            for other in &listed.job_types {
+                warn_of_typo(selected, other);
+                warn_of_typo(other, selected);
+            }
+        }
+    }
+}
+
+fn warn_of_typo(asked: &JobType, meant: &JobType) {
+    if asked.may_misspell(meant) {
+        let [typo, name] = [asked, meant].map(|it| cell(&it.report.name.job_type));
+        warn(format!("workers ask for {typo}, but only the similar type {name} has had jobs"));
     }
 }
 
@@ -74,7 +88,7 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     let query = arguments.selection.query();
     if let Some(worker) = &arguments.disconnect {
-        arguments.selection.warn_if_unknown(client).await;
+        arguments.selection.warn_if_misspelt(client).await;
         let path = format!("/workers/{}?{query}", utf8_percent_encode(worker, NON_ALPHANUMERIC));
         let body = client.request::<Disconnection>(Method::DELETE, &path, None).await?;
         let (worker, calls) = (cell(&body.worker), body.open_calls);
@@ -87,9 +101,7 @@ pub(crate) async fn run(
     if client.json || !is_unknown {
         print_result(client.json, &body, text(&body.job_types));
     }
-    if is_unknown {
-        arguments.selection.warn_if_unknown(client).await;
-    }
+    arguments.selection.warn_if_misspelt(client).await;
     warn_about(&body.gateways, "is missing from this list");
     if body.truncated {
         warn("there are more job types or workers than a gateway lists");

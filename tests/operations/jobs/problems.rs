@@ -88,6 +88,27 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn doctor_notices_a_worker_that_asks_for_a_similar_type() {
+    let gateway = Process::embedded("").await;
+    gateway.deploy("charge-card").await;
+    create(&gateway, "charge-card", 1).await;
+    gateway.deploy("charge-cart").await;
+    take(&mut gateway.client().await, "charge-cart", 1).await;
+    let _misspelt = Worker::polling(&gateway, poll("charge_card", "w")).await;
+    let _unrelated = Worker::polling(&gateway, poll("ship", "w")).await;
+    reports(&gateway, "no_worker", "No worker for charge-card").await;
+    let hint = "workers ask for charge_card, but only the similar type charge-card has had jobs";
+    for (job_type, is_concerned) in
+        [("charge_card", true), ("charge-card", true), ("charge-cart", false), ("ship", false)]
+    {
+        let (_, output) = doctor(&gateway, &[job_type]);
+        for text in ["No worker for charge-card", hint] {
+            assert_eq!(output.contains(text), is_concerned, "{job_type}: {output}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn timeouts_a_pause_and_an_invalid_configuration_are_reported() {
     let gateway = Process::embedded("").await;
     gateway.deploy("mail").await;
