@@ -109,6 +109,8 @@ def faults(page: Page, cluster: Cluster) -> None:
     shows(page, "problem-line", "Broker 1 is missing")
     page.tab("Cluster")
     shows(page, "cluster", r"Broker 0\s+up.*\sBroker 1\s+missing.*\sBroker 2\s+up")
+    gateways = sorted(re.findall(r"gateway-\w+", page.text("members")))
+    check(gateways == ["gateway-0", "gateway-1"], "the members have the names of the rehearsal", gateways)
     page.shoot("cluster")
     page.tab("Map")
     cluster.fault("freeze broker 2")

@@ -88,7 +88,7 @@ def drain(calls) -> None:
 
 
 TABLES = [
-    "limits", "map", "members", "partition-rows", "actor-rows", "session-rows", "stream-rows",
+    "limits", "role-rows", "members", "partition-rows", "actor-rows", "session-rows", "stream-rows",
     "level-rows", "config-rows", "slow-rows", "fleet-rows", "mapping-rows",
 ]
 # The sections of each tab.
@@ -115,6 +115,9 @@ def filled(page: Page) -> None:
     eventually("a user agent is text", lambda: HOSTILE in page.text("session-rows"))
     images = "return [document.querySelectorAll('main img').length, window.pwned === undefined]"
     check(page.browser.run(images) == [0, True], "no text of a client became markup")
+    labels = page.browser.run("return [...document.querySelectorAll('#limits th')].map((one) => one.textContent)")
+    check("Request bodies" in labels and "–" not in labels, "each limit says what it counts", labels)
+    check("/" not in page.text("limits"), "derived limits that affect no call are left out", page.text("limits"))
     sources = page.text("config-rows")
     check("--set" in sources and "default" in sources, "each value shows its source")
     fleet = page.text("fleet-rows")
@@ -138,7 +141,7 @@ def views(page: Page) -> None:
             browser.open(f"{ADMIN}/#{section}")
             is_open = lambda: page.current_tab() == label and browser.run(ON_SCREEN, f"{section}-h")
             eventually(f"a link to #{section} opens {label}", is_open)
-    for fragment, label in (("partitions", "Cluster"), ("no-such-view", "Map")):
+    for fragment, label in (("partitions", "Cluster"), ("map", "Map"), ("no-such-view", "Map")):
         browser.open("about:blank")
         browser.open(f"{ADMIN}/#{fragment}")
         page.live()
