@@ -1,7 +1,8 @@
 //! A model of the brokers, network and clients around a scheduler, driven by random steps.
 //!
 //! Each action checks the invariants. [`World::settle`] delivers all messages in flight, and then
-//! looks for jobs that a waiting poll should have received.
+//! looks for jobs that a waiting poll should have received. [`World::single_calls`] checks that a
+//! poll after a pause returns every waiting job.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,14 +63,14 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) fn new(flaw: Flaw, rng: &mut StdRng) -> Self {
+    pub(super) fn new(flaw: Flaw, partitions: u16, rng: &mut StdRng) -> Self {
         let probe_interval = if rng.random_ratio(1, 4) { Millis(2_000) } else { NEVER };
         let mut polls = LongPolls::new(Settings {
             probe_interval,
             polls_per_queue: 1000,
             overload_ends_polls: false,
         });
-        let all: Vec<_> = (1..=rng.random_range(1..4)).map(PartitionId).collect();
+        let all: Vec<_> = (1..=partitions).map(PartitionId).collect();
         polls.set_partitions(all.clone(), Millis(0), &mut Vec::new());
         Self {
             polls,
@@ -161,12 +162,21 @@ impl World {
         let queue = QueueKey::new(TYPES[any_type(rng)], &tenants);
         // Two frontends, or two kinds of worker: only equal ones may get each other's jobs.
         let terms = u64::from(rng.random_ratio(1, 4));
-        let new = NewPoll { queue: queue.clone(), params: terms, max_jobs, wait, connection: None };
+        self.open(NewPoll { queue, params: terms, max_jobs, wait, connection: None });
+    }
+
+    fn open(&mut self, new: NewPoll) {
+        let (queue, wait) = (new.queue.clone(), new.wait);
         // The scheduler emits outputs for the poll before it returns the id.
         let next = PollId(self.polls.peek_id());
         self.waiting.insert(next, Waiting { queue, wait, since: self.now, got: 0 });
         let id = self.input(|polls, now, out| polls.arrive(new, now, out)).unwrap();
         assert_eq!(id, next);
+        if self.flaw == Flaw::PassesEndEarly
+            && let Some(poll) = self.polls.polls.get_mut(&id)
+        {
+            poll.finishes_pass = false;
+        }
     }
 
     /// Makes a job available, and sends a notification.
@@ -388,6 +398,60 @@ impl World {
         }
     }
 
+    /// Replaces the clients of a settled world with one that creates some jobs and then calls once,
+    /// again and again. Like the JVM gateway's whole pass (command-api §4.1), each call must return
+    /// all waiting jobs, up to its maximum.
+    pub(super) fn single_calls(&mut self, rng: &mut StdRng) {
+        while let Some(&poll) = self.waiting.keys().next() {
+            self.cancel(poll);
+        }
+        self.advance(LONGEST_BACKOFF);
+        let queue = QueueKey::new(TYPES[0], &["a".to_owned()]);
+        let round_trip = one_of(rng, &[0, 3, 20]);
+        let partitions = self.all.len();
+        for call in 0..8 {
+            // The shortest pause, that of a test, and that of a slow worker.
+            self.advance(Millis(one_of(rng, &[round_trip / 2, 2 * round_trip, 12_000])));
+            for _ in 0..rng.random_range(1..=2 * partitions) {
+                self.created += 1;
+                self.available(one_of(rng, &self.all), (0, 0));
+            }
+            // On up to three partitions, the promise holds however late the notifications are.
+            while !self.notifications.is_empty() && (partitions > 3 || rng.random_ratio(2, 3)) {
+                self.notify(0);
+            }
+            let jobs = self.jobs.values().flatten().filter(|kind| accepts(&queue, **kind)).count();
+            let max_jobs = one_of(rng, &[jobs.div_ceil(2), jobs, 1_000]);
+            let wait = one_of(rng, &[Wait::Never, Wait::For(Millis(1)), Wait::For(Millis(10_000))]);
+            let before = self.received;
+            self.open(NewPoll {
+                queue: queue.clone(),
+                params: 0,
+                max_jobs: max_jobs as i32,
+                wait,
+                connection: None,
+            });
+            while !self.requests.is_empty() {
+                self.advance(Millis(round_trip));
+                self.respond_in_any_order(rng);
+            }
+            let got = self.received - before;
+            assert_eq!(got, jobs.min(max_jobs), "call {call} on {partitions} partitions");
+            assert!(self.waiting.is_empty(), "call {call} has its jobs, but does not end");
+        }
+    }
+
+    /// Responds to the requests that are now in flight, while the client takes their jobs.
+    fn respond_in_any_order(&mut self, rng: &mut StdRng) {
+        for left in (0..self.requests.len()).rev() {
+            self.requests.swap(left, rng.random_range(0..=left));
+            self.response(left);
+            while !self.deliveries.is_empty() && (left == 0 || rng.random_ratio(1, 2)) {
+                self.deliver(0, usize::MAX);
+            }
+        }
+    }
+
     /// Panics if a poll waits for available jobs, unless their partition's backoff ends after `at`.
     fn assert_served(&self, at: Millis) {
         for (key, queue) in self.polls.queues.iter().filter(|(_, q)| !q.parked.is_empty()) {
@@ -402,6 +466,10 @@ impl World {
             }
         }
     }
+}
+
+fn one_of<T: Copy>(rng: &mut StdRng, values: &[T]) -> T {
+    values[rng.random_range(0..values.len())]
 }
 
 fn any_type(rng: &mut StdRng) -> usize {
