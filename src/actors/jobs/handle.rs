@@ -3,31 +3,14 @@
 use std::sync::Arc;
 
 use crate::jobs::job_return::JobReturner;
-use crate::jobs::polling::{self, JobActivation, JobsAvailable};
-use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
-use crate::jobs::streams::{self, JobStreamActor, Open, Recreate};
-use crate::runtime::mailbox::Mailbox;
+use crate::jobs::polling::{self, JobsAvailable};
+use crate::jobs::queue::{DeliveryQueue, JobCaller};
+use crate::jobs::streams::{self, Open, Recreate};
 use crate::shared::{Retire, Shared};
 use crate::submitter::Submitter;
 use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
-
-/// The actor that serves a poll or job stream.
-#[derive(Debug)]
-pub(crate) enum JobActor {
-    Polling(Mailbox<JobActivation>),
-    Streams(Mailbox<JobStreamActor>),
-}
-
-impl JobActor {
-    pub(crate) fn notify_caller_left(&self) {
-        match self {
-            Self::Polling(actor) => actor.send(CallerLeft),
-            Self::Streams(actor) => actor.send(CallerLeft),
-        }
-    }
-}
 
 /// The job actors. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -142,8 +125,8 @@ impl Jobs {
         poll: ActivateJobs,
         poller: polling::Poller,
         queue: DeliveryQueue,
-    ) -> JobActor {
-        JobActor::Polling(self.activation.activate(poll, poller, queue).clone())
+    ) {
+        self.activation.activate(poll, poller, queue);
     }
 
     /// Opens a job stream for which up to `window` jobs may be queued.
@@ -153,10 +136,9 @@ impl Jobs {
         library_polls: bool,
         window: usize,
         queue: DeliveryQueue,
-    ) -> JobActor {
+    ) {
         let actor = self.streams.of(&stream.job_type);
         let caller = JobCaller::new(queue, window, streams::KIND);
         actor.send(Open { stream, library_polls, caller });
-        JobActor::Streams(actor.clone())
     }
 }

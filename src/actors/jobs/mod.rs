@@ -9,5 +9,4 @@ pub mod queue;
 pub mod streams;
 mod tenants;
 
-pub(crate) use handle::JobActor;
 pub use handle::Jobs;

@@ -6,6 +6,7 @@
 //! an actor panics.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
@@ -14,11 +15,6 @@ use parking_lot::Mutex;
 use super::delivery::JobDelivery;
 use beegate_error::GatewayError;
 use beegate_limits::response_bytes::Charge;
-
-/// Notifies a job actor that a call was cancelled. The actor then checks all its callers, at most
-/// once per second, so it needs no timer while they wait.
-#[derive(Clone, Copy, Debug)]
-pub struct CallerLeft;
 
 /// Why a session ended a poll or job stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +39,16 @@ struct Inner {
     cancelled: bool,
     reason: Option<EndReason>,
     receiver: Option<Waker>,
+    on_cancel: Option<OnCancel>,
+}
+
+/// Notifies the job actor that the call was cancelled.
+struct OnCancel(Box<dyn FnOnce() + Send>);
+
+impl fmt::Debug for OnCancel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OnCancel").finish_non_exhaustive()
+    }
 }
 
 impl DeliveryQueue {
@@ -104,12 +110,15 @@ impl DeliveryQueue {
 
     /// Ends the call and returns its queued jobs to the brokers. The first reason counts.
     pub fn cancel(&self, reason: Option<EndReason>) {
-        let _undelivered = self.update(|inner| {
+        let (_undelivered, on_cancel) = self.update(|inner| {
             if !std::mem::replace(&mut inner.cancelled, true) {
                 inner.reason = reason;
             }
-            std::mem::take(&mut inner.deliveries)
+            (std::mem::take(&mut inner.deliveries), inner.on_cancel.take())
         });
+        if let Some(OnCancel(notify)) = on_cancel {
+            notify();
+        }
     }
 
     pub fn is_cancelled(&self) -> bool {
@@ -122,7 +131,7 @@ impl DeliveryQueue {
     }
 
     /// Whether the job actor is done with the call.
-    pub fn is_finished(&self) -> bool {
+    fn is_finished(&self) -> bool {
         self.0.lock().finished
     }
 
@@ -130,6 +139,7 @@ impl DeliveryQueue {
     pub fn finish(&self, error: Option<GatewayError>) {
         self.update(|inner| {
             inner.finished = true;
+            inner.on_cancel = None;
             inner.error = error.filter(|_| !inner.cancelled).map(Box::new);
         });
     }
@@ -188,6 +198,17 @@ impl JobCaller {
     pub fn fail(mut self, error: GatewayError) {
         self.fails_on_drop = false;
         self.queue.finish(Some(error));
+    }
+
+    /// Calls `notify` when the client or its session cancels the call, or now if that has happened.
+    pub(super) fn when_gone(&self, notify: impl FnOnce() + Send + 'static) {
+        let mut inner = self.queue.0.lock();
+        if inner.cancelled {
+            drop(inner);
+            notify();
+        } else {
+            inner.on_cancel = Some(OnCancel(Box::new(notify)));
+        }
     }
 
     /// Whether the client or its session has cancelled the call.
@@ -252,6 +273,27 @@ mod tests {
         let dropped = (1_000, Delivered::Nothing);
         let expected = [dropped.clone(), (3_000, Delivered::All), dropped];
         assert_eq!(outcomes.try_iter().collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn the_actor_learns_of_a_cancellation_unless_it_has_ended_the_call() {
+        for (is_cancelled_early, is_completed, expected) in
+            [(false, false, 1), (true, false, 1), (false, true, 0)]
+        {
+            let (queue, (notify, notified)) = (DeliveryQueue::default(), mpsc::channel());
+            let caller = JobCaller::new(queue.clone(), 1, "test");
+            if is_cancelled_early {
+                queue.cancel(None);
+            }
+            caller.when_gone(move || notify.send(()).unwrap());
+            if is_completed {
+                caller.complete();
+            }
+            if !is_cancelled_early {
+                queue.cancel(None);
+            }
+            assert_eq!(notified.try_iter().count(), expected);
+        }
     }
 
     #[test]

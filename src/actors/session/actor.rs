@@ -133,7 +133,7 @@ impl Session {
         let valid_for = expires.filter(|_| enforced).map(time_until);
         let (published, usage) = (&self.state.published, self.shared.usage());
         let queue = call.queue.clone();
-        let (actor, total, open) = match request {
+        let (total, open) = match request {
             JobRequest::Poll(poll) => {
                 // A shorter timeout, not an expiry: a token that is only accepted thanks to the
                 // allowed clock skew still gets the jobs that are available.
@@ -144,18 +144,17 @@ impl Session {
                 let total = &self.shared.admission().responses.total;
                 let unread = self.state.unread.get_or_init(|| total.another()).clone();
                 let poller = Poller::Client { thread: self.state.thread, unread };
-                let actor = path.jobs.activate(poll, poller, queue);
-                (actor, &published.polls, [&published.open_polls, usage.polls.local()])
+                path.jobs.activate(poll, poller, queue);
+                (&published.polls, [&published.open_polls, usage.polls.local()])
             }
             JobRequest::Stream { stream, library_polls } => {
                 call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
-                let actor =
-                    path.jobs.stream(stream, library_polls, config.limits.pushed_jobs, queue);
-                (actor, &published.streams, [&published.open_streams, &usage.streams])
+                path.jobs.stream(stream, library_polls, config.limits.pushed_jobs, queue);
+                (&published.streams, [&published.open_streams, &usage.streams])
             }
         };
         total.fetch_add(1, Relaxed);
-        (call.actor, call.counted) = (Some(actor), Some(open.map(Counted::count)));
+        call.counted = Some(open.map(Counted::count));
         self.mailbox.cell().sent();
         let expiry = call.expiry;
         self.calls.insert(id, call);

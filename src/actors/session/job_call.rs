@@ -5,7 +5,6 @@ use std::time::Duration;
 use actix::SpawnHandle;
 use serde::{Deserialize, Serialize};
 
-use crate::jobs::JobActor;
 use crate::jobs::queue::{DeliveryQueue, EndReason};
 use crate::runtime::counter::Counted;
 
@@ -24,8 +23,6 @@ pub(crate) struct JobCall {
     pub(super) queue: DeliveryQueue,
     job_type: Box<str>,
     worker: Box<str>,
-    /// The actor that serves it, once it has been forwarded.
-    pub(super) actor: Option<JobActor>,
     /// The connection age at which its credentials expire.
     pub(super) expiry: Option<Duration>,
     /// The future that waits for its credentials to be revoked.
@@ -41,7 +38,6 @@ impl JobCall {
             queue,
             job_type: job_type.into(),
             worker: worker.into(),
-            actor: None,
             expiry: None,
             revocation: None,
             counted: None,
@@ -59,9 +55,6 @@ impl Drop for JobCall {
         if !self.queue.is_cancelled() {
             let message = "The session of this call has failed".to_owned();
             self.queue.cancel(Some(EndReason::Unavailable(message)));
-        }
-        if let Some(actor) = self.actor.as_ref().filter(|_| !self.queue.is_finished()) {
-            actor.notify_caller_left();
         }
     }
 }

@@ -143,6 +143,30 @@ async fn a_push_is_accepted_if_a_client_has_space_and_returned_if_that_one_drops
 }
 
 #[tokio::test]
+async fn streams_that_close_in_quick_succession_take_no_job() {
+    let fixture = fixture().await;
+    let leaving = [(); 3].map(|()| fixture.open("w"));
+    let mut staying = fixture.open("w");
+    let id = fixture.only_stream().await;
+    eventually("all are open", || fixture.shutdown.jobs().open_streams() == 4).await;
+    for (stream, left) in leaving.into_iter().zip([3, 2, 1]) {
+        drop(stream);
+        // Its response shows that the actor has read its mailbox up to here.
+        fixture.push(uuid::Uuid::from_u128(1), 1).await;
+        assert_eq!(fixture.shutdown.jobs().open_streams(), left);
+    }
+    for key in 1..=4 {
+        PushStreamResponse::decode(&fixture.push(id, key).await).unwrap();
+        let delivery = harness::soon(staying.next()).await.unwrap().unwrap();
+        assert_eq!(delivery.jobs[0].key, Key(key));
+        delivery.delivered();
+    }
+    drop(staying);
+    let error = StreamError::decode(&fixture.push(id, 5).await).unwrap();
+    assert_eq!(error.code, StreamErrorCode::NotFound);
+}
+
+#[tokio::test]
 async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
     let fixture = fixture().await;
     let mut early = fixture.open("early");

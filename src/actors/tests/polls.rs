@@ -53,6 +53,24 @@ async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
 }
 
 #[tokio::test]
+async fn a_cancelled_poll_has_left_its_queue_when_the_next_one_arrives() {
+    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let mut was_asked = broker.hold();
+    config.limits.polls_per_job_type = 1;
+    let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let session = session(&gateway);
+    let mut unanswered = Vec::new();
+    for _ in 0..4 {
+        let mut poll = session.activate_jobs(ActivateJobs { request_timeout_ms: -1, ..poll() });
+        tokio::select! {
+            activation = soon(was_asked.recv()) => unanswered.push(activation),
+            end = poll.next() => panic!("the poll ended with {end:?}"),
+        }
+    }
+    assert_eq!(unanswered.iter().flatten().count(), 4);
+}
+
+#[tokio::test]
 async fn shedding_spares_the_connections_that_renew_a_stream() {
     let (gateway, _shutdown) = gateway(config(), view(1, &[None]));
     let clients =

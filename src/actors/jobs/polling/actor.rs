@@ -15,7 +15,7 @@ use super::keys::keys;
 use super::wait::wait;
 use crate::jobs::job_return::{JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
-use crate::jobs::queue::{CallerLeft, JobCaller};
+use crate::jobs::queue::JobCaller;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -40,8 +40,6 @@ use beegate_wire::Address;
 /// The kind of this actor.
 pub const KIND: &str = "job-activation";
 
-/// The minimum interval between two sweeps for cancelled polls.
-const SWEEP: Millis = Millis(1_000);
 /// Id bits per incarnation of the actor, so that responses to an earlier one match nothing.
 const INCARNATION_SHIFT: u32 = 48;
 
@@ -91,11 +89,11 @@ struct Responded {
     outcome: Result<Batch, GatewayError>,
 }
 
-/// What became of a delivery.
+/// What became of a delivery, or of its client.
 pub(super) enum Progress {
     /// It keeps `count` of its `of` jobs.
     Taken { poll: PollId, count: usize, of: usize },
-    /// It dropped them, because the client is gone.
+    /// The client has cancelled the poll, or dropped its jobs.
     Gone { poll: PollId },
     /// Its memory is free. It may be that of another actor.
     MemoryFreed,
@@ -132,9 +130,6 @@ pub struct JobActivation {
     open: BTreeMap<PollId, Box<Open>>,
     /// The leader of each partition that has one.
     leaders: BTreeMap<PartitionId, BrokerId>,
-    /// Whether a sweep is needed.
-    callers_left: bool,
-    next_sweep: Millis,
     alarm: Alarm,
     /// Reports released memory while polls wait for it.
     memory_watch: Option<SpawnHandle>,
@@ -162,8 +157,6 @@ impl JobActivation {
             polls,
             open: BTreeMap::new(),
             leaders: BTreeMap::new(),
-            callers_left: false,
-            next_sweep: Millis(0),
             alarm: Alarm::default(),
             memory_watch: None,
             parts,
@@ -243,6 +236,8 @@ impl JobActivation {
         let new = NewPoll { queue, params, max_jobs: request.max_jobs, wait, connection };
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
+                let mailbox = self.parts.mailbox.clone();
+                caller.when_gone(move || mailbox.send(Progress::Gone { poll: id }));
                 let _waits = is_client.then(|| self.parts.waiting.enter(&request.job_type));
                 let _for_stream = (!is_client).then(|| Counted::count(&gauges.for_streams));
                 let open = Open { request, caller, poller, _waits, _for_stream };
@@ -454,23 +449,8 @@ impl JobActivation {
         out
     }
 
-    /// Removes polls that were cancelled while they waited.
-    fn sweep(&mut self, now: Millis, out: &mut Vec<Output>) {
-        if now < self.next_sweep || !std::mem::take(&mut self.callers_left) {
-            return;
-        }
-        self.next_sweep = now + SWEEP;
-        let gone = self.open.iter().filter(|(_, open)| open.caller.is_gone());
-        let gone: Vec<PollId> = gone.map(|(poll, _)| *poll).collect();
-        for poll in gone {
-            self.open.remove(&poll);
-            self.polls.cancel(poll, now, out);
-        }
-    }
-
     fn set_timer(&mut self, context: &mut Context<Self>) {
-        let sweep = Some(self.next_sweep).filter(|_| self.callers_left);
-        if let Some(due) = self.polls.next_deadline().into_iter().chain(sweep).min() {
+        if let Some(due) = self.polls.next_deadline() {
             self.alarm.set_by(due, self.parts.shared.clock(), context, Self::due);
         }
     }
@@ -479,7 +459,6 @@ impl JobActivation {
         self.alarm.fired();
         let now = self.now();
         let mut out = Vec::new();
-        self.sweep(now, &mut out);
         self.polls.handle_timeout(now, &mut out);
         // These activations rarely yield jobs, so they are not worth waking another thread.
         self.perform_on(Some(self.parts.thread), out, context);
@@ -563,16 +542,6 @@ impl Handler<Mail<Reconfigured>> for JobActivation {
     fn handle(&mut self, mail: Mail<Reconfigured>, _: &mut Self::Context) {
         let Reconfigured = mail.open();
         self.polls.set_settings(settings(&self.parts.shared.config()));
-    }
-}
-
-impl Handler<Mail<CallerLeft>> for JobActivation {
-    type Result = ();
-
-    fn handle(&mut self, mail: Mail<CallerLeft>, context: &mut Self::Context) {
-        let CallerLeft = mail.open();
-        self.callers_left = true;
-        self.set_timer(context);
     }
 }
 

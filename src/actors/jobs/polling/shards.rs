@@ -75,17 +75,11 @@ impl Shards {
         shards
     }
 
-    /// Starts a poll for a client. Returns the actor that serves it.
-    pub(crate) fn activate(
-        &self,
-        poll: ActivateJobs,
-        poller: Poller,
-        queue: DeliveryQueue,
-    ) -> &Mailbox<JobActivation> {
+    /// Starts a poll for a client.
+    pub(crate) fn activate(&self, poll: ActivateJobs, poller: Poller, queue: DeliveryQueue) {
         let actor = self.of(&poll.job_type);
         let caller = JobCaller::new(queue, FAN_OUT, KIND);
         actor.send(Activate { poll, poller, caller });
-        actor
     }
 
     /// The actor that owns this job type.

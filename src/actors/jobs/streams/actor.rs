@@ -18,7 +18,7 @@ use super::reports::Reports;
 use super::warning::Warning;
 use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling::{self, JobsAvailable, Reconfigured};
-use crate::jobs::queue::{CallerLeft, JobCaller};
+use crate::jobs::queue::JobCaller;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{BrokerEvent, Retire, Shared};
@@ -40,8 +40,6 @@ pub const KIND: &str = "job-streams";
 /// The subject under which brokers push the jobs of all partition groups.
 pub const PUSH: &str = "stream-push";
 
-/// The minimum interval between two sweeps for cancelled streams.
-const SWEEP: Millis = Millis(1_000);
 /// On shutdown, streams end in about this many batches, about this far apart, so that their clients
 /// do not all reconnect at once.
 const SHUTDOWN_BATCHES: usize = 20;
@@ -135,9 +133,6 @@ pub struct JobStreamActor {
     pub(super) refused: u64,
     /// Rejected pushes to unknown streams.
     pub(super) unknown: u64,
-    /// Whether a sweep is needed.
-    pub(super) callers_left: bool,
-    pub(super) next_sweep: Millis,
     /// Brokers that may not have discovered this gateway yet, and how long we wait for that.
     pub(super) undiscovered: BTreeMap<BrokerId, Millis>,
     pub(super) next_check: Millis,
@@ -169,8 +164,6 @@ impl JobStreamActor {
             accepted: 0,
             refused: 0,
             unknown: 0,
-            callers_left: false,
-            next_sweep: Millis(0),
             undiscovered: BTreeMap::new(),
             next_check: Millis(0),
             published_at: Millis(0),
@@ -225,7 +218,9 @@ impl JobStreamActor {
         let mut out = Vec::new();
         let id = self.streams.open(new, shared.clock().now(), &mut out);
         let mailbox = self.parts.mailbox.clone();
-        let reports = Reports::new(buffer, move || mailbox.send(Reported(id)));
+        let notify = move || mailbox.send(Reported(id));
+        caller.when_gone(notify.clone());
+        let reports = Reports::new(buffer, notify);
         let client = Client { job_type, worker, caller, reports, _permit };
         self.clients.insert(id, Box::new(client));
         out
@@ -298,11 +293,10 @@ impl JobStreamActor {
     }
 
     fn set_timer(&mut self, context: &mut Context<Self>) {
-        let sweep = Some(self.next_sweep).filter(|_| self.callers_left);
         let warning = self.warnings.values().min().copied();
         let end = self.ending.filter(|_| !self.clients.is_empty()).map(|ending| ending.next);
         let check = Some(self.next_check).filter(|_| !self.undiscovered.is_empty());
-        let others = [sweep, warning, end, check, self.next_publication()].into_iter().flatten();
+        let others = [warning, end, check, self.next_publication()].into_iter().flatten();
         if let Some(due) = others.chain(self.streams.next_deadline()).min() {
             self.alarm.set_by(due, self.parts.shared.clock(), context, Self::due);
         }
@@ -312,14 +306,6 @@ impl JobStreamActor {
         self.alarm.fired();
         let now = self.now();
         let mut out = self.join_discovered(now);
-        if now >= self.next_sweep && std::mem::take(&mut self.callers_left) {
-            self.next_sweep = now + SWEEP;
-            let gone = self.clients.iter().filter(|(_, client)| client.caller.is_gone());
-            let gone: Vec<ClientId> = gone.map(|(client, _)| *client).collect();
-            for client in gone {
-                self.close(client, &mut out);
-            }
-        }
         if self.warnings.values().any(|at| *at <= now) {
             self.warn(now);
         }
@@ -487,16 +473,6 @@ impl Handler<Mail<Reconfigured>> for JobStreamActor {
     fn handle(&mut self, mail: Mail<Reconfigured>, context: &mut Self::Context) {
         let Reconfigured = mail.open();
         self.configure(context);
-    }
-}
-
-impl Handler<Mail<CallerLeft>> for JobStreamActor {
-    type Result = ();
-
-    fn handle(&mut self, mail: Mail<CallerLeft>, context: &mut Self::Context) {
-        let CallerLeft = mail.open();
-        self.callers_left = true;
-        self.set_timer(context);
     }
 }
 

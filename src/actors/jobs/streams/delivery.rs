@@ -111,7 +111,9 @@ impl JobStreamActor {
         let watch = Watch::new(Some(client.reports.clone()), slots);
         let reports = Arc::clone(&client.reports);
         if let Some(push) = push {
-            if push.is_closed() || self.now() > lock.since + PUSH_AGE_MAX {
+            // The client may have left while this push was in the mailbox.
+            if client.caller.is_gone() || push.is_closed() || self.now() > lock.since + PUSH_AGE_MAX
+            {
                 self.refused += 1;
                 return reports.settled(bytes, false);
             }

@@ -1,10 +1,9 @@
 //! The poll that finds a stream's waiting jobs. It goes through the scheduler like any other, and
 //! so obeys the job rules.
 
-use crate::jobs::polling::{Activate, JobActivation, Poller, StreamPoller};
-use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
+use crate::jobs::polling::{Activate, Poller, StreamPoller};
+use crate::jobs::queue::{DeliveryQueue, JobCaller};
 use crate::jobs::{polling, tenants};
-use crate::runtime::mailbox::Mailbox;
 use beegate_jobs::job_rules::{Coverage, Gate};
 use beegate_jobs::job_timing::STREAM_POLL_TIMEOUT;
 use beegate_model::{ActivateJobs, Frontend, StreamJobs};
@@ -24,7 +23,6 @@ pub(super) fn coverage(gate: &Gate, stream: &StreamJobs, is_cut_off: bool) -> Co
 #[derive(Debug)]
 pub(super) struct Feed {
     queue: DeliveryQueue,
-    actor: Mailbox<JobActivation>,
 }
 
 impl Feed {
@@ -35,22 +33,18 @@ impl Feed {
         poller: Box<dyn StreamPoller>,
     ) -> Self {
         let queue = DeliveryQueue::default();
-        let actor = polls.of(&params.job_type).clone();
-        actor.send(Activate {
+        polls.of(&params.job_type).send(Activate {
             poll: request(params.clone(), max_jobs),
             poller: Poller::Stream(poller),
             caller: JobCaller::new(queue.clone(), 1, polling::KIND),
         });
-        Self { queue, actor }
+        Self { queue }
     }
 }
 
 impl Drop for Feed {
     fn drop(&mut self) {
         self.queue.cancel(None);
-        if !self.queue.is_finished() {
-            self.actor.send(CallerLeft);
-        }
     }
 }
 

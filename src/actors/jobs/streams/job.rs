@@ -67,5 +67,5 @@ impl Drop for OpenPush {
     }
 }
 
-/// There are new reports on the jobs of this client.
+/// There are new reports on the jobs of this client, or it has left.
 pub(super) struct Reported(pub ClientId);
