@@ -178,7 +178,7 @@ impl Host {
                     is_streamed: worker.streams,
                     // Of small jobs, only the polled ones count against `limits.response_bytes`.
                     is_pushed: delivery.charge.is_none(),
-                    is_paced: delivery.charge.is_some() && !worker.has_unknown_jobs(),
+                    is_paced: delivery.charge.is_some() && !worker.may_exceed_its_limit(),
                     retries: job.record.retries,
                     deadline: job.record.deadline,
                     at: now(),

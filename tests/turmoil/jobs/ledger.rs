@@ -23,7 +23,7 @@ pub struct Delivery {
     pub gateway: usize,
     pub is_streamed: bool,
     pub is_pushed: bool,
-    /// Whether it was polled for a client whose waiting jobs the gateway could count.
+    /// Whether it was polled for a client that the gateway could keep within its limit.
     pub is_paced: bool,
     pub retries: i32,
     pub deadline: i64,

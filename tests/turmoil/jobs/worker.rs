@@ -66,9 +66,10 @@ impl Worker {
         !self.is_frozen && (self.streams || self.inbox.len() < 3)
     }
 
-    /// Whether it has jobs waiting that the gateway does not count: pushed ones, and those of an
-    /// earlier stream.
-    pub fn has_unknown_jobs(&self) -> bool {
+    /// Whether a polled job may take it beyond `limits.polled_jobs`. The gateway does not know the
+    /// jobs of an earlier stream. It does count pushed jobs, but a poll that was already waiting
+    /// when they came still fetches as many as it was opened for.
+    pub fn may_exceed_its_limit(&self) -> bool {
         self.inherited > 0 || self.inbox.iter().any(|job| job.is_pushed)
     }
 
