@@ -32,17 +32,26 @@ pub const ROUND_TRIP_SECONDS: f64 = 0.05;
 
 /// Partitions and brokers.
 const SIZES: [(u16, u16); 3] = [(3, 3), (30, 10), (120, 10)];
-const LOADS: [Load; 4] = [
-    Load { name: "20 pollers, idle", pollers: 20, jobs_per_second: 0 },
-    Load { name: "20 pollers, 1 job a second", pollers: 20, jobs_per_second: 1 },
-    Load { name: "1 poller, 1 job a second", pollers: 1, jobs_per_second: 1 },
-    Load { name: "1 poller, 20 jobs a second", pollers: 1, jobs_per_second: 20 },
+const IDLE: Load =
+    Load { name: "20 pollers, idle", pollers: 20, jobs_per_second: 0, pause_seconds: 0.0 };
+const LOADS: [Load; 5] = [
+    IDLE,
+    Load { name: "20 pollers, 1 job a second", pollers: 20, jobs_per_second: 1, ..IDLE },
+    Load { name: "1 poller, 1 job a second", pollers: 1, jobs_per_second: 1, ..IDLE },
+    Load { name: "1 poller, 20 jobs a second", pollers: 1, jobs_per_second: 20, ..IDLE },
+    Load {
+        name: "1 poller that pauses, 10 jobs a second",
+        pollers: 1,
+        jobs_per_second: 10,
+        pause_seconds: 1.0,
+    },
 ];
 /// Callers with different tokens share no queue.
 const OWN_TOKENS: Load = Load {
     name: "20 pollers with own tokens, 100 jobs a second",
     pollers: 20,
     jobs_per_second: 100,
+    ..IDLE
 };
 /// The mix: each job type has one poller at each gateway.
 const MIX_TYPES: usize = 30;
@@ -64,6 +73,8 @@ struct Load {
     name: &'static str,
     pollers: u32,
     jobs_per_second: usize,
+    /// The pause after a poll with jobs. Java's worker polls again only when a job has ended.
+    pause_seconds: f64,
 }
 
 #[derive(Clone)]
@@ -79,6 +90,8 @@ struct Queue {
     fronts: Vec<Front>,
     job_type: String,
     wait: Duration,
+    /// How long a poller pauses after it has got jobs.
+    pause: Duration,
     /// The `authorization` header of each poller, if the gateway requires one.
     tokens: Vec<AsciiMetadataValue>,
 }
@@ -152,13 +165,14 @@ impl Stage<'_> {
     /// has its own job types for beegate and for the model.
     async fn compare_all(&self, security: &Security) -> Result<Vec<String>> {
         let light = |index| self.compare(LOADS[index], &self.single, Vec::new(), SECONDS);
-        let (idle_mix, light_mix, idle, many_pollers, few_jobs, many_jobs) = tokio::try_join!(
+        let (idle_mix, light_mix, idle, many_pollers, few_jobs, many_jobs, pauses) = tokio::try_join!(
             self.compare_mix(0, SECONDS),
             self.compare_mix(MIX_JOBS_PER_SECOND, SECONDS),
             light(0),
             light(1),
             light(2),
             light(3),
+            light(4),
         )?;
         let token = |pod| Ok(security.authorization_of(&format!("pod-{pod}"))?.parse()?);
         let tokens = (0..OWN_TOKENS.pollers).map(token).collect::<Result<_>>()?;
@@ -166,19 +180,29 @@ impl Stage<'_> {
             self.compare_mix(SATURATING_JOBS_PER_SECOND, BUSY_SECONDS),
             self.compare(OWN_TOKENS, &self.with_tokens, tokens, BUSY_SECONDS),
         )?;
-        Ok([idle_mix, light_mix, busy_mix, idle, many_pollers, own_tokens, few_jobs, many_jobs]
-            .concat())
+        Ok([
+            idle_mix,
+            light_mix,
+            busy_mix,
+            idle,
+            many_pollers,
+            own_tokens,
+            few_jobs,
+            many_jobs,
+            pauses,
+        ]
+        .concat())
     }
 
     fn queue(&self, job_type: String, fronts: Vec<Front>) -> Queue {
         let (cluster, wait) = (Arc::clone(&self.cluster), self.run.seconds(WAIT_SECONDS));
-        Queue { cluster, fronts, job_type, wait, tokens: Vec::new() }
+        Queue { cluster, fronts, job_type, wait, pause: Duration::ZERO, tokens: Vec::new() }
     }
 
     /// Runs a load of one job type before a gateway and before the model.
     async fn compare(
         &self,
-        Load { name, pollers, jobs_per_second }: Load,
+        Load { name, pollers, jobs_per_second, pause_seconds }: Load,
         gateway: &Gateway,
         tokens: Vec<AsciiMetadataValue>,
         seconds: usize,
@@ -187,14 +211,15 @@ impl Stage<'_> {
         let plain = self.queue(format!("plain: {name}"), vec![Front::Plain(PlainGateway::start())]);
         let (jobs, time) =
             (self.run.count(jobs_per_second * seconds), self.run.seconds(seconds as f64));
+        let pause = self.run.seconds(pause_seconds);
         let (ours, plain) = tokio::try_join!(
-            Queue { tokens, ..ours }.measure(pollers, jobs, time),
-            plain.measure(pollers, jobs, time),
+            Queue { tokens, pause, ..ours }.measure(pollers, jobs, time),
+            Queue { pause, ..plain }.measure(pollers, jobs, time),
         )?;
         let partitions = f64::from(self.cluster.partitions);
         let least = partitions / if jobs == 0 { WAIT_SECONDS } else { self.brokers.into() };
-        // With own tokens, the bound for one queue does not apply.
-        let least = (name != OWN_TOKENS.name).then_some(least);
+        // The bound is for one queue in which a poll is always waiting.
+        let least = (name != OWN_TOKENS.name && pause.is_zero()).then_some(least);
         Ok(lines(name, least, &ours, &plain))
     }
 
@@ -269,7 +294,8 @@ async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> 
     for _ in 0..run.count(100) {
         let fronts = vec![connect(gateway).await?];
         let (cluster, job_type) = (Arc::clone(cluster), job_type.to_owned());
-        let queue = Queue { cluster, fronts, job_type, wait, tokens: Vec::new() };
+        let queue =
+            Queue { cluster, fronts, job_type, wait, pause: Duration::ZERO, tokens: Vec::new() };
         for _ in 0..10 {
             pollers.spawn(queue.clone().work(0, report.clone()));
         }
@@ -371,7 +397,10 @@ impl Queue {
         loop {
             match self.poll(poller).await {
                 Ok(keys) => {
-                    keys.into_iter().try_for_each(|key| report.send(Ok((key, Instant::now()))))?
+                    keys.iter().try_for_each(|key| report.send(Ok((*key, Instant::now()))))?;
+                    if !keys.is_empty() && !self.pause.is_zero() {
+                        sleep(self.pause).await;
+                    }
                 }
                 Err(error) if error.downcast_ref().is_some_and(is_overload) => {}
                 Err(error) => return Ok(report.send(Err(error))?),
