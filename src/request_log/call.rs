@@ -208,6 +208,28 @@ impl<F: Future> Future for During<'_, F> {
     }
 }
 
+/// A copy of the current call, for work on another thread. The call keeps its own entry, because it
+/// may be cancelled meanwhile.
+#[derive(Debug)]
+pub struct Detached(Option<Box<Entry>>);
+
+impl Detached {
+    /// Copies the current call.
+    #[must_use]
+    pub fn current() -> Self {
+        Self(CURRENT.with_borrow(Clone::clone))
+    }
+
+    /// Runs `work` with the copy as the current call. Returns its result, and the annotations that
+    /// the call should now have.
+    pub fn run<T>(mut self, work: impl FnOnce() -> T) -> (T, Note) {
+        let entered = Entered::new(&mut self.0);
+        let result = work();
+        drop(entered);
+        (result, self.0.map(|entry| entry.note).unwrap_or_default())
+    }
+}
+
 /// Lends the call's entry to the thread until dropped, including on a panic.
 struct Entered<'a>(&'a mut Option<Box<Entry>>);
 

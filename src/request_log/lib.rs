@@ -22,7 +22,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-pub use call::{Call, During, Headers, about, current, note, tenant, trace_context};
+pub use call::{Call, Detached, During, Headers, about, current, note, tenant, trace_context};
 pub use entry::{About, Blame, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
 pub use lines::Lines;

@@ -113,7 +113,9 @@ async fn large_requests_are_translated_and_logged_like_small_ones() {
 
     let slow = get(admin, "/requests/slow").await.json();
     let recent = slow["recent"].as_array().expect("entries");
-    for (status, process) in [("INVALID_ARGUMENT", None), ("400", None), ("404", Some("nobody"))] {
+    for (status, process) in
+        [("INVALID_ARGUMENT", Some("cut")), ("400", None), ("404", Some("nobody"))]
+    {
         let entry = recent.iter().find(|entry| entry["status"] == status).expect("logged");
         assert_eq!(entry["process_id"].as_str(), process, "{entry}");
         assert!(number(entry, "request_bytes") >= 200_000, "{entry}");

@@ -116,17 +116,21 @@ fn check(row: &Row, pair: &Pair, effects: &Effects, context: &str) {
     assert_eq!(logged["is_audited"], pair.rpc != "ActivateJobs", "{context}");
     assert!(*status == 200 || commands.is_empty(), "{context}");
     assert!(charged.keys().all(|name| !name.contains("foreign")), "{context}");
+    // The body of an unknown caller is not read.
+    if let Some(field) = row.2
+        && logged["principal"] == "demo"
+    {
+        assert_eq!(logged[field], pair.name, "{context}");
+    }
     if matches!(status, 400 | 401) {
         return;
     }
+    assert_eq!(logged["principal"], "demo", "{context}");
     let own = Vec::from_iter(pair.tenants.iter().filter(|tenant| OWN.contains(tenant)));
     let distinct = BTreeSet::from_iter(&own);
     assert_eq!(*status == 429, own.contains(&&"full"), "{context}");
     assert_eq!(logged["tenant"], json!(own.first()), "{context}");
     assert_eq!(logged["more_tenants"], json!((distinct.len() > 1).then_some(1)), "{context}");
-    if let Some(field) = row.2 {
-        assert_eq!(logged[field], pair.name, "{context}");
-    }
     if let Some(key) = pair.key {
         assert_eq!(logged["key"], key.to_string(), "{context}");
         assert_eq!(*status == 404, key < 1 << 51, "{context}");

@@ -3,6 +3,9 @@
 //!
 //! Only tenants that the caller has count. A call may name others and leave their check to the
 //! brokers, but it must not use up their quotas.
+//!
+//! A request that is invalid, or whose tenant is refused, never gets here. So that an operator can
+//! tell what it was about, its translation logs the name before any check.
 
 use bytes::Bytes;
 use indexmap::IndexSet;

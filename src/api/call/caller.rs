@@ -281,20 +281,21 @@ impl Caller {
         };
         self.check(given.as_deref())
             .map_err(|error| self.refusal(request, given.as_deref(), error))?;
-        Ok(match given {
+        let tenant = match given {
             Some(tenant) if self.multi_tenancy => tenant,
             _ => DEFAULT_TENANT.to_owned(),
-        })
+        };
+        // The request may never become a command.
+        if self.has_tenant(&tenant) {
+            request_log::tenant(&tenant);
+        }
+        Ok(tenant)
     }
 
     /// Checks and logs the tenant of a request that no broker will see.
     pub(crate) fn own_tenant(&self, request: &str, given: &str) -> Result<String, GatewayError> {
         let cluster = self.cluster.map(|it| ClusterTenancy { brokers_check: false, ..it });
-        let tenant = Self { cluster, ..self.clone() }.tenant(request, given.to_owned())?;
-        if self.has_multi_tenancy() {
-            request_log::tenant(&tenant);
-        }
-        Ok(tenant)
+        Self { cluster, ..self.clone() }.tenant(request, given.to_owned())
     }
 
     /// Checks the tenants of a job activation, and returns those to send. The JVM gateway never

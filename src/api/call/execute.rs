@@ -28,13 +28,16 @@ pub(crate) struct Context<'a> {
 
 /// Sends a command and waits for its reply.
 pub(crate) async fn execute(command: Command, call: &Context<'_>) -> Result<Reply, GatewayError> {
-    let (Context { caller, session, .. }, kind) = (call, command.kind);
+    let Context { caller, session, .. } = call;
+    let kind = command.kind;
     let charged = account::command(&command, caller)?;
     let tenant = charged.as_ref().map(Short::as_str);
     call.name_limit.check(&command, call.gateway)?;
     if Purpose::of(kind) == Purpose::Waiting {
         note(|note| note.waits = true);
-        call.bytes.map_or(Ok(()), RequestBytes::admit_waiting)?;
+        if let Some(bytes) = call.bytes {
+            bytes.admit_waiting()?;
+        }
     }
     note(|note| {
         if let Some(began) = note.traced_since {

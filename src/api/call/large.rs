@@ -14,6 +14,7 @@ use tokio::task::{JoinError, spawn_blocking};
 use beegate_actors::gateway::ActivatedJob;
 use beegate_error::GatewayError;
 use beegate_model::{Reply, ValueType, event};
+use beegate_request_log::{Detached, note};
 
 /// The size in bytes above which a request or a response is large.
 const LARGE: usize = 128 * 1024;
@@ -60,7 +61,8 @@ where
     if is_large(bytes) { Box::pin(offload(write)).await? } else { write() }
 }
 
-/// Runs `translate` on another thread, out of reach of the request log. Its panic is raised here.
+/// Runs `translate` on another thread, as part of the current call: its annotations reach the
+/// call's log entry, and its panic is raised here.
 ///
 /// # Errors
 /// [`GatewayError::ShuttingDown`] if the runtime stops first.
@@ -69,12 +71,16 @@ pub(crate) async fn offload<T: Send + 'static>(
 ) -> Result<T, GatewayError> {
     let slot = SLOTS.acquire().await.map_err(|_| GatewayError::ShuttingDown)?;
     event!(Debug, "translation_offloaded");
+    let call = Detached::current();
     let task = spawn_blocking(move || {
         let _slot = slot;
-        translate()
+        call.run(translate)
     });
     match task.await.map_err(JoinError::try_into_panic) {
-        Ok(translated) => Ok(translated),
+        Ok((translated, annotations)) => {
+            note(|note| *note = annotations);
+            Ok(translated)
+        }
         Err(Ok(panic)) => resume_unwind(panic),
         Err(Err(_cancelled)) => Err(GatewayError::ShuttingDown),
     }

@@ -15,6 +15,7 @@ use beegate_actors::gateway::Gateway;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
 use beegate_model::{ActivateJobs, Command, CommandKind as Kind, Reply, StreamJobs};
+use beegate_request_log::{About, about};
 
 /// The prefix of their paths.
 const PATH: &str = "/gateway_protocol.Gateway/";
@@ -236,6 +237,7 @@ impl Input<'_> {
     /// The request of ActivateJobs. No response may exceed `limit` bytes.
     pub fn poll(&self, limit: usize) -> Result<ActivateJobs, Status> {
         let request: pb::ActivateJobsRequest = self.request()?;
+        about(About::JobType, &request.r#type);
         let mut fields = VersionedFields::new(self.compatibility.exact);
         let poll = job::activate(request, self.caller, &mut fields, limit);
         let poll = poll.map_err(|e| self.status(&e))?;
@@ -245,6 +247,7 @@ impl Input<'_> {
     /// The request of StreamActivatedJobs.
     pub fn stream(&self) -> Result<StreamJobs, Status> {
         let request: pb::StreamActivatedJobsRequest = self.request()?;
+        about(About::JobType, &request.r#type);
         let mut fields = VersionedFields::new(self.compatibility.exact);
         let stream = job::stream(request, self.caller, &mut fields).map_err(|e| match e {
             StreamRefused::Mapped(e) => self.status(&e),

@@ -18,7 +18,7 @@ use super::router::Found;
 use super::transport::connection::Connection;
 use super::v2::resources;
 use crate::call::{Caller, is_large, offload};
-use beegate_actors::gateway::{Gateway, RequestBytes};
+use beegate_actors::gateway::Gateway;
 use beegate_config::KeyForm;
 use beegate_model::{CommandKind, Key};
 use beegate_operations::{Failure, Rest};
@@ -192,7 +192,9 @@ pub(super) async fn forward_command(call: &Call<'_>) -> Result<HttpResponse, Pro
     let target = Target::of_command(request, path)?;
     note(|note| note.key = Some(call.key).filter(|key| *key != Key::NONE));
     let tenant = call.account().await?;
-    call.bytes.map_or(Ok(()), RequestBytes::admit_waiting)?;
+    if let Some(bytes) = call.bytes {
+        bytes.admit_waiting()?;
+    }
     let tenant = tenant.as_ref().map(|name| name.as_str());
     Api { request, frontend, caller }
         .forward(target, call.physical_tenant.as_ref(), tenant, call.body.clone())

@@ -67,6 +67,17 @@ async fn every_command_with_a_new_field_is_audited_and_only_those_of_jobs_stay()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_creation_that_only_the_cluster_understands_is_audited_with_its_process_and_tenant() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let file = log.path().display().to_string();
+    let cluster = protected(|it| (it.audit_log.enabled, it.audit_log.file) = (true, file)).await;
+    let body = json!({"processDefinitionId": "p", "processDefinitionKey": "1", "tenantId": "a", "newField": 1});
+    assert_eq!(send(&cluster, "POST /v2/process-instances", body).await.status, FORWARDED);
+    let entry = &audited(log.path(), "ann", 1).await[0];
+    assert_eq!([&entry["process_id"], &entry["tenant"]], ["p", "a"], "{entry}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
     let cluster = protected(|config| config.quotas.tenant.concurrency = 1).await;
     cluster.received.lock().unwrap().idle = true;

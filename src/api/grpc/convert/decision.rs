@@ -6,6 +6,7 @@ use crate::call::Caller;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
+use beegate_request_log::{About, about};
 use beegate_wire::record::{
     ConditionalEvaluationRecord, DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput,
     EvaluatedOutput, MatchedRule,
@@ -19,6 +20,7 @@ pub fn evaluate(
     request: pb::EvaluateDecisionRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    about(About::Decision, &request.decision_id);
     let record = DecisionEvaluationRecord {
         tenant_id: caller.tenant("EvaluateDecision", request.tenant_id)?,
         decision_key: request.decision_key,

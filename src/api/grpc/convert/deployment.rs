@@ -8,6 +8,7 @@ use super::{DEPLOYMENT, keyed, read, unkeyed};
 use crate::call::{Caller, VersionedFields};
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Reply};
+use beegate_request_log::{About, about};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ProcessMetadata, ResourceDeletionRecord,
@@ -41,6 +42,9 @@ pub fn deploy(
     request: pb::DeployResourceRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    if let Some(resource) = request.resources.first() {
+        about(About::Resource, &resource.name);
+    }
     let tenant_id = caller.tenant("DeployResource", request.tenant_id)?;
     let resources = request.resources.into_iter().map(|one| (one.name, one.content));
     Ok(deployment(resources, tenant_id, caller))

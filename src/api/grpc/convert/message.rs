@@ -7,6 +7,7 @@ use crate::call::{Caller, VersionedFields};
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
+use beegate_request_log::{About, about};
 use beegate_wire::record::{MessageRecord, SignalRecord};
 
 /// PublishMessage.
@@ -18,6 +19,7 @@ pub fn publish(
     caller: &Caller,
     fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
+    about(About::Message, &request.name);
     let tenant_id = caller.tenant("PublishMessage", request.tenant_id)?;
     fields.business_id(&BUSINESS_ID, request.business_id.filter(|id| !id.is_empty()));
     let route = correlation_route(&request.correlation_key);
@@ -50,6 +52,7 @@ pub fn broadcast(
     request: pb::BroadcastSignalRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    about(About::Signal, &request.signal_name);
     let record = SignalRecord {
         tenant_id: caller.tenant("BroadcastSignal", request.tenant_id)?,
         signal_name: request.signal_name,

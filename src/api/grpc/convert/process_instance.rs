@@ -9,6 +9,7 @@ use crate::call::{Caller, VersionedFields, business_id};
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
+use beegate_request_log::{About, about};
 use beegate_wire::record::{
     ActivateInstruction, BusinessIdRecord, CreationLabels, MappingInstruction, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
@@ -58,6 +59,7 @@ pub fn create(
     caller: &Caller,
     fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
+    about(About::Process, &request.bpmn_process_id);
     let reference = request.operation_reference;
     let record = creation("CreateProcessInstance", request, caller, fields)?;
     Ok(unkeyed(CommandKind::CreateProcessInstance, Route::Creation, &record, caller)
@@ -92,6 +94,9 @@ pub fn create_with_result(
     caller: &Caller,
     fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
+    if let Some(request) = &request.request {
+        about(About::Process, &request.bpmn_process_id);
+    }
     let inner = request.request.unwrap_or_default();
     let reference = inner.operation_reference;
     let mut record = creation("CreateProcessInstanceWithResult", inner, caller, fields)?;

@@ -4,6 +4,7 @@ use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use beegate_model::{Command, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{DecisionEvaluationRecord, EvaluatedDecision, MatchedRule, Record};
 
@@ -21,6 +22,7 @@ request! {
 
 pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
     let request: EvaluateRequest<'_> = input.required()?;
+    about(About::Decision, request.decision_definition_id.as_deref().unwrap_or_default());
     let tenant_id = input.caller.tenant("Evaluate Decision", request.tenant_id)?;
     let mut violations = Violations::default();
     violations.exactly_one(

@@ -6,6 +6,7 @@ use super::super::input::Input;
 use super::super::json::{Array, Object};
 use super::super::problem::Problem;
 use beegate_model::{Command, PartitionId, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
@@ -21,9 +22,10 @@ pub(super) fn deploy(input: &Input<'_>) -> Result<Command, Problem> {
         let resource = Binary(part.content.clone());
         files.insert(name, DeploymentResource { resource_name: name.to_owned(), resource });
     }
-    if files.is_empty() {
+    let Some(first) = files.keys().next() else {
         return Err(Problem::bad_request("Required part 'resources' is not present."));
-    }
+    };
+    about(About::Resource, first);
     let tenant = input.parts.iter().find(|part| part.name == "tenantId");
     let tenant = tenant.map(|part| String::from_utf8_lossy(&part.content).into_owned());
     let record = DeploymentRecord {

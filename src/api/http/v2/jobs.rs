@@ -8,6 +8,7 @@ use crate::call::job::{Corrections, result_type};
 use crate::call::{UserTask, job_bytes};
 use beegate_actors::gateway::ActivatedJob;
 use beegate_model::{ActivateJobs, Command, Frontend};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 
@@ -111,6 +112,7 @@ request! {
 pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Problem> {
     let request: ActivateRequest<'_> = input.required()?;
     let job_type = request.job_type.unwrap_or_default();
+    about(About::JobType, &job_type);
     let mut violations = Violations::default();
     if job_type.trim().is_empty() {
         violations.missing("type");

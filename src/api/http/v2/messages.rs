@@ -7,6 +7,7 @@ use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use crate::call::fields::BUSINESS_ID;
 use beegate_model::{Command, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, Record};
 
@@ -47,6 +48,7 @@ fn named(name: Option<String>, field: &str) -> Result<String, Problem> {
 
 pub(super) fn publish(input: &Input<'_>) -> Result<Command, Problem> {
     let request: PublishRequest<'_> = input.required()?;
+    about(About::Message, request.name.as_deref().unwrap_or_default());
     let tenant_id = input.caller.tenant("Publish Message", request.tenant_id)?;
     let name = named(request.name, "name")?;
     let correlation_key = request.correlation_key.ok_or_else(|| Problem::null("correlationKey"))?;
@@ -74,6 +76,7 @@ pub(super) fn published(reply: &Reply, out: &mut Object<'_>) -> Result<(), Decod
 
 pub(super) fn correlate(input: &Input<'_>) -> Result<Command, Problem> {
     let request: CorrelateRequest<'_> = input.required()?;
+    about(About::Message, request.name.as_deref().unwrap_or_default());
     let tenant_id = input.caller.tenant("Correlate Message", request.tenant_id)?;
     let name = named(request.name, "messageName")?;
     let correlation_key = request.correlation_key.ok_or_else(|| Problem::null("correlationKey"))?;

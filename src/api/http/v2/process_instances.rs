@@ -10,6 +10,7 @@ use crate::call::fields::{
 };
 use crate::call::{FieldError, business_id, is_at_least, is_blank};
 use beegate_model::{Command, CommandKind, Reply, Route, ValueType};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
     ActivateInstruction, BusinessIdRecord, CreationLabels, MappingInstruction, MoveInstruction,
@@ -126,6 +127,7 @@ request! {
 
 pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
     let request: CreateRequest<'_> = input.required()?;
+    about(About::Process, request.process_definition_id.as_deref().unwrap_or_default());
     let tenant_id = input.caller.tenant("Create Process Instance", request.tenant_id)?;
     let mut violations = Violations::default();
     violations.exactly_one(

@@ -4,6 +4,7 @@ use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use beegate_model::{Command, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{Record, SignalRecord};
 
@@ -18,6 +19,7 @@ request! {
 
 pub(super) fn broadcast(input: &Input<'_>) -> Result<Command, Problem> {
     let request: BroadcastRequest<'_> = input.required()?;
+    about(About::Signal, request.signal_name.as_deref().unwrap_or_default());
     let tenant_id = input.caller.tenant("Broadcast Signal", request.tenant_id)?;
     let mut violations = Violations::default();
     if request.signal_name.is_none() {
