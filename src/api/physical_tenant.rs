@@ -13,17 +13,28 @@ pub const HEADER: &str = "camunda-physical-tenant";
 /// The REST path prefix that names a physical tenant.
 const PATH: &str = "/physical-tenants/";
 
+/// Why the gateway does not know a physical tenant.
+pub enum Unknown {
+    /// It does not exist. This is the message for the caller.
+    Absent(String),
+    /// No broker is known that could announce it, so the caller should retry.
+    NoBrokers,
+}
+
 /// The gateway of the named physical tenant; `None` for the default one, which `gateway` serves.
-///
-/// # Errors
-/// The message for the caller if it does not exist.
-pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, String> {
+pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, Unknown> {
     let Some(name) = named.filter(|name| *name != DEFAULT_GROUP.as_bytes()) else {
         return Ok(None);
     };
     let found = std::str::from_utf8(name).ok().and_then(|name| gateway.for_group(name));
-    let unknown = || format!("physical tenant '{}' does not exist", String::from_utf8_lossy(name));
-    found.map(Some).ok_or_else(unknown)
+    if found.is_some() {
+        return Ok(found);
+    }
+    if gateway.view().brokers.is_empty() && !gateway.config().compatibility.exact {
+        return Err(Unknown::NoBrokers);
+    }
+    let message = format!("physical tenant '{}' does not exist", String::from_utf8_lossy(name));
+    Err(Unknown::Absent(message))
 }
 
 /// The caller's tenants within this physical tenant. Tenant names are not unique across physical

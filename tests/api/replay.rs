@@ -1,5 +1,6 @@
 //! Replays the recorded requests that the JVM gateway handled without a broker.
 
+use beegate::api::grpc::proto as pb;
 use serde_json::Value;
 
 use crate::fixture::Fixture;
@@ -223,4 +224,17 @@ async fn without_brokers_commands_are_unavailable_and_the_topology_is_complete()
         "gatewayVersion": "8.6.0", "clusterId": null, "lastCompletedChangeId": "-1",
     });
     assert_eq!(crate::http::get(fixture.rest, "/v2/topology").await.json(), expected);
+}
+
+/// A worker would drop the result of a job that is not found.
+#[tokio::test]
+async fn without_brokers_a_physical_tenant_is_unavailable() {
+    let fixture = Fixture::without_brokers(config());
+    let job_key = (1 << 51) + 7;
+    let path = format!("/physical-tenants/billing/v2/jobs/{job_key}/completion");
+    assert_eq!(fixture.post(&path, b"{}").await.status, 503);
+    let mut call = tonic::Request::new(pb::CompleteJobRequest { job_key, ..Default::default() });
+    call.metadata_mut().insert("camunda-physical-tenant", "billing".parse().expect("ASCII"));
+    let refused = fixture.client().await.complete_job(call).await.expect_err("no broker");
+    assert_eq!(refused.code(), tonic::Code::Unavailable, "{refused}");
 }

@@ -238,7 +238,10 @@ impl Connection {
     async fn scope_of(&self, call: &Call<'_>) -> Result<Rc<Scope>, Status> {
         let mut scope = Scope::clone(&self.scope);
         let tenant = physical_tenant::find(&scope.gateway, call.head.physical_tenant);
-        let tenant = tenant.map_err(Status::not_found)?;
+        let tenant = tenant.map_err(|unknown| match unknown {
+            physical_tenant::Unknown::Absent(message) => Status::not_found(message),
+            physical_tenant::Unknown::NoBrokers => self.status(&GatewayError::NoTopology),
+        })?;
         if let Some(tenant) = &tenant {
             note(|note| note.physical_tenant = Some(Arc::clone(tenant.group())));
             (scope.session, scope.gateway) = (scope.session.via(tenant), tenant.clone());

@@ -148,7 +148,7 @@ async fn guarded(
         Ok(gateway) => gateway,
         // The cluster knows its own physical tenants.
         Err(_) if matches!(route, Route::Forwarded(..)) => None,
-        Err(unknown) => return unrouted(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", unknown)),
+        Err(unknown) => return unrouted(unknown.into()),
     };
     if let Some(gateway) = &physical_tenant {
         note(|note| note.physical_tenant = Some(Arc::clone(gateway.group())));

@@ -7,6 +7,7 @@ use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 
 use super::json::{Object, Unreadable, plain_object};
+use crate::physical_tenant::Unknown;
 use beegate_config::DevCluster;
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_model::ErrorCode;
@@ -141,6 +142,15 @@ impl Problem {
             response.insert_header((header::RETRY_AFTER, seconds.to_string()));
         }
         response.content_type("application/problem+json").body(self.body(path))
+    }
+}
+
+impl From<Unknown> for Problem {
+    fn from(unknown: Unknown) -> Self {
+        match unknown {
+            Unknown::Absent(message) => Self::new(StatusCode::NOT_FOUND, "NOT_FOUND", message),
+            Unknown::NoBrokers => GatewayError::NoTopology.into(),
+        }
     }
 }
 

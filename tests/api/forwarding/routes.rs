@@ -40,6 +40,7 @@ async fn nothing_else_reaches_the_cluster() {
     let mut config = forwarding_to(&[cluster.base()]);
     config.rest.forward_paths = prefixes(["/operate"]);
     let fixture = gateway(config);
+    fixture.gateway.publish(harness::views::one_broker(1, "127.0.0.1:1"));
     let to = fixture.rest;
     for (line, status) in [
         ("GET /actuator/env", 404),
