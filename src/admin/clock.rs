@@ -10,7 +10,7 @@ use super::management::{Refused, body};
 use super::responses::{ACTUATOR, path};
 use super::testing::{Pending, Time, not_stored};
 use beegate_api::http::Miss;
-use beegate_model::Millis;
+use beegate_model::{Millis, UtcTime};
 
 const PATH: &str = "/actuator/clock";
 /// The accepted media types, as the JVM gateway lists them.
@@ -60,9 +60,17 @@ async fn time_or_forbidden(now: Option<Pending<Millis>>, immutable: &str) -> Htt
     }
 }
 
+/// Runs a change that leads to the time `to`, unless no date can express that time.
+async fn move_clock(change: Option<Pending<Millis>>, to: Millis, immutable: &str) -> HttpResponse {
+    if change.is_some() && UtcTime::from_millis(to).is_none() {
+        let message = format!("Expected a time in the years -9999 to 9999, but it was {}", to.0);
+        return error_response(StatusCode::BAD_REQUEST, &message);
+    }
+    time_or_forbidden(change, immutable).await
+}
+
 fn time_response(now: Millis) -> HttpResponse {
-    let instant =
-        jiff::Timestamp::from_millisecond(now.0).map_or_else(|_| String::new(), |t| t.to_string());
+    let instant = UtcTime::from_millis(now).map(|time| time.to_string()).unwrap_or_default();
     let body = json!({ "epochMilli": now.0, "instant": instant });
     HttpResponse::Ok().content_type(ACTUATOR).body(body.to_string())
 }
@@ -104,7 +112,7 @@ async fn change(
         }
         ("pin", Some(at), _) => {
             let message = "Expected to pin the clock to the given time, but it is immutable";
-            time_or_forbidden(time(Time::Pin(Millis(at))), message).await
+            move_clock(time(Time::Pin(Millis(at))), Millis(at), message).await
         }
         ("add", _, None) => {
             let message = "Expected to add `offsetMilli` to the clock, but none given";
@@ -112,7 +120,13 @@ async fn change(
         }
         ("add", _, Some(offset)) => {
             let message = "Expected to add time to the clock, but it is immutable";
-            time_or_forbidden(time(Time::Add(offset)), message).await
+            let Some(read) = time(Time::Read) else {
+                return Ok(error_response(StatusCode::FORBIDDEN, message));
+            };
+            match read.await {
+                Ok(now) => move_clock(time(Time::Add(offset)), now + Millis(offset), message).await,
+                Err(reason) => not_stored(&reason),
+            }
         }
         (other, ..) => {
             let message = format!(

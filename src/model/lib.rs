@@ -43,7 +43,7 @@ pub use protocol::{
 };
 pub use release::{CamundaVersion, Release};
 pub use significance::Significance;
-pub use time::Millis;
+pub use time::{Millis, UtcTime};
 
 /// Partition group of all brokers before 8.10, and of calls that name no physical tenant.
 pub const DEFAULT_GROUP: &str = "default";

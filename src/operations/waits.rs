@@ -1,9 +1,7 @@
 //! What a running node of a tree waits for, on the embedded broker and on a cluster.
 
-use jiff::Timestamp;
-
 use crate::outline::{Element, Process};
-use beegate_model::Millis;
+use beegate_model::{Millis, UtcTime};
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Job, State, Subscription, Timer, USER_TASK_JOB};
 use beegate_rest_model::tree::{Node, TimerWait, Wait, WaitKind, label};
@@ -87,8 +85,8 @@ fn without_work(node: &Node, recorded: &Recorded<'_>) -> Option<Wait> {
 
 /// Whether a worker has a job.
 pub fn is_locked(job: &Job, now: Millis) -> bool {
-    let deadline = job.deadline.as_ref().and_then(|deadline| deadline.parse::<Timestamp>().ok());
-    deadline.is_some_and(|deadline| deadline.as_millisecond() > now.0)
+    let deadline = job.deadline.as_deref().and_then(UtcTime::parse);
+    deadline.is_some_and(|deadline| deadline.millis() > now)
 }
 
 fn job(job: &Job, now: Millis) -> Wait {

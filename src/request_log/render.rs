@@ -5,7 +5,7 @@ use std::panic::Location;
 
 use super::entry::Entry;
 use beegate_model::text::controls_terminal;
-use beegate_model::{Frontend, Millis, Significance};
+use beegate_model::{Frontend, Millis, Significance, UtcTime};
 
 /// The value of a field.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -21,10 +21,7 @@ pub enum Value<'a> {
 /// Formats a time as ISO 8601 in UTC, with milliseconds.
 #[must_use]
 pub fn iso_time(time: Millis) -> String {
-    jiff::Timestamp::from_millisecond(time.0).map_or_else(
-        |_| time.0.to_string(),
-        |time| time.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string(),
-    )
+    UtcTime::from_millis(time).map_or_else(|| time.0.to_string(), |time| format!("{time:.3}"))
 }
 
 /// Appends a JSON string.

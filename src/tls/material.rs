@@ -10,6 +10,7 @@ use x509_parser::revocation_list::CertificateRevocationList;
 
 use super::crypto::provider;
 use super::pem::{self, PemError, SUPPORTED_KEYS};
+use beegate_model::{Millis, UtcTime};
 
 /// A problem with a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -196,6 +197,6 @@ fn reason(error: rustls::Error) -> String {
 
 /// Formats a time as RFC 3339.
 pub fn date(seconds: i64) -> String {
-    jiff::Timestamp::from_second(seconds)
-        .map_or_else(|_| format!("Unix time {seconds}"), |date| date.to_string())
+    UtcTime::from_millis(Millis(seconds.saturating_mul(1_000)))
+        .map_or_else(|| format!("Unix time {seconds}"), |date| date.to_string())
 }

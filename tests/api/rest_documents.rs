@@ -46,7 +46,7 @@ async fn documents_are_stored_read_and_deleted() {
     let (fixtures, _folder) = stores(|_| {});
     for to in fixtures.iter().map(|fixture| fixture.rest) {
         let content = "0123456789".repeat(20_000);
-        let about = r#"{"contentType":"text/x","expiresAt":"2999-01-01T00:00:00Z","n":1}"#;
+        let about = r#"{"contentType":"text/x","expiresAt":"9999-12-31T23:59:00Z","n":1}"#;
         let request = upload(
             "/v2/documents?documentId=a%2Fb",
             &[metadata("metadata", about), file("file", "ü x.txt", &content)],
@@ -58,7 +58,7 @@ async fn documents_are_stored_read_and_deleted() {
         assert_eq!(stored["documentId"], "a/b");
         let expected = json!({
             "contentType": "text/x", "fileName": "ü x.txt",
-            "expiresAt": "2999-01-01T00:00Z", "size": 200_000, "n": 1,
+            "expiresAt": "9999-12-31T23:59Z", "size": 200_000, "n": 1,
         });
         assert_eq!(stored["metadata"], expected);
 

@@ -6,14 +6,13 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
-use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::credentials::Credentials;
 use super::request::{client, post};
 use beegate_config::Config;
-use beegate_model::{DEFAULT_GROUP, Millis};
+use beegate_model::{DEFAULT_GROUP, Millis, UtcTime};
 use beegate_tls::{Egress, HttpClient};
 
 const PAGE_SIZE: usize = 50;
@@ -63,7 +62,7 @@ pub(crate) struct Incident {
 
 impl Incident {
     pub(crate) fn created_at(&self) -> Option<Millis> {
-        Some(Millis(self.creation_time.parse::<Timestamp>().ok()?.as_millisecond()))
+        UtcTime::parse(&self.creation_time).map(UtcTime::millis)
     }
 }
 
@@ -73,8 +72,8 @@ impl Page {
         !self.page.has_more_total_items && self.items.len() as u64 >= self.page.total_items
     }
 
-    pub(super) fn oldest(&self) -> Option<Timestamp> {
-        self.items.iter().filter_map(|job| job.creation_time.as_ref()?.parse().ok()).min()
+    pub(super) fn oldest(&self) -> Option<UtcTime> {
+        self.items.iter().filter_map(|job| UtcTime::parse(job.creation_time.as_ref()?)).min()
     }
 }
 

@@ -160,6 +160,6 @@ async fn count(
         page = connection.open_jobs(retries, older).await?;
         oldest = page.oldest().or(oldest);
     }
-    let oldest_age = oldest.map(|time| (wall() - Millis(time.as_millisecond())).max(Millis(0)));
+    let oldest_age = oldest.map(|time| (wall() - time.millis()).max(Millis(0)));
     Ok(OpenJobs { total, capped, oldest_age })
 }

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::progress::Exported;
+use beegate_model::{Millis, UtcTime};
 
 /// Longer strings are stored but not indexed: an indexed term has at most 32,766 bytes.
 const TEXT_MAX: u32 = 8191;
@@ -56,8 +57,8 @@ pub fn lines(exported: &Exported) -> String {
     const COUNT_BITS: u32 = 51;
     let Exported { record, count } = exported;
     let text = |name: &str| record[name].as_str().unwrap_or_default();
-    let at = jiff::Timestamp::from_millisecond(record["timestamp"].as_i64().unwrap_or_default());
-    let day = at.map(|at| at.strftime("%Y-%m-%d").to_string()).unwrap_or_default();
+    let at = UtcTime::from_millis(Millis(record["timestamp"].as_i64().unwrap_or_default()));
+    let day = at.map(|at| at.0.strftime("%Y-%m-%d").to_string()).unwrap_or_default();
     let (kind, version) = (index_name(text("valueType")), text("brokerVersion"));
     let partition = record["partitionId"].as_u64().unwrap_or_default();
     let action = json!({"index": {

@@ -9,6 +9,7 @@ use super::filter::{LATEST, condition, version_id};
 use super::limits;
 use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
+use beegate_model::{Millis, UtcTime};
 
 /// Maximum number of characters of a variable's value in search results.
 const VALUE_CHARS_MAX: usize = 8191;
@@ -215,7 +216,7 @@ fn to_json(kind: Kind, value: Value) -> Json {
         (Kind::Key | Kind::OpaqueKey, Value::Integer(key)) => key.to_string().into(),
         (Kind::Flag, Value::Integer(is)) => (is != 0).into(),
         (Kind::Date, Value::Integer(at)) => {
-            jiff::Timestamp::from_millisecond(at).map_or(Json::Null, |at| format!("{at:.3}").into())
+            UtcTime::from_millis(Millis(at)).map_or(Json::Null, |at| format!("{at:.3}").into())
         }
         (_, Value::Integer(number)) => number.into(),
         (Kind::Json, Value::Text(text)) => serde_json::from_str(&text).unwrap_or_default(),

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
 use super::columns::{Kind, Table};
+use beegate_model::UtcTime;
 
 /// The default page size.
 const PAGE: i64 = 100;
@@ -129,8 +130,7 @@ fn value(kind: Kind, json: &Json) -> Result<Value, Invalid> {
         (Kind::Text | Kind::Json, Json::String(text)) => Value::Text(text.clone()),
         (Kind::Flag, Json::Bool(is)) => Value::Integer((*is).into()),
         (Kind::Date, Json::String(text)) => {
-            let at: jiff::Timestamp = text.parse().map_err(|_| invalid())?;
-            Value::Integer(at.as_millisecond())
+            Value::Integer(UtcTime::parse(text).ok_or_else(invalid)?.millis().0)
         }
         _ => return Err(invalid()),
     })

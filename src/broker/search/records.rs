@@ -20,7 +20,7 @@ use beegate_engine::{
     TriggerStep, derived_key,
 };
 use beegate_feel::{Value, parse_due_date};
-use beegate_model::{Behaviour, Key, Millis, PartitionId, Release};
+use beegate_model::{Behaviour, Key, Millis, PartitionId, Release, UtcTime};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
 
 type Written = rusqlite::Result<()>;
@@ -35,9 +35,9 @@ fn list(items: &[String]) -> String {
 }
 
 fn date(text: &str) -> Option<Millis> {
-    let at = text.parse().map(|at: jiff::Timestamp| Millis(at.as_millisecond()));
+    let at = UtcTime::parse(text).map(UtcTime::millis);
     // Models can also use FEEL's formats, such as a time without an offset.
-    at.ok().or_else(|| parse_due_date(&Value::string(text)).ok())
+    at.or_else(|| parse_due_date(&Value::string(text)).ok())
 }
 
 /// Whether the record adds to the history that is pruned by count: it ends a process instance, is

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::value;
+use beegate_model::UtcTime;
 
 /// `[workers]`.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
@@ -125,9 +126,8 @@ impl JobRule {
                     rule.concurrent = Some(value.parse().map_err(invalid)?);
                 }
                 "until" => {
-                    let invalid = |_| format!("`{value}` is not a time like 2030-01-31T06:00:00Z");
-                    rule.until =
-                        Some(value.parse::<jiff::Timestamp>().map_err(invalid)?.as_millisecond());
+                    let invalid = || format!("`{value}` is not a time like 2030-01-31T06:00:00Z");
+                    rule.until = Some(UtcTime::parse(value).ok_or_else(invalid)?.millis().0);
                 }
                 _ => {
                     let limits = if is_limit { "rate, concurrent, " } else { "" };

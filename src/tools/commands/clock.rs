@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use http::Method;
 use jiff::Timestamp;
+use jiff::tz::Offset;
 use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
@@ -13,6 +14,7 @@ use crate::error::CallError;
 use crate::output::hints::duration_option;
 use crate::output::print_result;
 use beegate_config::Loader;
+use beegate_model::UtcTime;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::ExpressionResult;
 
@@ -41,7 +43,7 @@ pub struct AdvanceArguments {
 pub struct PinArguments {
     /// A time such as 2030-01-31T12:00:00Z, or a duration such as 2h after the system time.
     #[arg(value_parser = time)]
-    time: Timestamp,
+    time: UtcTime,
 
     #[command(flatten)]
     gateway: GatewayOptions,
@@ -53,9 +55,10 @@ pub struct ResetArguments {
     gateway: GatewayOptions,
 }
 
-fn time(given: &str) -> Result<Timestamp, &'static str> {
-    let later = || Timestamp::now().checked_add(duration_option(given).ok()?).ok();
-    let time = given.parse().ok().or_else(later);
+fn time(given: &str) -> Result<UtcTime, &'static str> {
+    let now = Offset::UTC.to_datetime(Timestamp::now());
+    let later = || now.checked_add(duration_option(given).ok()?).ok().map(UtcTime);
+    let time = UtcTime::parse(given).or_else(later);
     time.ok_or("is neither a time such as 2030-01-31T12:00:00Z nor a duration such as 2h")
 }
 
@@ -75,13 +78,14 @@ async fn advance(duration: Duration, client: &Client) -> Result<ExitCode, CallEr
     // The REST API has no other way to read the brokers' clock.
     let request = json!({"expression": "=now()"});
     let ExpressionResult { result, .. } = client.post("expression/evaluation", request).await?;
-    let now = result.read::<String>().ok().and_then(|now| now.parse::<Timestamp>().ok());
+    let now = result.read::<String>().ok().and_then(|now| UtcTime::parse(&now));
     let failed = || CallError::Failed(format!("cannot add {duration:?} to the time {result}"));
-    pin(now.and_then(|now| now.checked_add(duration).ok()).ok_or_else(failed)?, client).await
+    let later = now.and_then(|now| now.0.checked_add(duration).ok()).ok_or_else(failed)?;
+    pin(UtcTime(later), client).await
 }
 
-async fn pin(time: Timestamp, client: &Client) -> Result<ExitCode, CallError> {
-    let request = json!({"timestamp": time.as_millisecond()});
+async fn pin(time: UtcTime, client: &Client) -> Result<ExitCode, CallError> {
+    let request = json!({"timestamp": time.millis()});
     client.send(Method::PUT, "clock", &request).await?;
     let sentence = format!("the clock stands at {time:.3} until `beegate clock reset`");
     print_result(client.json, &request, sentence);

@@ -14,7 +14,9 @@ use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
 use crate::output::{escaped, printable};
 use beegate_config::{DevCluster, Loader};
-use beegate_model::{PartitionId, ValueType};
+use beegate_model::{
+    PartitionId, ValueType, {Millis, UtcTime},
+};
 use beegate_operations::if_served;
 use beegate_rest_model::Object;
 
@@ -157,7 +159,7 @@ pub(super) fn describe(record: &Value, is_requested: bool) -> Option<String> {
     let (kind, key, value) = subject(record);
     let intent = string(record, "intent");
     let what = describe_event(kind, intent, key, value, is_requested)?.replace('\n', " ");
-    let at = jiff::Timestamp::from_millisecond(record["timestamp"].as_i64()?).ok()?;
+    let UtcTime(at) = UtcTime::from_millis(Millis(record["timestamp"].as_i64()?))?;
     let at = at.strftime("%H:%M:%S%.3f");
     Some(match value["processInstanceKey"].as_i64() {
         Some(instance) if instance > 0 => {

@@ -7,7 +7,6 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use http::Method;
-use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::definitions::PROCESSES;
@@ -17,6 +16,7 @@ use crate::client::{Client, GatewayOptions, not_ended, open_tasks};
 use crate::error::{CallError, optional};
 use crate::output::{print_result, warn};
 use beegate_config::Loader;
+use beegate_model::UtcTime;
 use beegate_operations::{Rest as _, if_served};
 use beegate_rest_model::items::{Element, Found, Job, USER_TASK_JOB, UserTask};
 use beegate_rest_model::{Key, Whole, object};
@@ -90,7 +90,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
         found.total_items += jobs.total_items;
         found.items.extend(jobs.items);
     }
-    let created = |task: &UserTask| task.creation_date.as_ref()?.parse::<Timestamp>().ok();
+    let created = |task: &UserTask| UtcTime::parse(task.creation_date.as_ref()?);
     found.items.sort_by_key(|task| Reverse(created(task)));
     found.items.truncate(list.limit);
     PROCESSES.explain_empty(client, list, &found.items).await;

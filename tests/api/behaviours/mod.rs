@@ -181,6 +181,11 @@ async fn waits_are_those_of_camunda() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn dates_reach_the_end_of_9999() {
+    check("dates.txt", |config| config.broker.partitions = 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn variables_are_those_of_camunda() {
     check("variables.txt", |_| ()).await;
 }

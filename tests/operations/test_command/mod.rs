@@ -1,6 +1,7 @@
 //! `beegate test`. The Java library gives the same verdicts on `passing.json` and `failing.json`:
 //! `cargo xtask interop --json-cases` checks that.
 
+mod limits;
 mod projects;
 mod warnings;
 mod workers;

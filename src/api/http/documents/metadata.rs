@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::json::{FromJson, Object, Unreadable, for_each_field, request};
 use super::super::problem::{Problem, Violations};
-use beegate_model::Millis;
+use beegate_model::{Millis, UtcTime};
 
 request! {
     struct LinkRequest<'a> {
@@ -149,7 +149,6 @@ impl Expiry {
         let time = chunks.time().ok_or_else(unreadable)?;
         let offset = chunks.to_numeric_offset().ok_or_else(unreadable)?;
         let local = chunks.date().to_datetime(time);
-        let instant = offset.to_timestamp(local).map_err(|_| unreadable())?;
         let formatted = match (time.second(), time.subsec_nanosecond()) {
             (0, 0) => local.strftime("%Y-%m-%dT%H:%M").to_string(),
             (_, 0) => local.strftime("%Y-%m-%dT%H:%M:%S").to_string(),
@@ -167,7 +166,7 @@ impl Expiry {
                 format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60)
             }
         };
-        Ok(Self { at_ms: instant.as_millisecond(), text: formatted + &zone })
+        Ok(Self { at_ms: UtcTime::new(local, offset).millis().0, text: formatted + &zone })
     }
 
     pub(super) fn passed(&self, now: Millis) -> bool {

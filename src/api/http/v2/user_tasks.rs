@@ -3,7 +3,7 @@
 use super::super::input::Input;
 use super::super::json::{Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Command, CommandKind};
+use beegate_model::{Command, CommandKind, UtcTime};
 use beegate_wire::record::UserTaskRecord;
 
 request! {
@@ -80,7 +80,7 @@ pub(super) fn unassign(input: &Input<'_>) -> Result<Command, Problem> {
 
 /// Whether `value` is a date and time with offset, or empty, which clears the date.
 fn is_date(value: &str) -> bool {
-    value.is_empty() || value.parse::<jiff::Timestamp>().is_ok()
+    value.is_empty() || UtcTime::parse(value).is_some()
 }
 
 pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {

@@ -5,7 +5,7 @@ use crate::api::CommandInput;
 use crate::execution::transaction::Transaction;
 use crate::state::Event;
 use beegate_model::intent::clock;
-use beegate_model::{Millis, RejectionType, ValueType};
+use beegate_model::{Millis, RejectionType, UtcTime, ValueType};
 use beegate_wire::record::{ClockRecord, Record};
 
 /// CLOCK PIN.
@@ -13,6 +13,11 @@ pub fn pin(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = ClockRecord::from_bytes(&command.value)?;
     if record.time < 0 {
         let reason = format!("Expected pin time to be not negative but it was {}", record.time);
+        return reject(RejectionType::InvalidArgument, reason);
+    }
+    if UtcTime::from_millis(Millis(record.time)).is_none() {
+        let reason =
+            format!("Expected pin time to be at most 9999-12-31 but it was {}", record.time);
         return reject(RejectionType::InvalidArgument, reason);
     }
     let key = tx.new_key();

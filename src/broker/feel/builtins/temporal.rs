@@ -1,6 +1,5 @@
 //! Date, time and duration functions.
 
-use jiff::Timestamp;
 use jiff::civil;
 use jiff::tz::Offset;
 
@@ -11,6 +10,7 @@ use crate::model::number::Number;
 use crate::model::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
 use crate::model::value::Value;
 use crate::model::zone::{Zone, with_full_offset};
+use beegate_model::UtcTime;
 
 pub(super) const TABLE: &[Builtin] = &[
     builtin("now", &[&[]], |this, _| Ok(now(this).map(|at| Value::DateTime(at, Some(Zone::UTC))))),
@@ -99,8 +99,7 @@ pub(super) const TABLE: &[Builtin] = &[
 ];
 
 fn now(this: &Evaluator<'_>) -> Option<civil::DateTime> {
-    let timestamp = Timestamp::from_millisecond(this.now.0).ok()?;
-    Some(Offset::UTC.to_datetime(timestamp))
+    Some(UtcTime::from_millis(this.now)?.0)
 }
 
 fn day(value: &Value) -> Option<civil::Date> {

@@ -5,9 +5,9 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
-use jiff::SignedDuration;
 use jiff::civil;
-use jiff::tz::{Offset, TimeZone};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
 
 /// What can precede the offset in the name of a fixed zone, as in `GMT+02:00`.
 const PREFIXES: [&str; 3] = ["GMT", "UTC", "UT"];
@@ -55,11 +55,14 @@ impl Zone {
     }
 
     fn in_region(region: TimeZone, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
-        let zoned = region.to_ambiguous_zoned(at).compatible().ok()?;
-        Some((
-            zoned.datetime(),
-            Zone { offset: zoned.offset(), region: Some(region), prefix: None },
-        ))
+        let (resolved, offset) = match region.to_ambiguous_timestamp(at).offset() {
+            AmbiguousOffset::Unambiguous { offset } => (at, offset),
+            AmbiguousOffset::Fold { before, .. } => (at, before),
+            AmbiguousOffset::Gap { before, after } => {
+                (at.checked_add(after.duration_since(before)).ok()?, after)
+            }
+        };
+        Some((resolved, Zone { offset, region: Some(region), prefix: None }))
     }
 
     /// Resolves `name` for a time of day, using the region's standard offset.
@@ -97,15 +100,21 @@ impl Zone {
 
     /// The same instant in the zone called `name`.
     pub(crate) fn moved(&self, at: civil::DateTime, name: &str) -> Option<(civil::DateTime, Zone)> {
-        let instant = self.offset.to_timestamp(at).ok()?;
-        if let Some(zone) = Zone::of_offset(name) {
-            return Some((zone.offset.to_datetime(instant), zone));
+        let of_region = || Some(Zone { region: Some(region(name)?), ..Zone::UTC });
+        self.convert(at, Zone::of_offset(name).or_else(of_region)?)
+    }
+
+    /// The same instant in another zone.
+    pub(crate) fn convert(
+        &self,
+        at: civil::DateTime,
+        mut to: Zone,
+    ) -> Option<(civil::DateTime, Zone)> {
+        if let Some(region) = &to.region {
+            // Timestamps end on 9999-12-30, and no region changes its offset on the day after.
+            to.offset = region.to_offset(self.offset.to_timestamp(at).unwrap_or(Timestamp::MAX));
         }
-        let zoned = instant.to_zoned(region(name)?);
-        Some((
-            zoned.datetime(),
-            Zone { offset: zoned.offset(), region: Some(region(name)?), prefix: None },
-        ))
+        Some((at.checked_add(to.offset.duration_since(self.offset)).ok()?, to))
     }
 
     /// The local date and time `duration` after `at`.
@@ -114,9 +123,7 @@ impl Zone {
         at: civil::DateTime,
         duration: SignedDuration,
     ) -> Option<(civil::DateTime, Zone)> {
-        let instant = self.offset.to_timestamp(at).ok()?.checked_add(duration).ok()?;
-        let offset = self.region.as_ref().map_or(self.offset, |region| region.to_offset(instant));
-        Some((offset.to_datetime(instant), Zone { offset, ..self.clone() }))
+        self.convert(at.checked_add(duration).ok()?, self.clone())
     }
 
     /// Resolves this zone for another local date and time.

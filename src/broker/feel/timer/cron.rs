@@ -3,11 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use jiff::Timestamp;
 use jiff::civil::{Date, Time};
-use jiff::tz::TimeZone;
 
-use beegate_model::Millis;
+use beegate_model::{Millis, UtcTime};
 
 /// Maximum number of days searched. February 29 falls on a given weekday at least every 40 years.
 const MAX_DAYS: usize = 41 * 366;
@@ -78,15 +76,13 @@ impl Cron {
     /// The first matching time after `start`.
     #[must_use]
     pub fn after(&self, start: Millis) -> Option<Millis> {
-        let start = Timestamp::from_millisecond(start.0.checked_add(1_000)?).ok()?;
-        let start = start.to_zoned(TimeZone::UTC).datetime();
+        let UtcTime(start) = UtcTime::from_millis(start + Millis(1_000))?;
         let (mut date, mut from) = (start.date(), start.time());
         for _ in 0..MAX_DAYS {
             if self.has_day(date)
                 && let Some(time) = self.time_from(from)
             {
-                let found = date.to_datetime(time).to_zoned(TimeZone::UTC).ok()?;
-                return Some(Millis(found.timestamp().as_millisecond()));
+                return Some(UtcTime(date.to_datetime(time)).millis());
             }
             (date, from) = (date.tomorrow().ok()?, Time::midnight());
         }
@@ -228,9 +224,9 @@ mod tests {
     use super::*;
 
     fn after(cron: &str, start: &str) -> Option<String> {
-        let start: Timestamp = start.parse().expect("a time");
-        let next = Cron::parse(cron)?.after(Millis(start.as_millisecond()))?;
-        Some(Timestamp::from_millisecond(next.0).expect("in range").to_string())
+        let start = UtcTime::parse(start).expect("a time");
+        let next = Cron::parse(cron)?.after(start.millis())?;
+        Some(UtcTime::from_millis(next).expect("in range").to_string())
     }
 
     #[test]

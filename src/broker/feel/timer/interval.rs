@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use jiff::civil;
-use jiff::tz::{Offset, TimeZone};
-use jiff::{SignedDuration, Span, Timestamp};
+use jiff::tz::Offset;
+use jiff::{SignedDuration, Span};
 
-use beegate_model::Millis;
+use beegate_model::{Millis, UtcTime};
 
 use crate::model::temporal;
 use crate::model::value::Value;
@@ -75,10 +75,10 @@ impl Interval {
     /// range.
     #[must_use]
     pub fn after(&self, start: Millis) -> Option<Millis> {
-        let start = Timestamp::from_millisecond(start.0).ok()?.to_zoned(TimeZone::UTC);
+        let UtcTime(start) = UtcTime::from_millis(start)?;
         let months = Span::new().try_months(self.months).ok()?;
         let end = start.checked_add(months).ok()?.checked_add(self.exact).ok()?;
-        Some(Millis(end.timestamp().as_millisecond()))
+        Some(UtcTime(end).millis())
     }
 }
 
@@ -136,16 +136,19 @@ impl Cycle {
     /// zone of the start, so `P1D` keeps the local time when summer time begins and `PT24H` does not.
     #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
-        let zone = self.zone.clone().unwrap_or(Zone::UTC);
-        let region = zone.name().and_then(|name| TimeZone::get(&name).ok());
-        let zone = region.unwrap_or_else(|| TimeZone::fixed(zone.offset()));
-        let last = Timestamp::from_millisecond(last.0).ok()?.to_zoned(zone);
-        let calendar = Span::new().try_months(self.interval.months).ok()?;
+        let start_zone = self.zone.clone().unwrap_or(Zone::UTC);
+        let (mut at, mut zone) = Zone::UTC.convert(UtcTime::from_millis(last)?.0, start_zone)?;
+        let months = Span::new().try_months(self.interval.months).ok()?;
         let days = Span::new().try_days(self.days).ok()?;
         let time = self.interval.exact.checked_sub(SignedDuration::from_hours(self.days * 24))?;
-        let next =
-            last.checked_add(calendar).ok()?.checked_add(days).ok()?.checked_add(time).ok()?;
-        Some(Millis(next.timestamp().as_millisecond()))
+        for span in [months, days] {
+            // Resolving a local time again would move it, in the hour that occurs twice.
+            if !span.is_zero() {
+                (at, zone) = zone.at(at.checked_add(span).ok()?)?;
+            }
+        }
+        let next = UtcTime::new(at, zone.offset()).0.checked_add(time).ok()?;
+        Some(UtcTime(next).millis())
     }
 }
 
@@ -158,13 +161,12 @@ pub fn lacks_offset(text: &str) -> bool {
 fn parse_date(text: &str) -> Result<Millis, IntervalError> {
     let error = || IntervalError::NotADate(text.to_owned());
     let (at, zone) = temporal::parse_date_time(text).ok_or_else(error)?;
-    instant(at, zone.as_ref()).ok_or_else(error)
+    Ok(instant(at, zone.as_ref()))
 }
 
 /// A local time is interpreted as UTC, the broker's time zone.
-fn instant(at: civil::DateTime, zone: Option<&Zone>) -> Option<Millis> {
-    let timestamp = zone.map_or(Offset::UTC, Zone::offset).to_timestamp(at).ok()?;
-    Some(Millis(timestamp.as_millisecond()))
+fn instant(at: civil::DateTime, zone: Option<&Zone>) -> Millis {
+    UtcTime::new(at, zone.map_or(Offset::UTC, Zone::offset)).millis()
 }
 
 /// Formats a date and time, or a string that contains one, in ISO 8601 with an offset.
@@ -185,9 +187,7 @@ pub fn iso_date_time(value: &Value) -> Option<String> {
 pub fn parse_due_date(value: &Value) -> Result<Millis, IntervalError> {
     match value {
         Value::String(text) => parse_date(text),
-        Value::DateTime(at, zone) => {
-            instant(*at, zone.as_ref()).ok_or_else(|| IntervalError::NotADate(value.to_string()))
-        }
+        Value::DateTime(at, zone) => Ok(instant(*at, zone.as_ref())),
         other => {
             let found = other.type_name();
             Err(IntervalError::WrongType { expected: "a date and time", found })

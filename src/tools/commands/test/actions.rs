@@ -16,6 +16,7 @@ use super::{mocks, select};
 use crate::commands::deploy;
 use crate::error::CallError;
 use crate::project::models::Model;
+use beegate_model::{Millis, UtcTime};
 use beegate_operations::{Rest as _, incidents};
 use beegate_rest_model::items::{Incident, Job, State};
 use beegate_rest_model::{Json, Object, object};
@@ -142,7 +143,7 @@ impl<'a> Driver<'a> {
                 self.post("messages/publication", request).await
             }
             Action::ResolveIncident { incident_selector } => self.resolve(incident_selector).await,
-            Action::SetTime { time } => self.set_time(time.as_millisecond()).await,
+            Action::SetTime { time } => self.set_time(time.millis().0).await,
             Action::ThrowBpmnErrorFromJob {
                 job_selector,
                 error_code,
@@ -266,12 +267,15 @@ impl<'a> Driver<'a> {
     }
 
     async fn increase_time(&mut self, span: Span) -> Done {
-        let time = span
-            .to_duration(SpanRelativeTo::days_are_24_hours())
-            .and_then(|duration| Timestamp::from_millisecond(self.now)?.checked_add(duration));
-        let invalid =
-            |_| format!("the time cannot be increased by {span}; use days or smaller units");
-        self.set_time(time.map_err(invalid).map_err(Failure::Error)?.as_millisecond()).await
+        let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| {
+            Failure::Error(format!(
+                "the time cannot be increased by {span}; use days or smaller units"
+            ))
+        })?;
+        let later =
+            UtcTime::from_millis(Millis(self.now)).and_then(|now| now.0.checked_add(duration).ok());
+        let too_late = || Failure::Error("the clock cannot go beyond 9999-12-31".to_owned());
+        self.set_time(UtcTime(later.ok_or_else(too_late)?).millis().0).await
     }
 
     async fn deploy(&self, mock: Model) -> Done {

@@ -13,6 +13,7 @@ use super::instruction::{
 use super::select;
 use crate::error::CallError;
 use beegate_broker::similar;
+use beegate_model::UtcTime;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::ExpressionResult;
 use beegate_rest_model::items::{
@@ -180,7 +181,7 @@ async fn user_task(broker: &Broker, expected: &TaskExpectation) -> Verdict {
     property(id, "priority", expected.priority, task.priority)?;
     property(id, "element id", expected.element_id.as_deref(), Some(id))?;
     property(id, "name", expected.name.as_deref(), task.name.as_deref().map(str::trim))?;
-    let date = |text: Option<String>| text?.parse().ok();
+    let date = |text: Option<String>| UtcTime::parse(&text?);
     property(id, "due date", expected.due_date, date(task.due_date))?;
     property(id, "follow-up date", expected.follow_up_date, date(task.follow_up_date))?;
     let candidates = task.candidate_groups.unwrap_or_default();

@@ -5,7 +5,6 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use http::{Method, Request};
-use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
@@ -14,7 +13,7 @@ use crate::client::Client;
 use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::Loader;
-use beegate_model::Release;
+use beegate_model::{Release, UtcTime};
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::Decision;
 use beegate_rest_model::items::Evaluation;
@@ -54,7 +53,7 @@ pub(super) struct Idle {
 /// The response of `/actuator/clock`.
 #[derive(Deserialize)]
 struct Clock {
-    instant: Timestamp,
+    instant: UtcTime,
 }
 
 /// A child that stops when its standard input closes.
@@ -125,7 +124,7 @@ impl Broker {
     }
 
     /// The time on the broker's clock.
-    pub(super) async fn now(&self) -> Result<Timestamp, CallError> {
+    pub(super) async fn now(&self) -> Result<UtcTime, CallError> {
         self.control(Method::GET, "clock", None).await.map(|Clock { instant }| instant)
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use jiff::{SignedDuration, Span, SpanRound, Timestamp, Unit};
+use jiff::{SignedDuration, Span, SpanRound, Unit};
 use serde_json::json;
 
 use super::broker::Broker;
@@ -15,6 +15,7 @@ use crate::error::CallError;
 use crate::output::explanation;
 use crate::output::printable;
 use beegate_broker::similar;
+use beegate_model::UtcTime;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::{Explanation, Facts};
 use beegate_rest_model::items::{Evaluation, Incident, Instance, Items, PublishedMessage, State};
@@ -90,7 +91,7 @@ pub(super) async fn describe(
 }
 
 /// The path of an instance, its incidents and what it waits for.
-fn position(nodes: &[Node], now: Timestamp) -> Vec<String> {
+fn position(nodes: &[Node], now: UtcTime) -> Vec<String> {
     let elements = nodes.get(1..).unwrap_or_default();
     let shown = &elements[elements.len().saturating_sub(PATH_MAX)..];
     let path = shown.iter().map(|element| match element.state {
@@ -113,7 +114,7 @@ fn position(nodes: &[Node], now: Timestamp) -> Vec<String> {
         node.waits.iter().filter_map(move |wait| {
             let due = match &wait.kind {
                 WaitKind::Incident { .. } => return None,
-                WaitKind::Timer(timer) => timer.due_date.as_ref().and_then(|due| due.parse().ok()),
+                WaitKind::Timer(timer) => timer.due_date.as_deref().and_then(UtcTime::parse),
                 _ => None,
             };
             let due = due.map(|due| format!(", due in {}", remaining(now, due)));
@@ -216,8 +217,8 @@ fn with_key(key: Option<&str>) -> String {
 }
 
 /// The time until `due`, as `INCREASE_TIME` takes it.
-fn remaining(now: Timestamp, due: Timestamp) -> String {
-    let duration: SignedDuration = due.duration_since(now);
+fn remaining(now: UtcTime, due: UtcTime) -> String {
+    let duration: SignedDuration = due.0.duration_since(now.0);
     let days = SpanRound::new().largest(Unit::Day).days_are_24_hours();
     let span = Span::try_from(duration).and_then(|span| span.round(days));
     span.map_or_else(|_| duration.to_string(), |span| span.to_string())

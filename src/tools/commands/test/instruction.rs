@@ -2,9 +2,10 @@
 
 use std::num::NonZeroUsize;
 
-use jiff::{Span, Timestamp};
+use jiff::Span;
 use serde::{Deserialize, Serialize};
 
+use beegate_model::UtcTime;
 use beegate_rest_model::items::State;
 use beegate_rest_model::{Json, Object};
 
@@ -143,8 +144,7 @@ pub(super) enum Action {
         incident_selector: IncidentSelector,
     },
     SetTime {
-        #[serde(deserialize_with = "time")]
-        time: Timestamp,
+        time: UtcTime,
     },
     ThrowBpmnErrorFromJob {
         job_selector: JobSelector,
@@ -268,8 +268,8 @@ pub(super) struct TaskExpectation {
     pub(super) priority: Option<i64>,
     pub(super) element_id: Option<String>,
     pub(super) name: Option<String>,
-    pub(super) due_date: Option<Timestamp>,
-    pub(super) follow_up_date: Option<Timestamp>,
+    pub(super) due_date: Option<UtcTime>,
+    pub(super) follow_up_date: Option<UtcTime>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -422,11 +422,4 @@ impl ExpectedTask {
             Self::Failed => State::Failed,
         }
     }
-}
-
-/// Reads a time. The parser's own error does not say which text it failed on.
-fn time<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
-    let text = String::deserialize(deserializer)?;
-    let invalid = |_| format!("`{text}` is not a time such as 2030-01-31T06:00:00Z");
-    text.parse().map_err(invalid).map_err(serde::de::Error::custom)
 }

@@ -18,6 +18,7 @@ use crate::client::{Client, HttpClient, Metadata, Transport};
 use crate::error::CallError;
 use beegate_auth::core::credentials::bearer_token;
 use beegate_auth::core::jwt::Claims;
+use beegate_model::UtcTime;
 use beegate_operations::{Failure as _, Rest};
 use beegate_proto::gateway::gateway_client::GatewayClient;
 use beegate_rest_model::workers::VERIFY;
@@ -155,8 +156,10 @@ impl Gateway {
             let [issuer, audience] = ["iss", "aud"]
                 .map(|name| claims.strings(name).unwrap_or(vec!["(none)"]).join(", "));
             let expiry = claims.time("exp", "").ok().flatten();
-            let expiry = match expiry.and_then(|at| Timestamp::from_millisecond(at.0).ok()) {
-                Some(at) if at <= Timestamp::now() => format!("expired at {at}"),
+            let expiry = match expiry.and_then(UtcTime::from_millis) {
+                Some(at) if at.millis().0 <= Timestamp::now().as_millisecond() => {
+                    format!("expired at {at}")
+                }
                 Some(at) => format!("expires at {at}"),
                 None => "has no valid expiry".to_owned(),
             };

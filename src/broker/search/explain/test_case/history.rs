@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use jiff::Timestamp;
 use rusqlite::Connection;
 
 use super::super::items::{self, select};
@@ -10,6 +9,7 @@ use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{CORRELATED_MESSAGES, INCIDENTS, PROCESS_INSTANCES, SEQUENCE_FLOWS};
 use crate::search::values::WHOLE;
 use beegate_bpmn::{Element, Process};
+use beegate_model::UtcTime;
 use beegate_rest_model::items::{Correlation, Incident, Instance, State, TakenFlow};
 use beegate_rest_model::tree::{Node, Tree};
 use beegate_rest_model::{Json, Key, Object};
@@ -56,7 +56,7 @@ pub struct History<'a> {
 /// A date field in milliseconds; 0 if it is null.
 pub fn time(date: &Option<String>) -> i64 {
     let date = date.as_deref().unwrap_or_default();
-    date.parse().map_or(0, |time: Timestamp| time.as_millisecond())
+    UtcTime::parse(date).map_or(0, |time| time.millis().0)
 }
 
 impl<'a> History<'a> {

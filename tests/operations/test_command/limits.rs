@@ -1,0 +1,31 @@
+//! Tests at the limits of their broker.
+
+use super::*;
+use crate::requests::response;
+
+#[tokio::test]
+async fn the_clock_ends_with_9999() {
+    const LAST: i64 = 253_402_300_799_999;
+    let (dev, folder) = Dev::with(&[("p.bpmn", service("p"))]);
+    for (line, body, status) in [
+        ("POST /actuator/clock/pin", json!({"epochMilli": LAST - 1}), 200),
+        ("POST /actuator/clock/add", json!({"offsetMilli": 1}), 200),
+        ("POST /actuator/clock/add", json!({"offsetMilli": 1}), 400),
+        ("POST /actuator/clock/add", json!({"offsetMilli": i64::MIN}), 400),
+        ("POST /actuator/clock/pin", json!({"epochMilli": LAST + 1}), 400),
+    ] {
+        assert_eq!(response(dev.request("monitoring", line, body)).await.0, status, "{line}");
+    }
+    let clock = success(dev.request("monitoring", "GET /actuator/clock", Value::Null)).await;
+    assert_eq!(clock["instant"], "9999-12-31T23:59:59.999Z");
+    dev.ok("clock pin 9999-12-31T00:00:00Z");
+    assert_has(&dev.ok("clock advance 2h"), &["9999-12-31T02:00:00.000Z"]);
+
+    let set = json!({"type": "SET_TIME", "time": "9999-12-31T00:00:00Z"});
+    let add = json!({"type": "INCREASE_TIME", "duration": "PT12H"});
+    folder.write("p.test.json", &case("c", &[set, create("p"), add.clone(), add]));
+    let (_, report) = report(folder.path(), &[]);
+    let failure = &cases(&report)[0]["failure"];
+    assert_eq!(failure["step"]["number"], 4, "{failure}");
+    assert_has(&failure.to_string(), &["the clock cannot go beyond 9999-12-31"]);
+}
