@@ -7,7 +7,7 @@ use beegate_model::Release;
 use crate::error::FeelError;
 use crate::model::function::Function;
 use crate::model::scope::Scope;
-use crate::model::value::Value;
+use crate::model::value::{Context, Value};
 
 /// Maximum number of variables that are noted.
 const READS_MAX: usize = 32;
@@ -19,13 +19,17 @@ pub struct Watched<'a> {
 }
 
 impl<'a> Watched<'a> {
+    /// How many characters of a value's JSON an explanation may show.
+    pub const SHOWN_CHARS: usize = 8191;
+
     /// Watches `scope`.
     #[must_use]
     pub fn new(scope: &'a dyn Scope) -> Self {
         Self { scope, reads: RefCell::default() }
     }
 
-    /// The names that were read, in order, each with its value if there is such a variable.
+    /// The names that were read, in order, each with its value if there is such a variable. A value
+    /// is cut off somewhere after [`Self::SHOWN_CHARS`], so that its size adds no cost.
     #[must_use]
     pub fn into_reads(self) -> Vec<(String, Option<Value>)> {
         self.reads.into_inner()
@@ -43,7 +47,8 @@ impl Scope for Watched<'_> {
         let found = self.scope.variable(name)?;
         let mut reads = self.reads.borrow_mut();
         if reads.len() < READS_MAX && reads.iter().all(|(known, _)| known != name) {
-            reads.push((name.to_owned(), found.clone()));
+            let shown = found.as_ref().map(|value| beginning(value, &mut (Self::SHOWN_CHARS + 1)));
+            reads.push((name.to_owned(), shown));
         }
         Ok(found)
     }
@@ -58,5 +63,34 @@ impl Scope for Watched<'_> {
 
     fn release(&self) -> Option<Release> {
         self.scope.release()
+    }
+}
+
+/// A part of `value` whose JSON has the same first `left` characters. It subtracts from `left` at
+/// most the length of that JSON.
+fn beginning(value: &Value, left: &mut usize) -> Value {
+    *left = left.saturating_sub(1);
+    match value {
+        Value::String(text) => {
+            let end = text.char_indices().nth(*left).map_or(text.len(), |(end, _)| end);
+            *left -= text[..end].chars().count();
+            Value::string(&text[..end])
+        }
+        Value::List(items) => {
+            let kept = items.iter().map_while(|item| (*left > 0).then(|| beginning(item, left)));
+            Value::list(kept.collect())
+        }
+        Value::Context(entries) => {
+            let mut kept = Context::new();
+            for (key, entry) in entries.iter().filter(|(_, it)| !matches!(it, Value::Function(_))) {
+                if *left == 0 {
+                    break;
+                }
+                *left = left.saturating_sub(key.chars().count() + r#""":"#.len());
+                kept.insert(key.clone(), beginning(entry, left));
+            }
+            Value::context(kept)
+        }
+        other => other.clone(),
     }
 }

@@ -144,7 +144,7 @@ impl<'a> Run<'a> {
         evaluated.output = result.clone().unwrap_or_default();
         evaluated.trace.warnings = std::mem::replace(&mut self.warnings, outer_warnings);
         evaluated.trace.reads = scope.into_reads();
-        // They are serialized, and a value with shared parts can be far larger than its memory.
+        // They are serialized, and those of many decisions add up.
         evaluated.trace.reads.retain(|(_, value)| match value {
             Some(Value::Function(_)) => false,
             value => value.as_ref().is_none_or(|value| self.spare.hold(value).is_ok()),

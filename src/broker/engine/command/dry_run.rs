@@ -1,5 +1,6 @@
 //! Checks that run on an empty partition, so that they cannot change the real one.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -18,9 +19,9 @@ pub fn on_empty_partition<T>(
     config: &EngineConfig,
     work: impl FnOnce(&mut Transaction<'_>) -> T,
 ) -> T {
-    let (mut state, mut streams) = (State::new(config.partition), Streams::default());
-    let (mut records, mut out) = (Vec::new(), Vec::new());
-    work(&mut Transaction::new(config, &mut state, &mut streams, &mut records, &mut out, Millis(0)))
+    let (state, streams) = (&mut State::new(config.partition), &mut Streams::default());
+    let (decoded, records, out) = (&RefCell::default(), &mut Vec::new(), &mut Vec::new());
+    work(&mut Transaction::new(config, state, streams, decoded, records, out, Millis(0)))
 }
 
 /// Rejects a command if a scope that it enters could not subscribe to its events with these

@@ -21,14 +21,14 @@ pub struct CommandScope<'a> {
 impl Scope for CommandScope<'_> {
     fn variable(&self, name: &str) -> Result<Option<Value>, FeelError> {
         let found = self.variables.iter().rev().find(|(known, _)| *known.0 == *name);
-        let cluster = || {
-            let applies = name == ClusterVariables::NAME && self.scope.0 < 0;
-            applies.then(|| self.tx.config.cluster_wide.variables.of(self.tenant))?
-        };
-        match found.map(|(_, bytes)| bytes).or_else(cluster) {
-            Some(bytes) => Value::from_msgpack(&mut Reader::new(bytes)).map(Some),
-            None => element::visible(self.tx, self.scope).variable(name),
+        if let Some((_, bytes)) = found {
+            return Value::from_msgpack(&mut Reader::new(bytes)).map(Some);
         }
+        if name == ClusterVariables::NAME && self.scope.0 < 0 {
+            let cluster = self.tx.config.cluster_wide.variables.of(self.tenant);
+            return cluster.map(|bytes| self.tx.decode(bytes)).transpose();
+        }
+        element::visible(self.tx, self.scope).variable(name)
     }
 
     fn random(&self) -> u64 {

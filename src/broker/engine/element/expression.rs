@@ -11,7 +11,7 @@ use crate::state::{IncidentKind, Name, Phase};
 use crate::variables::scope;
 use beegate_feel::{Evaluation, Expression, FeelError, Number, Scope, Value};
 use beegate_model::Key;
-use beegate_wire::msgpack::{Reader, Writer};
+use beegate_wire::msgpack::Writer;
 
 /// The variables visible in a scope, as FEEL sees them.
 struct Visible<'a> {
@@ -28,7 +28,7 @@ impl Scope for Visible<'_> {
         }
         let found = scope::lookup(self.tx.state, self.scope, &Name(name.into()));
         match found {
-            Some(bytes) => self.decode(&bytes).map(Some),
+            Some(bytes) => self.tx.decode(&bytes).map(Some),
             // Process variables take precedence over the engine's context.
             None if name == ClusterVariables::NAME => self.camunda(),
             None => Ok(None),
@@ -45,11 +45,6 @@ impl Scope for Visible<'_> {
 }
 
 impl Visible<'_> {
-    fn decode(&self, bytes: &Bytes) -> Result<Value, FeelError> {
-        self.tx.spend_bytes(bytes.len());
-        Value::from_msgpack(&mut Reader::new(bytes))
-    }
-
     /// The `camunda` context: the cluster variables and, inside an instance, `processInstance` and
     /// the secrets of input mappings.
     fn camunda(&self) -> Result<Option<Value>, FeelError> {
@@ -57,7 +52,7 @@ impl Visible<'_> {
         // Without an instance there is no tenant, so only global variables are visible.
         let tenant = instance.map_or("", |instance| &instance.definition.tenant);
         let cluster = self.tx.config.cluster_wide.variables.of(tenant);
-        let cluster = cluster.map(|bytes| self.decode(bytes)).transpose()?;
+        let cluster = cluster.map(|bytes| self.tx.decode(bytes)).transpose()?;
         let Some(key) = instance.map(|instance| instance.process_instance) else {
             return Ok(cluster);
         };
@@ -154,4 +149,11 @@ pub fn bytes(value: &Value) -> Bytes {
     let mut out = Writer::default();
     value.to_msgpack(&mut out);
     out.finish()
+}
+
+/// Encodes a result and charges for that, because reading a cached variable was free.
+pub fn charged_bytes(tx: &Transaction<'_>, value: &Value) -> Bytes {
+    let encoded = bytes(value);
+    tx.spend_bytes(encoded.len());
+    encoded
 }

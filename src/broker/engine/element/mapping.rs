@@ -9,7 +9,6 @@ use crate::variables::scope;
 use beegate_bpmn::{ElementKind, Mapping};
 use beegate_feel::{Context as FeelContext, Value};
 use beegate_model::Key;
-use beegate_wire::msgpack::Reader;
 
 /// Sets the inputs as local variables of the element.
 pub fn apply_inputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
@@ -97,8 +96,9 @@ fn evaluate(
     };
     let results =
         results.map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure })?;
-    let entry =
-        |(name, value): (String, Value)| (Name(name.into_boxed_str()), expression::bytes(&value));
+    let entry = |(name, value): (String, Value)| {
+        (Name(name.into_boxed_str()), expression::charged_bytes(tx, &value))
+    };
     Ok(results.into_iter().map(entry).collect())
 }
 
@@ -123,7 +123,7 @@ fn evaluate_in_order(
         let value = trace::assigned(tx, scope, &visible, source, || target.join("."))?;
         let stored = || {
             let bytes = scope::lookup(tx.state, scope, &Name(name.as_str().into()))?;
-            Value::from_msgpack(&mut Reader::new(&bytes)).ok()
+            tx.decode(&bytes).ok()
         };
         let is_new = results.iter().all(|(known, _)| known != name);
         let existing = (is_new && !path.is_empty()).then(stored).flatten();

@@ -24,7 +24,7 @@ pub fn prepare(
 ) -> Result<(), Failure> {
     let collection = expression::evaluate(tx, context.key, &model.input_collection)?;
     collection.list()?;
-    let mut items = expression::bytes(&collection.value);
+    let mut items = expression::charged_bytes(tx, &collection.value);
     tx.state.variables.share(&mut items);
     let items = tx.state.loops.shared_input(&items).cloned().unwrap_or(items);
     subscriptions::subscribe(tx, context)?;
@@ -116,7 +116,7 @@ pub fn completed(
     if let Some(output) = &model.output {
         let value = expression::evaluate(tx, context.key, &output.element)?.value;
         check_collection(tx, body, &output.collection, index)?;
-        let value = expression::bytes(&value);
+        let value = expression::charged_bytes(tx, &value);
         if let Some(reason) = overload::refuses_output(tx, value.len()) {
             overload::hold(tx, context.key, context.process_instance, reason);
             return Ok(());

@@ -11,5 +11,5 @@ pub fn run(tx: &Transaction<'_>, context: &Context, script: &Script) -> Result<E
     let target = || script.result_variable.clone();
     let value = trace::assigned(tx, context.key, &[], &script.expression, target)?;
     let name = Name(script.result_variable.as_str().into());
-    Ok(vec![(name, expression::bytes(&value))])
+    Ok(vec![(name, expression::charged_bytes(tx, &value))])
 }

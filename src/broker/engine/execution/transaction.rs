@@ -3,6 +3,8 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 
+use bytes::Bytes;
+
 use crate::api::request::RequestId;
 use crate::api::{EngineConfig, Output, Response, StreamId};
 use crate::execution::agents;
@@ -11,7 +13,8 @@ use crate::records;
 use crate::records::change::{Change, Record};
 use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
-use beegate_feel::Budget;
+use crate::variables::decoded::DecodedValues;
+use beegate_feel::{Budget, FeelError, Value};
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord, Record as _};
 
@@ -34,6 +37,7 @@ pub struct Transaction<'a> {
     pub cause: Option<Cause>,
     /// The keys from this one on are assigned in this transaction.
     pub first_key: Key,
+    decoded: &'a RefCell<DecodedValues>,
     next_counter: u64,
     steps: VecDeque<Step>,
     /// How many postponed steps this transaction may run before its own; `resumed` counts those it
@@ -59,6 +63,7 @@ impl<'a> Transaction<'a> {
         config: &'a EngineConfig,
         state: &'a mut State,
         streams: &'a mut Streams,
+        decoded: &'a RefCell<DecodedValues>,
         records: &'a mut Vec<Record>,
         out: &'a mut Vec<Output>,
         now: Millis,
@@ -72,6 +77,7 @@ impl<'a> Transaction<'a> {
             streams,
             now,
             cause: None,
+            decoded,
             next_counter,
             steps: VecDeque::new(),
             resuming: 0,
@@ -198,6 +204,20 @@ impl<'a> Transaction<'a> {
         self.spend(bytes / BYTES_PER_EVALUATION_STEP);
     }
 
+    /// Decodes a stored variable and charges for that, unless it is cached.
+    pub fn decode(&self, bytes: &Bytes) -> Result<Value, FeelError> {
+        if let Some(value) = self.decoded.borrow_mut().get(bytes) {
+            return Ok(value);
+        }
+        self.spend_bytes(bytes.len());
+        self.decoded.borrow_mut().decode(bytes, self.free_memory())
+    }
+
+    /// What the state leaves of the memory for variables.
+    fn free_memory(&self) -> usize {
+        self.config.max_variable_bytes.saturating_sub(self.state.variable_bytes())
+    }
+
     /// Schedules the steps that earlier transactions postponed.
     pub fn resume(&mut self) {
         self.resuming = self.state.postponed.len();
@@ -261,6 +281,7 @@ impl<'a> Transaction<'a> {
             self.emit(Event::StepsPostponed { steps });
         }
         self.evaluated.take().into_iter().for_each(|event| self.emit(event));
+        self.decoded.borrow_mut().trim(self.free_memory());
         let Self { available, out, now, events, records, explained, state, .. } = self;
         let record = |change| Record {
             position: state.position,

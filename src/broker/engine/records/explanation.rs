@@ -75,7 +75,7 @@ pub struct DecisionTrace {
 pub struct Read {
     /// Its name.
     pub name: String,
-    /// Its value as MsgPack; `None` if there is no such variable.
+    /// Its value as MsgPack, or the beginning of a long one; `None` if there is no such variable.
     pub value: Option<Bytes>,
 }
 

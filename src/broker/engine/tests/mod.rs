@@ -18,6 +18,7 @@ mod event_sub_processes;
 mod expressions;
 mod failures;
 mod gateways;
+mod growth;
 mod harness;
 mod incidents;
 mod jobs;

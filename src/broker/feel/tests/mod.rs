@@ -156,3 +156,25 @@ fn syntax_errors_have_a_message_and_a_column() {
 "#
     );
 }
+
+#[test]
+fn a_watched_value_keeps_only_the_beginning_that_is_shown() {
+    use crate::{Scope as _, Watched};
+    let json = |value: &Value| {
+        let mut writer = Writer::default();
+        value.to_msgpack(&mut writer);
+        Vec::from_iter(msgpack_to_json(&writer.finish()).expect("MsgPack").chars())
+    };
+    for text in [
+        r#"{lines: for i in 1..3000 return {größe: i, tags: ["ä", null]}, id: 1}"#,
+        r#"string join(for i in 1..3000 return "äöüäöüäöüäöü")"#,
+        "for i in 1..20000 return 1",
+    ] {
+        let variables = Context::from_iter([("v".to_owned(), eval(text))]);
+        let watched = Watched::new(&variables);
+        let whole = json(&watched.variable("v").unwrap().unwrap());
+        let noted = json(&watched.into_reads().remove(0).1.unwrap());
+        assert!(noted[..=Watched::SHOWN_CHARS] == whole[..=Watched::SHOWN_CHARS], "{text}");
+        assert!(noted.len() < whole.len() / 2, "{text}");
+    }
+}

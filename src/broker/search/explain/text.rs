@@ -6,7 +6,7 @@ pub use beegate_model::text::{distance, similar};
 use beegate_wire::msgpack::json::msgpack_to_json;
 
 /// Maximum number of characters of a value in an explanation.
-pub const VALUE_CHARS: usize = 8191;
+pub const VALUE_CHARS: usize = beegate_feel::Watched::SHOWN_CHARS;
 
 /// The JSON of a MsgPack value.
 pub fn json(value: &Bytes) -> String {
