@@ -297,7 +297,7 @@ impl State {
                 self.signals.insert(wait);
             }
             Event::SignalWaitEnded { owner, key } => self.signals.remove(owner, key),
-            Event::ConditionAwaited { wait } => self.conditions.insert(wait),
+            Event::ConditionAwaited { wait } => self.conditions.insert(wait, &self.elements),
             Event::ConditionTriggered { wait } => {
                 let owner = self.elements.get(wait.owner);
                 if owner.is_some_and(|owner| wait.interrupts(&owner.definition.process)) {

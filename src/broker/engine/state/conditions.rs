@@ -1,10 +1,11 @@
 //! Conditions that element instances wait for.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::elements::Elements;
 use beegate_bpmn::{Condition, ElementIndex, ElementKind, Process, Trigger};
 use beegate_feel::Expression;
 use beegate_model::Key;
@@ -26,7 +27,7 @@ pub struct ConditionWait {
 }
 
 /// A condition that is stored without its process, which may be deleted after a migration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeptCondition {
     feel: String,
     on_create: bool,
@@ -76,18 +77,23 @@ impl ConditionWait {
     }
 }
 
-/// All condition subscriptions, by process instance, owner and event.
+/// The process instance, owner and event of a subscription.
+type WaitId = (Key, Key, ElementIndex);
+
+/// All condition subscriptions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Conditions {
-    waits: BTreeMap<(Key, Key, ElementIndex), ConditionWait>,
+    /// Each with the scopes whose variables it sees.
+    waits: BTreeMap<WaitId, (ConditionWait, Vec<Key>)>,
+    /// By each of those scopes, and then by condition.
+    groups: BTreeMap<(Key, ElementIndex, Option<Box<KeptCondition>>), BTreeSet<WaitId>>,
 }
 
 impl Conditions {
-    /// The subscriptions of a process instance, oldest owner first.
-    pub fn of_process_instance(&self, key: Key) -> impl Iterator<Item = &ConditionWait> {
-        let range =
-            (key, Key(i64::MIN), ElementIndex(0))..=(key, Key(i64::MAX), ElementIndex(u32::MAX));
-        self.waits.range(range).map(|(_, wait)| wait)
+    /// The subscriptions that see the variables of a scope, in groups with the same condition.
+    pub fn within(&self, scope: Key) -> impl Iterator<Item = impl Iterator<Item = &ConditionWait>> {
+        let range = (scope, ElementIndex(0), None)..(scope, ElementIndex(u32::MAX), None);
+        self.groups.range(range).map(|(_, group)| group.iter().map(|id| &self.waits[id].0))
     }
 
     /// The subscriptions of an element instance.
@@ -95,21 +101,36 @@ impl Conditions {
     pub fn of_owner(&self, process_instance: Key, owner: Key) -> Vec<ConditionWait> {
         let first = (process_instance, owner, ElementIndex(0));
         let range = first..=(process_instance, owner, ElementIndex(u32::MAX));
-        self.waits.range(range).map(|(_, wait)| wait.clone()).collect()
+        self.waits.range(range).map(|(_, (wait, _))| wait.clone()).collect()
     }
 
     /// All subscriptions.
     pub fn iter(&self) -> impl Iterator<Item = &ConditionWait> {
-        self.waits.values()
+        self.waits.values().map(|(wait, _)| wait)
     }
 
     /// Adds a subscription.
-    pub fn insert(&mut self, wait: ConditionWait) {
-        self.waits.insert((wait.process_instance, wait.owner, wait.event), wait);
+    pub fn insert(&mut self, wait: ConditionWait, elements: &Elements) {
+        self.remove(wait.process_instance, wait.owner, wait.event);
+        let id = (wait.process_instance, wait.owner, wait.event);
+        let scopes = Vec::from_iter(elements.enclosing(wait.scope));
+        for scope in &scopes {
+            self.groups.entry((*scope, wait.event, wait.kept.clone())).or_default().insert(id);
+        }
+        self.waits.insert(id, (wait, scopes));
     }
 
     /// Removes a subscription.
     pub fn remove(&mut self, process_instance: Key, owner: Key, event: ElementIndex) {
-        self.waits.remove(&(process_instance, owner, event));
+        let id = (process_instance, owner, event);
+        let Some((wait, scopes)) = self.waits.remove(&id) else { return };
+        for scope in scopes {
+            let key = (scope, event, wait.kept.clone());
+            let Some(group) = self.groups.get_mut(&key) else { continue };
+            group.remove(&id);
+            if group.is_empty() {
+                self.groups.remove(&key);
+            }
+        }
     }
 }

@@ -195,7 +195,7 @@ impl State {
             Entity::Message(message) => self.messages.insert(*message, schedule),
             Entity::Subscription(subscription) => self.messages.subscribe(*subscription),
             Entity::SignalWait(wait) => self.signals.insert(wait),
-            Entity::ConditionWait(wait) => self.conditions.insert(wait),
+            Entity::ConditionWait(wait) => self.conditions.insert(wait, &self.elements),
             Entity::Compensation(scope, it) => self.compensations.insert(scope, it),
             Entity::StartSubscription(subscription) => self.starts.open(subscription),
             Entity::StartLock(process_instance, lock) => self.starts.lock(process_instance, lock),

@@ -122,7 +122,7 @@ impl State {
             }
             for wait in conditions {
                 let event = plan.element(wait.event);
-                self.conditions.insert(wait.migrated(&before.process, event));
+                self.conditions.insert(wait.migrated(&before.process, event), &self.elements);
             }
             // Only logs of earlier releases have compensations left here; `element::migrate` removes
             // them before this event and adds the mapped ones after it.

@@ -5,8 +5,8 @@ use serde_json::{Value as Json, json};
 
 use super::harness::{Cluster, document};
 use super::models::{
-    element, flows, for_each, gateway, io, literal_decision, mapped_task, process, repeated,
-    script_task, start, sub_process, task, when,
+    boundary, element, end, flows, for_each, gateway, io, literal_decision, mapped_task,
+    on_condition, process, script_task, start, sub_process, task, when,
 };
 use crate::variables::decoded::DecodedValues;
 use crate::{ClusterWide, Input, VariableChange};
@@ -100,4 +100,11 @@ fn decoded_values_stay_within_their_room_and_go_with_their_variables() {
         let freed = -allocation_counter::measure(|| cache.trim(ROOM)).bytes_current;
         assert!(freed > held.bytes_current * 9 / 10, "{item}: {freed}");
     }
+}
+
+#[test]
+fn a_write_visits_only_the_conditions_that_read_it() {
+    // Each job writes `last` to the process, and each line has its own `item`.
+    let event = boundary("b", "a", true, &on_condition("=stop = true or item.number < 0"));
+    assert_linear(&[task("a", "work"), event, end("e"), flows("b>e")]);
 }

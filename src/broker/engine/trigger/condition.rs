@@ -24,19 +24,18 @@ pub fn affected<'a>(
     changed: Key,
     names: impl Iterator<Item = (&'a Name, bool)> + Clone,
 ) -> Vec<ConditionWait> {
-    let state = &*tx.state;
-    let Some(instance) = state.elements.get(changed) else { return Vec::new() };
-    let is_affected = |wait: &&ConditionWait| {
-        let Some(condition) = model(tx, wait) else { return false };
+    let mut affected = Vec::new();
+    for mut group in tx.state.conditions.within(changed).map(Iterator::peekable) {
+        let Some(condition) = group.peek().and_then(|wait| model(tx, wait)) else { continue };
         let changes = |(name, exists): (&Name, bool)| {
             let wanted = if exists { condition.on_update } else { condition.on_create };
             wanted && reads(&condition, name)
         };
-        names.clone().any(changes)
-            && state.elements.enclosing(wait.scope).any(|scope| scope == changed)
-    };
-    let waits = state.conditions.of_process_instance(instance.process_instance);
-    waits.filter(is_affected).cloned().collect()
+        if names.clone().any(changes) {
+            affected.extend(group.cloned());
+        }
+    }
+    affected
 }
 
 /// Whether a condition refers to a variable.
