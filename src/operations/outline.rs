@@ -126,12 +126,17 @@ impl Process {
 }
 
 impl Outline {
-    /// Reads the file with this resource name.
+    /// Reads the file with this resource name. XML beyond the limits of a deployment is not read.
     pub fn of(name: &str, content: &[u8]) -> Self {
         let kind = match name.rsplit('.').next() {
             Some("form") => "form",
             Some("rpa") => "resource",
-            _ => return Self::parse(&beegate_xml::decode(content).unwrap_or_default()),
+            _ => {
+                return match beegate_xml::decode(content) {
+                    Ok(text) if beegate_xml::check_limits(&text).is_ok() => Self::parse(&text),
+                    _ => Self::default(),
+                };
+            }
         };
         let json: Value = serde_json::from_slice(content).unwrap_or_default();
         let id = json["id"].as_str().map(|id| (kind, id.to_owned()));

@@ -29,3 +29,15 @@ async fn the_clock_ends_with_9999() {
     assert_eq!(failure["step"]["number"], 4, "{failure}");
     assert_has(&failure.to_string(), &["the clock cannot go beyond 9999-12-31"]);
 }
+
+#[test]
+fn check_does_not_read_a_model_beyond_the_limits_on_xml() {
+    let folder = Folder::new();
+    let attributes = String::from_iter((0..200).map(|number| format!(" a{number}='1'")));
+    let model = script("p", "unknown(1)")
+        .replace("<bpmn:startEvent", &format!("<bpmn:startEvent{attributes}"));
+    let (code, out, err) = run(beegate().args(["check", &folder.write("p.bpmn", &model)]));
+    assert_has(&out, &["more than 128 attributes"]);
+    // Reading it would have found the unknown function.
+    assert_eq!((code, err.as_str()), (1, ""));
+}
