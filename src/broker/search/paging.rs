@@ -73,6 +73,7 @@ pub fn search(
 ) -> QueryResult<Json> {
     let Rows { table, from, within } = rows;
     let filter = request.filter.take().unwrap_or_default();
+    let is_filtered = !filter.is_empty() || within.sql != "1";
     let requested = Condition::and([within, condition(table, &filter)?]);
     // A cluster finds the latest versions by an aggregation.
     let is_aggregated = filter.get(LATEST) == Some(&Json::Bool(true));
@@ -80,7 +81,9 @@ pub fn search(
         request.page_by_groups([id, "tenantId"]);
     }
     let order = request.order(table)?;
-    let sql = format!("SELECT count(*) FROM {} t WHERE {}", from.sql, requested.sql);
+    // Only without a WHERE clause does SQLite count rows without reading them.
+    let clause = if is_filtered { format!("WHERE {}", requested.sql) } else { String::new() };
+    let sql = format!("SELECT count(*) FROM {} t {clause}", from.sql);
     let mut count = database.prepare_cached(&sql)?;
     let values = from.values.iter().chain(&requested.values);
     let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;

@@ -41,3 +41,18 @@ fn check_does_not_read_a_model_beyond_the_limits_on_xml() {
     // Reading it would have found the unknown function.
     assert_eq!((code, err.as_str()), (1, ""));
 }
+
+#[test]
+fn coverage_counts_each_element_of_several_pages_once() {
+    let folder = Folder::new();
+    folder.write(
+        "p.bpmn",
+        &repeated(&script("p", "1"), &for_each("for i in 1..1100 return i", false)),
+    );
+    folder.write("p.test.json", &case("c", &[create("p"), has_result(1)]));
+    let (code, report) = report(folder.path(), &["--coverage", "c.html"]);
+    assert_eq!((code, &report["coverage"]["percent"]), (0, &json!(100.0)), "{report}");
+    let page = std::fs::read_to_string(format!("{}/c.html", folder.path())).expect("the report");
+    // The items and their multi-instance body.
+    assert!(page.contains(r#""completed":1101"#));
+}

@@ -16,11 +16,16 @@ use beegate_config::Loader;
 use beegate_model::{Release, UtcTime};
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::Decision;
-use beegate_rest_model::items::Evaluation;
+use beegate_rest_model::items::{Evaluation, Item, Page};
 use beegate_runtime::os;
 
 /// The timeout of a call. It only guards against a broker that hangs.
 const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Items per page, if they may hold the values of variables.
+pub(super) const SHORT_PAGE: usize = 100;
+/// Items per page, if they hold only keys and names.
+pub(super) const LONG_PAGE: usize = 1_000;
 
 /// A running broker. Dropping it stops the broker.
 pub(super) struct Broker {
@@ -110,6 +115,30 @@ impl Broker {
     pub(super) async fn release(&self) -> Result<Option<Release>, CallError> {
         let topology: Value = self.client.get("topology").await?;
         Ok(topology["brokers"][0]["version"].as_str().map(Release::of))
+    }
+
+    /// Visits all items of a kind, however many, with one page in memory at a time.
+    pub(super) async fn for_each<T: Item>(
+        &self,
+        limit: usize,
+        mut visit: impl AsyncFnMut(T) -> Result<(), CallError>,
+    ) -> Result<(), CallError> {
+        let (mut after, mut left) = (None::<String>, usize::MAX);
+        while left > 0 {
+            let request = json!({"page": {"limit": limit, "after": after}});
+            let Page::<T> { items, page } = self.client.post(T::PATH, request).await?;
+            // The first count ends the search, even if a process keeps adding items.
+            left = if items.len() < limit {
+                0
+            } else {
+                left.min(page.total_items).saturating_sub(limit)
+            };
+            after = page.end_cursor;
+            for item in items {
+                visit(item).await?;
+            }
+        }
+        Ok(())
     }
 
     /// An evaluation with its inputs and rules.

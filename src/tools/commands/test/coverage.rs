@@ -5,9 +5,8 @@ use std::path::Path;
 
 use http::Method;
 use serde::Serialize;
-use serde_json::json;
 
-use super::broker::Broker;
+use super::broker::{Broker, LONG_PAGE, SHORT_PAGE};
 use super::mocks;
 use super::project::{Id, ModelFile, Project};
 use crate::error::CallError;
@@ -75,12 +74,14 @@ impl<'a> Hits<'a> {
     /// Adds what the broker has executed since its last purge.
     pub(super) async fn collect(&mut self, broker: &Broker) -> Result<(), CallError> {
         let mut reached = BTreeMap::<(Id, Key), Vec<(String, State)>>::new();
-        for element in broker.client.all::<Element>(json!({})).await? {
+        let add_element = async |element: Element| {
             let process =
                 (("process", element.process_definition_id), element.process_definition_key);
             reached.entry(process).or_default().push((element.element_id, element.state));
-        }
-        for instance in broker.client.all::<Instance>(json!({})).await? {
+            Ok(())
+        };
+        broker.for_each(LONG_PAGE, add_element).await?;
+        let add_flows = async |instance: Instance| {
             let path =
                 format!("process-instances/{}/sequence-flows", instance.process_instance_key);
             let flows = broker.client.get::<Items<TakenFlow>>(&path).await?.items;
@@ -88,16 +89,20 @@ impl<'a> Hits<'a> {
             let process =
                 (("process", instance.process_definition_id), instance.process_definition_key);
             reached.entry(process).or_default().extend(flows);
-        }
-        for summary in broker.client.all::<Evaluation>(json!({})).await? {
+            Ok(())
+        };
+        broker.for_each(LONG_PAGE, add_flows).await?;
+        let add_rules = async |summary: Evaluation| {
             let evaluation = broker.evaluation(&summary).await?;
-            let Some(key) = evaluation.decision_definition_key else { continue };
+            let Some(key) = evaluation.decision_definition_key else { return Ok(()) };
             let rules =
                 reached.entry((("decision", evaluation.decision_definition_id), key)).or_default();
             for rule in evaluation.matched_rules {
                 rules.push((rule.rule_index.to_string(), State::Completed));
             }
-        }
+            Ok(())
+        };
+        broker.for_each(SHORT_PAGE, add_rules).await?;
         for ((id, key), parts) in reached {
             for file in self.sources(broker, &id, key).await? {
                 let known = self.parts.entry((&file.location, id.1.clone())).or_default();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::broker::Broker;
+use super::broker::{Broker, SHORT_PAGE};
 use super::failure::{Failure, listed};
 use super::instruction::{
     Action, Assertion, ElementSelector, ExpectedElements, ExpectedSubscription, Instruction,
@@ -142,16 +142,16 @@ pub(super) async fn of_repetitions(
 pub(super) async fn of_gateways(broker: &Broker) -> Result<BTreeSet<String>, CallError> {
     let is = |flow: &Flow, result| flow.result.as_deref() == Some(result);
     let mut warnings = BTreeSet::new();
-    for Choice { element_instance_key: key, mut flows } in broker.client.all(json!({})).await? {
+    let check = async |Choice { element_instance_key: key, mut flows }| {
         flows.retain(|flow| flow.condition.is_some() && !is(flow, "false"));
         if flows.len() > 1 && !Behaviour::BooleanConditions.applies(broker.release().await?) {
             flows.retain(|flow| is(flow, "true") || flow.failure.is_some());
         }
         if !matches!(&flows[..], [first, .., last] if is(first, "true") || is(last, "true")) {
-            continue;
+            return Ok(());
         }
         let filter = json!({"elementInstanceKey": key, "type": "EXCLUSIVE_GATEWAY"});
-        let Some(gateway) = broker.client.first::<Element>(filter).await? else { continue };
+        let Some(gateway) = broker.client.first::<Element>(filter).await? else { return Ok(()) };
         let results = flows.iter().map(|flow| {
             format!("`{}` is {}", flow.flow_id, flow.result.as_deref().unwrap_or("an error"))
         });
@@ -162,7 +162,9 @@ pub(super) async fn of_gateways(broker: &Broker) -> Result<BTreeSet<String>, Cal
             gateway.process_definition_id,
             listed(results, "")
         ));
-    }
+        Ok(())
+    };
+    broker.for_each(SHORT_PAGE, check).await?;
     Ok(warnings)
 }
 
