@@ -56,3 +56,16 @@ fn coverage_counts_each_element_of_several_pages_once() {
     // The items and their multi-instance body.
     assert!(page.contains(r#""completed":1101"#));
 }
+
+#[test]
+fn with_authentication_only_a_command_runs() {
+    const REASON: &str = "beegate test needs a broker without authentication";
+    let test = |arguments: &[&str]| {
+        run(test_in(EXAMPLE, &["--set", "broker.authorizations=true"]).args(arguments))
+    };
+    let (code, _, err) = test(&[]);
+    assert!(code == 2 && err.contains(REASON) && !err.contains("--user"), "{code}: {err}");
+    let (code, out, err) = test(&["--", env!("CARGO_BIN_EXE_beegate"), "--version"]);
+    assert!(code == 0 && !out.contains('%'), "{code}: {out}");
+    assert_has(&err, &[&format!("incomplete: {REASON}"), &format!("the models: {REASON}")]);
+}

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use http::{Method, Request};
+use http::{Method, Request, StatusCode};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::Loader;
 use beegate_model::{Release, UtcTime};
-use beegate_operations::Rest as _;
+use beegate_operations::{Failure as _, Rest as _};
 use beegate_rest_model::explanation::Decision;
 use beegate_rest_model::items::{Evaluation, Item, Page};
 use beegate_runtime::os;
@@ -115,6 +115,18 @@ impl Broker {
     pub(super) async fn release(&self) -> Result<Option<Release>, CallError> {
         let topology: Value = self.client.get("topology").await?;
         Ok(topology["brokers"][0]["version"].as_str().map(Release::of))
+    }
+
+    /// Fails if the broker asks for credentials.
+    pub(super) async fn check_access(&self) -> Result<(), CallError> {
+        match self.release().await {
+            Err(error) if error.has_status(StatusCode::UNAUTHORIZED) => Err(CallError::Failed(
+                "beegate test needs a broker without authentication; leave out \
+                 `authentication.mode` and `broker.authorizations`"
+                    .to_owned(),
+            )),
+            result => result.map(drop),
+        }
     }
 
     /// Visits all items of a kind, however many, with one page in memory at a time.

@@ -132,6 +132,7 @@ pub(crate) fn run(arguments: &TestArguments, loader: &Loader) -> ExitCode {
         if !arguments.command.is_empty() {
             return run_command(arguments, &broker).await;
         }
+        broker.check_access().await?;
         let (project, mut workers) = (arguments.project()?, None);
         if !arguments.worker.is_empty() {
             workers =
@@ -149,7 +150,10 @@ async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitC
     let project = arguments.project()?;
     let (code, observer) = command::run(broker, &project, &arguments.command).await?;
     let coverage = observer.hits.coverage();
-    print(coverage.text());
+    let access = broker.check_access().await;
+    if access.is_ok() {
+        print(coverage.text());
+    }
     if project.models.is_empty() {
         warn(format!(
             "no coverage: no model is in {}; name their folder before `--`",
@@ -157,7 +161,10 @@ async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitC
         ));
     }
     let mut warnings = &observer.warnings | &observer.hits.warnings;
-    let checked = Suite::new(broker, &project, None).check_models().await;
+    let checked = match access {
+        Ok(()) => Suite::new(broker, &project, None).check_models().await,
+        Err(error) => Err(error),
+    };
     warnings.extend(optional(checked, "cannot check the models").into_iter().flatten());
     warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;
