@@ -23,6 +23,9 @@ pub(super) fn weigh(mut finding: Finding, facts: &Facts) -> Finding {
     let alike = alike.filter(|failure| !failure.subject.ends_with("UNIMPLEMENTED"));
     let count: u64 = alike.map(|failure| failure.count).sum();
     let percent = count * 100 / facts.calls_in_minute.max(count).max(1);
-    finding.evidence += &format!(". At least {percent} % of all calls were rejected.");
+    if !finding.evidence.ends_with('.') {
+        finding.evidence.push('.');
+    }
+    finding.evidence += &format!(" At least {percent} % of all calls were rejected.");
     finding.harmful_if(percent >= harmful_from)
 }

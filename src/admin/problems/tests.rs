@@ -265,7 +265,8 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("newer_cluster", "9.0.0", |stage| stage.view().brokers[0].version = "9.0.0".into()),
     ("embedded_broker_failing", "full", |stage| stage.facts.broker_error = Some("full".into())),
     ("disk_full", "out of disk", |stage| stage.exhaust("out of disk space")),
-    ("backpressure", "write limit", |stage| stage.exhaust("write limit")),
+    ("backpressure", "write limit. At least", |stage| stage.exhaust("write limit")),
+    ("backpressure", "exhausted. At least", |stage| stage.exhaust("The limit is exhausted.")),
     ("rest_api_down", "the reason", |stage| {
         stage.refuse(Cause::RestApi, "");
         stage.facts.calls.failed = 200;
