@@ -64,9 +64,14 @@ pub(super) fn concerns(
     if problem.kind != Kind::NoWorker.definition().name {
         return false;
     }
-    let selected = job_types.iter().filter(|it| selects(&it.report.name.job_type));
-    let mut unserved = job_types.iter().filter(|it| it.report.name.job_type == *name);
-    unserved.any(|meant| selected.clone().any(|asked| asked.may_misspell(meant)))
+    for meant in job_types.iter().filter(|it| it.report.name.job_type == *name) {
+        for asked in job_types {
+            if selects(&asked.report.name.job_type) && asked.may_misspell(meant) {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 /// Whether the type's workers, or a gateway that may serve them, are refused.

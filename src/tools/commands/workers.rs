@@ -61,8 +61,10 @@ impl Selection {
 }
 
 fn warn_of_typo(asked: &JobType, meant: &JobType) {
-    if asked.may_misspell(meant) {
-        let [typo, name] = [asked, meant].map(|it| cell(&it.report.name.job_type));
+    // Similar names are common, such as `step-1` and `step-2`, and fine while both have workers.
+    if meant.report.is_unserved() && asked.may_misspell(meant) {
+        let typo = cell(&asked.report.name.job_type);
+        let name = cell(&meant.report.name.job_type);
         warn(format!("workers ask for {typo}, but only the similar type {name} has had jobs"));
     }
 }
@@ -101,7 +103,11 @@ pub(crate) async fn run(
     if client.json || !is_unknown {
         print_result(client.json, &body, text(&body.job_types));
     }
-    arguments.selection.warn_if_misspelt(client).await;
+    // The check asks the fleet again, for all types.
+    let gets_jobs = |it: &JobType| it.report.jobs.activated > 0 && !it.report.is_unserved();
+    if !body.job_types.iter().any(gets_jobs) {
+        arguments.selection.warn_if_misspelt(client).await;
+    }
     warn_about(&body.gateways, "is missing from this list");
     if body.truncated {
         warn("there are more job types or workers than a gateway lists");

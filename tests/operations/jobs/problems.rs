@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 
 use beegate::api::grpc::proto as pb;
+use harness::eventually;
 use harness::mock::{self, Response};
 use harness::process::{Broker, Process, address, beegate, creation, document, poll, run, take};
 use serde_json::{Value, json};
@@ -106,6 +107,9 @@ async fn doctor_notices_a_worker_that_asks_for_a_similar_type() {
             assert_eq!(output.contains(text), is_concerned, "{job_type}: {output}");
         }
     }
+    let _right = Worker::polling(&gateway, poll("charge-card", "w")).await;
+    let is_quiet = || !doctor(&gateway, &["charge_card"]).1.contains(hint);
+    eventually("similar types are fine once both have workers", is_quiet).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
