@@ -41,6 +41,8 @@ behaviours! {
     ScriptsDoNotWait: V8_6, false;
     /// a gateway evaluates its conditions from last to first
     ConditionsLastToFirst: V8_6, false;
+    /// FEEL: `now()` has the zone id `GMT`
+    NowHasZoneId: V8_6, false;
 
     /// ad-hoc sub-processes
     AdHocSubProcesses: V8_7, true;
@@ -80,6 +82,8 @@ behaviours! {
     ConditionalEvents: V8_9, true;
     /// FEEL: `from json`, `to json`
     JsonFunctions: V8_9, true;
+    /// FEEL reads a zone id in brackets, as in `Z[GMT]`
+    BracketedZones: V8_9, true;
     /// ids, names, job types and file names have at most 32,768 characters
     LimitedNames: V8_9, true;
 

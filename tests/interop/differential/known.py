@@ -48,16 +48,8 @@ ALWAYS = [
     ("Camunda reads a name with a dash as a subtraction", r"^decision [a-z ]*name with a dash => "),
 ]
 
-BRACKETED_ZONE = (
-    "before 8.9, Camunda's FEEL does not read this zone in brackets",
-    r'^expression date and time\("[^"]*\[(GMT\+02:00|UTC)\]"\).* expected \{"value": null\}',
-)
-
 BY_RELEASE = {
-    "8.6": [BRACKETED_ZONE],
-    "8.8": [BRACKETED_ZONE],
     "8.7": [
-        BRACKETED_ZONE,
         (
             "8.7 ignores these settings of an ad-hoc sub-process, but they have an effect here",
             rf"^model ad-hoc .*{STRICTER}(in combination with zeebe:taskDefinition|Attribute 'outputElement'|'type')",

@@ -10,10 +10,14 @@ use crate::model::number::Number;
 use crate::model::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
 use crate::model::value::Value;
 use crate::model::zone::{Zone, with_full_offset};
-use beegate_model::UtcTime;
+use beegate_model::{Behaviour, UtcTime};
 
 pub(super) const TABLE: &[Builtin] = &[
-    builtin("now", &[&[]], |this, _| Ok(now(this).map(|at| Value::DateTime(at, Some(Zone::UTC))))),
+    builtin("now", &[&[]], |this, _| {
+        let has_id = Behaviour::NowHasZoneId.applies(this.scope.release());
+        let zone = if has_id { Zone::GMT } else { Zone::UTC };
+        Ok(now(this).map(|at| Value::DateTime(at, Some(zone))))
+    }),
     builtin("today", &[&[]], |this, _| Ok(now(this).map(|at| Value::Date(at.date())))),
     builtin("date", &[&["from"], &["year", "month", "day"]], date),
     builtin(
@@ -172,6 +176,9 @@ fn clock(hour: &Value, minute: &Value, second: &Value) -> Option<civil::Time> {
 fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(match args {
         [Value::String(text)] => {
+            if text.ends_with(']') && !Behaviour::BracketedZones.applies(this.scope.release()) {
+                return this.reject("A zone id in brackets needs Camunda 8.9");
+            }
             Some(Value::from(parse_date_time(text).map(|(at, zone)| Value::DateTime(at, zone))))
         }
         [Value::DateTime(at, zone)] if this.is_extended() => {

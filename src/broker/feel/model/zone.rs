@@ -31,6 +31,9 @@ impl Zone {
     /// UTC itself.
     pub const UTC: Zone = Zone { offset: Offset::UTC, region: None, prefix: None };
 
+    /// UTC with the id `GMT`.
+    pub(crate) const GMT: Zone = Zone { offset: Offset::UTC, region: None, prefix: Some(0) };
+
     /// A fixed offset.
     #[must_use]
     pub fn fixed(offset: Offset) -> Zone {

@@ -18,6 +18,15 @@ impl Parser<'_> {
         let literal = match self.peek() {
             Token::Number(number) => Value::Number(*number),
             Token::String(text) => Value::string(text),
+            // Not every release reads a zone id in brackets, so the function decides.
+            Token::At(text) if text.ends_with(']') => {
+                let name = "date and time".to_owned();
+                let builtin = self.builtins.find(&name, 1);
+                let arguments = vec![Expr::Literal(Value::string(text))];
+                let call = Call { name, builtin, arguments, names: Vec::new() };
+                self.pos += 1;
+                return Ok(Expr::Call(Box::new(call)));
+            }
             Token::At(text) => Value::from(temporal::parse_any(text)),
             Token::Quoted(name) => {
                 let name = name.clone();

@@ -56,6 +56,28 @@ fn functions_exist_from_their_release_on() {
 }
 
 #[test]
+fn now_has_a_zone_id_with_every_release() {
+    for release in Release::ALL.iter().copied().map(Some) {
+        assert_eq!(evaluate("now()", release), "1970-01-01T00:00:00@GMT");
+        assert_eq!(evaluate(r#"(now() + @"P1M").timezone"#, release), "GMT");
+        assert_eq!(evaluate(r#"date and time(now(), "Z")"#, release), "1970-01-01T00:00:00Z");
+    }
+    assert_eq!(evaluate("now()", None), "1970-01-01T00:00:00Z");
+}
+
+#[test]
+fn a_zone_id_in_brackets_is_read_from_8_9_on() {
+    for text in [
+        r#"date and time("2031-03-04T09:30:00+01:00[Europe/Paris]").hour"#,
+        r#"@"2031-03-04T09:30:00Z[GMT]".hour"#,
+    ] {
+        assert_eq!(evaluate(text, Some(Release::V8_8)), "null", "{text}");
+        assert_eq!(evaluate(text, Some(Release::V8_9)), "9", "{text}");
+        assert_eq!(evaluate(text, None), "9", "{text}");
+    }
+}
+
+#[test]
 fn extensions_apply_only_without_a_release() {
     for (text, extended, camunda) in [
         ("list replace([1], 1, 2)", "[2]", "null"),

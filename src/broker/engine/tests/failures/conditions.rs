@@ -353,4 +353,14 @@ macro_rules! tables {
     )*};
 }
 
-tables!(incidents, rejections, validation, behaviours, instances, deployments, agents, variables);
+tables!(
+    incidents,
+    rejections,
+    validation,
+    behaviours,
+    instances,
+    deployments,
+    agents,
+    variables,
+    releases
+);
