@@ -89,6 +89,8 @@ behaviours! {
 
     /// `beforeAll` and `cancel` listeners
     BeforeAllAndCancel: V8_10, true;
+    /// a boundary event's correlation key sees the local variables of its activity
+    BoundaryKeyInActivity: V8_10, false;
     /// any file as a resource
     GenericResources: V8_10, true;
     /// secrets

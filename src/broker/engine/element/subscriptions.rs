@@ -18,7 +18,7 @@ use super::gateway::reads_last_to_first;
 use crate::execution::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Message, Timer as TimerModel, Trigger};
 use beegate_feel::Expression;
-use beegate_model::{Key, Millis};
+use beegate_model::{Behaviour, Key, Millis};
 
 /// An event to subscribe to, with its expressions evaluated.
 pub enum Wait {
@@ -172,8 +172,11 @@ pub fn wait(tx: &mut Transaction<'_>, context: &Context, waits: Vec<Wait>) {
     }
 }
 
-/// The variable scope of a correlation key. That of a boundary event is outside its activity.
-fn outside(context: &Context, event: ElementIndex) -> Key {
+/// The variable scope of a correlation key. Before 8.10, a boundary event's is outside its activity.
+fn key_scope(tx: &Transaction<'_>, context: &Context, event: ElementIndex) -> Key {
+    if tx.config.has(Behaviour::BoundaryKeyInActivity) {
+        return context.key;
+    }
     match context.definition.process.element(event).kind {
         ElementKind::BoundaryEvent(_) if event != context.index => {
             context.scope.unwrap_or(context.key)
@@ -191,7 +194,9 @@ fn evaluate_message(
 ) -> Result<Wait, Failure> {
     let name = expression::string(tx, context.key, &message.name)?;
     let correlation_key = match &message.correlation_key {
-        Some(key) => expression::evaluate(tx, outside(context, event), key)?.correlation_key()?,
+        Some(key) => {
+            expression::evaluate(tx, key_scope(tx, context, event), key)?.correlation_key()?
+        }
         None => String::new(),
     };
     Ok(Wait::Message { event, name, correlation_key, interrupting })
