@@ -61,6 +61,10 @@ behaviours! {
     InputsWithoutSource: V8_8, true;
     /// FEEL: `fromAi`
     FromAi: V8_8, true;
+    /// an ad-hoc sub-process's job worker, completion condition and output; rejected before
+    AdHocControl: V8_8, true;
+    /// the variable `adHocSubProcessElements`
+    AdHocElements: V8_8, true;
     /// messages, signals, escalations, flows, data elements and embedded forms need an id
     RequiredIds: V8_8, true;
     /// an interrupting event sub-process directly in an ad-hoc sub-process is rejected
@@ -91,6 +95,16 @@ behaviours! {
     BeforeAllAndCancel: V8_10, true;
     /// a boundary event's correlation key sees the local variables of its activity
     BoundaryKeyInActivity: V8_10, false;
+    /// a listener's own headers; ignored before
+    ListenerHeaders: V8_10, true;
+    /// `jobPriorityDefinition`; ignored before
+    JobPriorities: V8_10, true;
+    /// a call activity's `businessId`; ignored before
+    CalledBusinessId: V8_10, true;
+    /// an expression as a called decision's version tag; plain text before
+    VersionTagExpressions: V8_10, true;
+    /// FEEL: `camunda.processInstance`; null before
+    InstanceContext: V8_10, true;
     /// any file as a resource
     GenericResources: V8_10, true;
     /// secrets

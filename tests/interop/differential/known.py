@@ -51,8 +51,8 @@ ALWAYS = [
 BY_RELEASE = {
     "8.7": [
         (
-            "8.7 ignores these settings of an ad-hoc sub-process, but they have an effect here",
-            rf"^model ad-hoc .*{STRICTER}(in combination with zeebe:taskDefinition|Attribute 'outputElement'|'type')",
+            "8.7 ignores these settings of an ad-hoc sub-process, so it would not run as drawn",
+            rf"^model ad-hoc.*{STRICTER}needs Camunda 8\.8",
         ),
     ],
     "": [

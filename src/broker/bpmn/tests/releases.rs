@@ -68,8 +68,18 @@ fn features_need_their_release() {
         </multiInstanceLoopCharacteristics></userTask>"#;
     let conditional = r#"<intermediateCatchEvent id="c"><conditionalEventDefinition>
         <condition>=a</condition></conditionalEventDefinition></intermediateCatchEvent>"#;
+    let ad_hoc = |extension: &str, condition: &str| {
+        format!(
+            r#"<adHocSubProcess id="a"><extensionElements>{extension}</extensionElements>
+            <task id="t"/>{condition}</adHocSubProcess>"#
+        )
+    };
     for (body, since) in [
         (r#"<adHocSubProcess id="a"><task id="t"/></adHocSubProcess>"#, Release::V8_7),
+        (&ad_hoc(r#"<z:adHoc activeElementsCollection="=a"/>"#, ""), Release::V8_7),
+        (&ad_hoc(r#"<z:taskDefinition type="w"/>"#, ""), Release::V8_8),
+        (&ad_hoc(r#"<z:adHoc outputCollection="c" outputElement="=e"/>"#, ""), Release::V8_8),
+        (&ad_hoc("", "<completionCondition>=a</completionCondition>"), Release::V8_8),
         (&task("userTask", task_listener), Release::V8_8),
         (&mapping(r#"<z:input target="a"/>"#), Release::V8_8),
         (conditional, Release::V8_9),

@@ -81,10 +81,24 @@ fn newer_feature(node: Node<'_, '_>, release: Option<Release>) -> Option<&'stati
         "adHocSubProcess" if !Behaviour::AdHocSubProcesses.applies(release) => Some(
             "Elements of type 'AdHocSubProcess' are currently not supported. They need Camunda 8.7.",
         ),
+        "adHocSubProcess" if !Behaviour::AdHocControl.applies(release) => ad_hoc_control(node),
         "conditionalEventDefinition" if !Behaviour::ConditionalEvents.applies(release) => {
             Some("Event definition of this type is not supported. It needs Camunda 8.9.")
         }
         _ => None,
+    }
+}
+
+/// Camunda 8.7 deploys these settings and ignores them, so the sub-process would not run as drawn.
+fn ad_hoc_control(node: Node<'_, '_>) -> Option<&'static str> {
+    if node.extensions().any(|it| it.zeebe() == Some("taskDefinition")) {
+        Some("A job worker for an ad-hoc sub-process needs Camunda 8.8.")
+    } else if node.extensions().any(|it| it.filled("outputCollection").is_some()) {
+        Some("Attribute 'outputCollection' needs Camunda 8.8.")
+    } else if node.bpmn_children("completionCondition").any(|it| it.text().is_some()) {
+        Some("A 'completionCondition' needs Camunda 8.8.")
+    } else {
+        None
     }
 }
 

@@ -14,7 +14,7 @@ use crate::state::{
 use crate::variables::scope;
 use beegate_bpmn::{AdHoc, ElementIndex, ElementKind};
 use beegate_feel::Value;
-use beegate_model::{Key, RejectionType};
+use beegate_model::{Behaviour, Key, RejectionType};
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::ActivateElement;
 
@@ -49,8 +49,10 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, model: &AdHoc) -> Resu
 
 /// Sets the variable that lists the activatable elements.
 pub fn describe_elements(tx: &mut Transaction<'_>, key: Key, model: &AdHoc) {
-    let known = vec![(Name(ELEMENTS.into()), expression::bytes(&model.elements))];
-    scope::set_local(tx, key, known);
+    if tx.config.has(Behaviour::AdHocElements) {
+        let known = vec![(Name(ELEMENTS.into()), expression::bytes(&model.elements))];
+        scope::set_local(tx, key, known);
+    }
 }
 
 /// Creates the output collection and lets the sub-process accept inner instances.

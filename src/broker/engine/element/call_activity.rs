@@ -9,7 +9,7 @@ use crate::state::{Definition, Entries, IncidentKind, Phase};
 use crate::variables::scope;
 use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex, ElementKind};
 use beegate_feel::Value;
-use beegate_model::Key;
+use beegate_model::{Behaviour, Key};
 
 /// Resolves the called process.
 pub fn called(
@@ -86,8 +86,9 @@ pub fn business_id(
     context: &Context,
     call: &CallActivity,
 ) -> Result<String, Failure> {
-    let Some(source) = &call.business_id else {
-        return Ok(tx.state.business_id(context.process_instance).to_owned());
+    let source = match &call.business_id {
+        Some(source) if tx.config.has(Behaviour::CalledBusinessId) => source,
+        _ => return Ok(tx.state.business_id(context.process_instance).to_owned()),
     };
     let result = expression::evaluate(tx, context.key, source)?;
     let text = source.text();

@@ -6,6 +6,7 @@ use crate::execution::decision;
 use crate::execution::transaction::Transaction;
 use crate::state::{DeployedDecision, Entries, Event, IncidentKind, Name};
 use beegate_bpmn::{Binding, CalledDecision};
+use beegate_model::Behaviour;
 use beegate_wire::record::DecisionEvaluationRecord;
 
 /// Evaluates the decision and returns its result variable.
@@ -16,7 +17,7 @@ pub fn run(
 ) -> Result<Entries, Failure> {
     let id = expression::string(tx, context.key, &task.decision_id)?;
     let binding = match (&task.binding, &task.dynamic_tag) {
-        (Binding::VersionTag(_), Some(tag)) => {
+        (Binding::VersionTag(_), Some(tag)) if tx.config.has(Behaviour::VersionTagExpressions) => {
             let tag = expression::string(tx, context.key, tag)
                 .map_err(|failure| Failure { kind: IncidentKind::CalledDecision, ..failure })?;
             &Binding::VersionTag(tag)

@@ -10,7 +10,7 @@ use crate::jobs::secrets;
 use crate::state::{IncidentKind, Name, Phase};
 use crate::variables::scope;
 use beegate_feel::{Evaluation, Expression, FeelError, Number, Scope, Value};
-use beegate_model::Key;
+use beegate_model::{Behaviour, Key};
 use beegate_wire::msgpack::Writer;
 
 /// The variables visible in a scope, as FEEL sees them.
@@ -53,6 +53,9 @@ impl Visible<'_> {
         let tenant = instance.map_or("", |instance| &instance.definition.tenant);
         let cluster = self.tx.config.cluster_wide.variables.of(tenant);
         let cluster = cluster.map(|bytes| self.tx.decode(bytes)).transpose()?;
+        if !self.tx.config.has(Behaviour::InstanceContext) {
+            return Ok(cluster);
+        }
         let Some(key) = instance.map(|instance| instance.process_instance) else {
             return Ok(cluster);
         };

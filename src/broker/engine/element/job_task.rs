@@ -24,11 +24,13 @@ const AGENT_DEFINITION: &str = "io.camunda.zeebe:agentDefinitionKey";
 pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Result<Job, Failure> {
     let (job_type, retries) = type_and_retries(tx, context, &task.job_type, &task.retries)?;
     let priority = match &task.priority {
-        Some(priority) => expression::evaluate(tx, context.key, priority)?.integer()?,
-        None => 0,
+        Some(priority) if tx.config.has(Behaviour::JobPriorities) => {
+            expression::evaluate(tx, context.key, priority)?.integer()?
+        }
+        _ => 0,
     };
     let mut headers = Cow::from(&task.headers);
-    if !task.linked_resources.is_empty() {
+    if !task.linked_resources.is_empty() && tx.config.has(Behaviour::LinkedResources) {
         let links = linked::resources(tx, context, &task.linked_resources)?;
         headers.to_mut().retain(|(name, _)| name != LINKED_RESOURCES);
         headers.to_mut().push((LINKED_RESOURCES.to_owned(), links));

@@ -6,7 +6,7 @@ use crate::execution::transaction::Transaction;
 use crate::state::{Entries, Event, Job, ListenerEvent, Phase, Step};
 use crate::variables::scope;
 use beegate_bpmn::Listener;
-use beegate_model::Key;
+use beegate_model::{Behaviour, Key};
 
 /// Creates the job of the next listener. Returns false if all are done.
 pub fn next(
@@ -26,7 +26,7 @@ pub fn next(
     let Some(listener) = listeners.get(done) else { return Ok(false) };
     let (job_type, retries) =
         job_task::type_and_retries(tx, context, &listener.job_type, &listener.retries)?;
-    let mut headers = headers(job_task::headers_of(element), listener);
+    let mut headers = headers(tx, job_task::headers_of(element), listener);
     headers.extend(job_task::agent_header(tx, context));
     let job = job_task::job(context, &job_type, retries, &headers);
     job_task::create(tx, Job { listener: Some(event), ..job });
@@ -34,7 +34,14 @@ pub fn next(
 }
 
 /// Merges the headers of an element and a listener. The listener's take precedence.
-pub fn headers(element: &[(String, String)], listener: &Listener) -> Vec<(String, String)> {
+pub fn headers(
+    tx: &Transaction<'_>,
+    element: &[(String, String)],
+    listener: &Listener,
+) -> Vec<(String, String)> {
+    if !tx.config.has(Behaviour::ListenerHeaders) {
+        return element.to_vec();
+    }
     let is_own = |name: &String| listener.headers.iter().any(|(own, _)| own == name);
     let others = element.iter().filter(|(name, _)| !is_own(name));
     listener.headers.iter().chain(others).cloned().collect()

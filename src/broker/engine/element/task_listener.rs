@@ -79,7 +79,7 @@ fn call(
     }
     let (job_type, retries) = evaluated?;
     let headers = user_task::listener_headers(context.element(), task, change);
-    let headers = execution_listener::headers(&headers, listener);
+    let headers = execution_listener::headers(tx, &headers, listener);
     let job = job_task::job(context, &job_type, retries, &headers);
     job_task::create(tx, Job { listener: Some(ListenerEvent::Task(change.event)), ..job });
     Ok(())

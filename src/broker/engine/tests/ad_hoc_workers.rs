@@ -111,14 +111,14 @@ fn running_elements_are_awaited_or_terminated() {
 #[test]
 fn event_sub_processes_renew_the_job_or_interrupt() {
     for interrupting in [false, true] {
-        // Later releases reject an interrupting one at deployment.
+        // Only a definition that was stored with 8.7 has both a worker and an interrupting one.
         let release = interrupting.then_some(beegate_model::Release::V8_7);
         let mut cluster = Cluster::configured(1, |config| config.release = release);
         let body = [end("over"), flows("esp-start>over")].concat();
         let watcher = event_sub_process("esp", interrupting, &on_signal("news"), &body);
         let model = model(DRIVEN, &watcher)
             .replace("<bpmn:process", &[&signal("news"), "<bpmn:process"].concat());
-        cluster.deploy(&model);
+        cluster.restore_definition(&model);
         cluster.create(1, "p", json!({}));
         let (first, _) = cluster.take(1, "agent");
         let news = SignalRecord { signal_name: "news".to_owned(), ..SignalRecord::default() };

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 
 use super::records::{deployment, done, partition_of};
+use crate::state::{Definition, Event};
 use crate::{
     Access, CommandInput, Engine, EngineConfig, EventBatch, Input, Output, PartitionMessage,
     RequestId, Response, Restoration, StreamId, write_history,
@@ -227,6 +228,25 @@ impl Cluster {
     pub fn incidents(&self, partition: u16) -> Vec<(Key, &'static str, String)> {
         let incidents = &self.engines[usize::from(partition - 1)].state.incidents;
         incidents.iter().map(|i| (i.key, i.kind.name(), i.message.clone())).collect()
+    }
+
+    /// Replays a model on the first partition as a stored definition, which is not validated.
+    pub fn restore_definition(&mut self, xml: &str) {
+        let key = self.engines[0].state.keys.key(1);
+        let definition = Definition {
+            key,
+            version: 1,
+            tenant: beegate_model::DEFAULT_TENANT.into(),
+            deployment_key: key,
+            resource_name: "stored.bpmn".to_owned(),
+            checksum: [0; 16],
+            resource: xml.to_owned().into(),
+            process: beegate_bpmn::load(xml.as_bytes()).expect("a model").remove(0),
+        };
+        let events = vec![Event::DefinitionAdded { definition: definition.into() }];
+        let batch = EventBatch { at: self.now, events, operation_reference: None };
+        self.engines[0].replay(batch.clone());
+        self.logs[0].push(batch);
     }
 
     /// Replays all events into fresh engines and compares.
