@@ -287,7 +287,7 @@ impl<P: Processor> Server<P> {
 
     /// Starts the partitions, and prepares the broker for commands.
     pub async fn start(&mut self) {
-        // Engines need the cluster variables and listeners before they execute anything.
+        // Engines need the cluster-wide settings before they execute anything.
         self.components.context.publish_cluster_wide();
         for task in self.tasks.drain(..) {
             task::spawn(task.run());

@@ -57,6 +57,8 @@ behaviours! {
 
     /// task listeners
     TaskListeners: V8_8, true;
+    /// a candidate group's name becomes its id
+    GroupNames: V8_8, true;
     /// input mappings without a source
     InputsWithoutSource: V8_8, true;
     /// FEEL: `fromAi`

@@ -36,10 +36,11 @@ pub struct Context {
 }
 
 impl Context {
-    /// Sends the current cluster variables and global task listeners to all engines.
+    /// Sends the current cluster variables, global task listeners and groups to all engines.
     pub fn publish_cluster_wide(&self) {
         self.publish(ClusterWide::Variables(self.metadata.cluster_variables()));
         self.publish(ClusterWide::TaskListeners(self.metadata.task_listeners()));
+        self.publish(ClusterWide::Groups(self.metadata.groups()));
     }
 
     /// Sends a change to all engines, which see it before any later command.

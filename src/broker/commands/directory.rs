@@ -1,5 +1,5 @@
 //! Commands on users, groups, roles, tenants, mapping rules, authorizations and global task
-//! listeners. All are stored with the metadata; only the listeners also reach the engines.
+//! listeners. All are stored with the metadata; only listeners and groups also reach the engines.
 
 use std::sync::Arc;
 
@@ -137,6 +137,9 @@ impl DirectoryCommand {
         let result = context.metadata.change(change.clone()).await;
         if is_listener {
             context.publish(ClusterWide::TaskListeners(context.metadata.task_listeners()));
+        } else if self.collection == Collection::Groups {
+            let name = context.metadata.group_name(&id);
+            context.publish(ClusterWide::Group(id, name));
         }
         match result {
             Ok(key) => {

@@ -31,6 +31,7 @@ mod variables;
 pub use api::access::{Access, Grant, GrantScope, Grants, Permission};
 pub use api::cluster_variables::{ClusterVariables, VariableChange};
 pub use api::cluster_wide::{ClusterSettings, ClusterWide, TaskListener};
+pub use api::groups::Groups;
 pub use api::options::ProcessOptions;
 pub use api::request::RequestId;
 pub use api::secrets::Secrets;

@@ -14,7 +14,7 @@ use crate::partition::Partition;
 use crate::partition::entry::Entry;
 use crate::time::since_2024;
 use crate::unavailable::Unavailable;
-use beegate_engine::{ClusterVariables, TaskListener, VariableChange};
+use beegate_engine::{ClusterVariables, Groups, TaskListener, VariableChange};
 use beegate_model::{Key, PartitionId};
 use beegate_runtime::{clock, task};
 
@@ -82,6 +82,23 @@ impl Metadata {
     #[must_use]
     pub fn task_listeners(&self) -> Vec<TaskListener> {
         task_listeners::all(&self.current())
+    }
+
+    /// All groups, as engines need them.
+    pub fn groups(&self) -> Groups {
+        let mut groups = Groups::default();
+        for id in self.current().items(Collection::Groups).map(Item::id) {
+            groups.set(&id, self.group_name(&id).as_deref());
+        }
+        groups
+    }
+
+    /// The present name of a group; `None` if there is no such group.
+    pub fn group_name(&self, id: &str) -> Option<String> {
+        match self.current().get(Collection::Groups, id)? {
+            Item::Container(group) => Some(group.name.clone().unwrap_or_else(|| id.to_owned())),
+            _ => None,
+        }
     }
 
     /// All cluster variables, as engines need them.

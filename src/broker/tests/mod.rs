@@ -9,6 +9,7 @@ mod deletions;
 mod directory;
 mod encodings;
 mod exports;
+mod groups;
 mod limits;
 mod members;
 mod migration;

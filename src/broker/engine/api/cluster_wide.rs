@@ -6,6 +6,7 @@ use beegate_feel::Expression;
 use serde::{Deserialize, Serialize};
 
 use crate::api::cluster_variables::{ClusterVariables, VariableChange};
+use crate::api::groups::Groups;
 
 /// Settings that apply to all processes.
 #[derive(Clone, Debug, Default)]
@@ -14,6 +15,8 @@ pub struct ClusterSettings {
     pub variables: ClusterVariables,
     /// Global task listeners, in call order.
     pub task_listeners: Vec<TaskListener>,
+    /// The stored groups.
+    pub groups: Groups,
 }
 
 /// A change of the [`ClusterSettings`].
@@ -25,6 +28,10 @@ pub enum ClusterWide {
     Variable(VariableChange),
     /// Replaces the global task listeners.
     TaskListeners(Vec<TaskListener>),
+    /// Replaces all groups.
+    Groups(Groups),
+    /// Sets the name of the group with this id, or deletes the group.
+    Group(String, Option<String>),
 }
 
 impl ClusterSettings {
@@ -34,6 +41,8 @@ impl ClusterSettings {
             ClusterWide::Variables(variables) => self.variables.clone_from(variables),
             ClusterWide::Variable(variable) => self.variables.apply(variable),
             ClusterWide::TaskListeners(listeners) => self.task_listeners.clone_from(listeners),
+            ClusterWide::Groups(groups) => self.groups.clone_from(groups),
+            ClusterWide::Group(id, name) => self.groups.set(id, name.as_deref()),
         }
     }
 }

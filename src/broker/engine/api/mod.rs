@@ -3,6 +3,7 @@
 pub mod access;
 pub mod cluster_variables;
 pub mod cluster_wide;
+pub mod groups;
 pub mod options;
 pub mod request;
 pub mod secrets;

@@ -7,7 +7,7 @@ use crate::execution::transaction::Transaction;
 use crate::state::{Event, IncidentKind, UserTask as OpenTask, UserTaskChange};
 use beegate_bpmn::{Element, Form, TaskEvent, UserTask};
 use beegate_feel::{Expression, Value, iso_date_time};
-use beegate_model::Key;
+use beegate_model::{Behaviour, Key};
 
 /// The job type of job-based user tasks.
 pub const JOB_TYPE: &str = "io.camunda.zeebe:userTask";
@@ -43,7 +43,7 @@ pub fn details(
     };
     Ok(Details {
         assignee: text(&task.assignee)?,
-        candidate_groups: names(tx, context, task.candidate_groups.as_ref())?,
+        candidate_groups: group_ids(tx, names(tx, context, task.candidate_groups.as_ref())?),
         candidate_users: names(tx, context, task.candidate_users.as_ref())?,
         due_date: date(tx, context, task.due_date.as_ref())?,
         follow_up_date: date(tx, context, task.follow_up_date.as_ref())?,
@@ -141,6 +141,15 @@ fn names(
         return Ok(names.map(str::to_owned).collect());
     }
     expression::evaluate(tx, context.key, expression)?.strings()
+}
+
+/// Replaces the names of stored groups by their ids.
+fn group_ids(tx: &Transaction<'_>, candidates: Vec<String>) -> Vec<String> {
+    if !tx.config.has(Behaviour::GroupNames) {
+        return candidates;
+    }
+    let groups = &tx.config.cluster_wide.groups;
+    candidates.into_iter().map(|name| groups.id_of(&name).cloned().unwrap_or(name)).collect()
 }
 
 fn date(
