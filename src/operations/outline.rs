@@ -128,17 +128,14 @@ impl Process {
 impl Outline {
     /// Reads the file with this resource name. XML beyond the limits of a deployment is not read.
     pub fn of(name: &str, content: &[u8]) -> Self {
+        let text = beegate_xml::decode(content).unwrap_or_default();
         let kind = match name.rsplit('.').next() {
             Some("form") => "form",
             Some("rpa") => "resource",
-            _ => {
-                return match beegate_xml::decode(content) {
-                    Ok(text) if beegate_xml::check_limits(&text).is_ok() => Self::parse(&text),
-                    _ => Self::default(),
-                };
-            }
+            _ if beegate_xml::check_limits(&text).is_err() => return Self::default(),
+            _ => return Self::parse(&text),
         };
-        let json: Value = serde_json::from_slice(content).unwrap_or_default();
+        let json: Value = serde_json::from_str(&text).unwrap_or_default();
         let id = json["id"].as_str().map(|id| (kind, id.to_owned()));
         let version_tags = Vec::from_iter(json["versionTag"].as_str().map(str::to_owned));
         Self { ids: Vec::from_iter(id), version_tags, ..Self::default() }

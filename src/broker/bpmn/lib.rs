@@ -9,7 +9,7 @@ mod parse;
 mod validate;
 mod xml;
 
-pub use beegate_xml::{excess_length, to_utf8};
+pub use beegate_xml::{decode, excess_length, to_utf8};
 pub use error::{BpmnError, Findings};
 pub use model::*;
 pub use parse::{load, parse, parse_as};

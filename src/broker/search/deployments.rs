@@ -148,7 +148,7 @@ pub fn resource(database: &Connection, it: &Resource) -> Written {
         return Row::new(&FORMS, it.key)
             .set("formId", &*it.id)
             .set("version", it.version)
-            .set("schema", &*String::from_utf8_lossy(&it.content))
+            .set("schema", to_utf8(&it.content).trim_start_matches('\u{feff}'))
             .set("tenantId", &*it.tenant)
             .put(database);
     }

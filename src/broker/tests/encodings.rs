@@ -1,4 +1,4 @@
-//! Models that are not UTF-8.
+//! Resources that are not plain UTF-8.
 
 use std::path::Path;
 
@@ -56,5 +56,27 @@ async fn a_model_is_indexed_as_utf8_even_if_an_earlier_release_has_garbled_it() 
             broker_in(dir.path()).unwrap().stop();
             assert_eq!(indexed(dir.path()), models("UTF-8"), "{table}");
         }
+    }
+}
+
+#[tokio::test]
+async fn forms_and_scripts_may_have_a_byte_order_mark() {
+    let json = r#"{"id": "prüfung"}"#;
+    let marked = format!("\u{feff}{json}");
+    let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    for content in [marked.into_bytes(), utf16] {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = broker_in(dir.path()).unwrap();
+        let resources = ["f.form", "s.rpa"].map(|name| {
+            let resource = Binary(content.clone().into());
+            DeploymentResource { resource_name: name.to_owned(), resource }
+        });
+        let deployment = DeploymentRecord { resources: resources.into(), ..Default::default() };
+        send_to(&broker, 1, CommandKind::Deploy, -1, deployment.to_bytes()).await;
+        broker.stop();
+        let database = Connection::open(dir.path().join("search.db")).unwrap();
+        let text = |sql| database.query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
+        assert_eq!(text("SELECT schema FROM forms"), json);
+        assert_eq!(text("SELECT resourceId FROM resources"), "prüfung");
     }
 }

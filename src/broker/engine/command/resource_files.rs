@@ -177,8 +177,11 @@ fn name(kind: ResourceKind) -> &'static str {
 /// Reads the id and the version tag of a form or a script.
 fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate, String> {
     let (what, path) = (name(kind), &file.resource_name);
-    let json: serde_json::Value = serde_json::from_slice(&file.resource.0)
-        .map_err(|error| format!("Failed to parse {what} JSON. '{path}': {error}"))?;
+    let invalid = |cause: String| format!("Failed to parse {what} JSON. '{path}': {cause}");
+    // Like a model, it may start with a byte order mark.
+    let content = beegate_bpmn::decode(&file.resource.0).map_err(|error| invalid(error.message))?;
+    let json: serde_json::Value =
+        serde_json::from_str(&content).map_err(|error| invalid(error.to_string()))?;
     let text = |name: &str| json.get(name).and_then(serde_json::Value::as_str);
     let id = text("id")
         .ok_or_else(|| format!("'{path}': Expected the {what} id to be present, but none given"))?;
