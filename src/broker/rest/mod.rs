@@ -20,6 +20,7 @@ mod server;
 mod table;
 #[cfg(test)]
 pub mod tests;
+mod type_first;
 
 #[cfg(test)]
 pub use request::{ApiRequest, ApiResponse};

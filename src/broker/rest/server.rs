@@ -21,6 +21,7 @@ use super::call::Backend;
 use super::openapi::document::describe;
 use super::request::{ApiError, ApiRequest, ApiResponse, ApiResult, BODY_BYTES};
 use super::table::ROUTES;
+use super::type_first::TypeFirst;
 use crate::commands::Context;
 use crate::search::Search;
 use beegate_auth::caller_header;
@@ -85,8 +86,8 @@ impl Server {
         };
         match outcome {
             ApiResponse::JsonText(json) => response(200, "application/json", json),
-            ApiResponse::Json(json) => response(200, "application/json", json.to_string()),
-            ApiResponse::Created(json) => response(201, "application/json", json.to_string()),
+            ApiResponse::Json(json) => json_response(200, &path, &json),
+            ApiResponse::Created(json) => json_response(201, &path, &json),
             ApiResponse::Xml(xml) => response(200, "text/xml", xml),
             ApiResponse::Nothing => no_content(),
             ApiResponse::Problem(status, title, detail) => {
@@ -147,6 +148,13 @@ fn problem_at(path: &str, status: u16, title: &str, detail: &str) -> Response<Fu
     response(status, "application/problem+json", body.to_string())
 }
 
+fn json_response(status: u16, path: &str, json: &serde_json::Value) -> Response<Full<Bytes>> {
+    match serde_json::to_string(&TypeFirst(json)) {
+        Ok(text) => response(status, "application/json", text),
+        Err(error) => problem_at(&format!("/v2/{path}"), 500, "INTERNAL", &error.to_string()),
+    }
+}
+
 /// A 204. It has no media type, because clients would parse the empty body as that type.
 fn no_content() -> Response<Full<Bytes>> {
     let mut response = Response::default();
@@ -170,6 +178,13 @@ fn random_secret() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn the_member_that_names_a_type_comes_first() {
+        let text = r#"{"a":[{"contentType":"TEXT","b":1.5}],"c":{"waitStateType":"JOB","d":null}}"#;
+        let response = json_response(200, "", &serde_json::from_str(text).unwrap());
+        assert_eq!(response.collect().await.unwrap().to_bytes(), text);
+    }
 
     #[test]
     fn query_parameters_are_form_decoded() {
