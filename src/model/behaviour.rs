@@ -67,6 +67,8 @@ behaviours! {
     AdHocControl: V8_8, true;
     /// the variable `adHocSubProcessElements`
     AdHocElements: V8_8, true;
+    /// migrating a token that waits at a joining gateway
+    JoinMigration: V8_8, true;
     /// messages, signals, escalations, flows, data elements and embedded forms need an id
     RequiredIds: V8_8, true;
     /// an interrupting event sub-process directly in an ad-hoc sub-process is rejected
@@ -86,6 +88,10 @@ behaviours! {
 
     /// conditional events
     ConditionalEvents: V8_9, true;
+    /// migrating an active ad-hoc sub-process
+    AdHocMigration: V8_9, true;
+    /// migrating a job-based user task to a native one
+    UserTaskConversion: V8_9, true;
     /// FEEL: `from json`, `to json`
     JsonFunctions: V8_9, true;
     /// FEEL reads a zone id in brackets, as in `Z[GMT]`

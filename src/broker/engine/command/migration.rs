@@ -51,7 +51,7 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let target = target.clone();
     let plan = plan(instance, &target, &record)?;
     let instances = tx.state.elements.of_process_instance(key);
-    let rules = Rules { state: tx.state, target: &target, plan: &plan };
+    let rules = Rules { state: tx.state, target: &target, plan: &plan, release: tx.config.release };
     for instance in instances.iter().filter_map(|key| tx.state.elements.get(*key)) {
         if let Err((rejection, problem)) = rules.check(instance) {
             return refuse(key, rejection, &problem);

@@ -7,6 +7,7 @@ use crate::element;
 use crate::state::{Definition, ElementInstance, MigrationPlan, Part, Phase, State, Step};
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
 use beegate_model::RejectionType::{self, InvalidArgument, InvalidState};
+use beegate_model::{Behaviour, Release};
 
 /// A violated limitation: the type of the rejection, and the end of its sentence.
 type Checked = Result<(), (RejectionType, String)>;
@@ -19,6 +20,8 @@ pub struct Rules<'a> {
     pub target: &'a Arc<Definition>,
     /// The mapping from source to target elements.
     pub plan: &'a MigrationPlan,
+    /// The chosen release.
+    pub release: Option<Release>,
 }
 
 impl Rules<'_> {
@@ -37,6 +40,7 @@ impl Rules<'_> {
         let mapped = self.target.process.element(index);
         same_type(source, mapped).map_err(|problem| (InvalidState, problem))?;
         same_settings(source, mapped).map_err(|problem| (InvalidState, problem))?;
+        self.release_allows(source, mapped)?;
         let scope = instance.scope.and_then(|scope| self.state.elements.get(scope));
         // An inner instance has the element of its parent.
         if let Some(scope) = scope.filter(|scope| scope.element != instance.element) {
@@ -45,6 +49,27 @@ impl Rules<'_> {
         self.catch_events(instance, index)?;
         self.is_waiting(instance)?;
         instance.tokens.keys().try_for_each(|flow| self.token(instance, *flow))
+    }
+
+    fn release_allows(&self, source: &Element, mapped: &Element) -> Checked {
+        match (&source.kind, &mapped.kind) {
+            (ElementKind::AdHocSubProcess(_), _) => {
+                self.requires(Behaviour::AdHocMigration, source, "8.9")
+            }
+            (ElementKind::UserTask(old), ElementKind::UserTask(new))
+                if old.native != new.native =>
+            {
+                self.requires(Behaviour::UserTaskConversion, source, "8.9")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn requires(&self, behaviour: Behaviour, element: &Element, since: &str) -> Checked {
+        if behaviour.applies(self.release) {
+            return Ok(());
+        }
+        Err((InvalidState, format!("this migration of '{}' needs Camunda {since}.", element.id)))
     }
 
     fn same_scope(&self, scope: ElementIndex, source: &Element, mapped: &Element) -> Checked {
@@ -136,6 +161,7 @@ impl Rules<'_> {
             return Err((InvalidArgument, problem));
         };
         same_type(gateway, mapped).map_err(|problem| (InvalidArgument, problem))?;
+        self.requires(Behaviour::JoinMigration, gateway, "8.8")?;
         self.same_scope(scope.element, gateway, mapped)?;
         let is_merged = |target| {
             scope.tokens.keys().any(|other| *other != index && flows.get(other) == Some(target))
