@@ -101,8 +101,10 @@ impl Seed {
                 Manifest::default()
             }
             read => {
-                let text = read.map_err(|error| seed_error(file.display(), error))?;
-                serde_json::from_slice(&text).map_err(|error| seed_error(file.display(), error))?
+                let bytes = read.map_err(|error| seed_error(file.display(), error))?;
+                let text = beegate_config::decode(&bytes)
+                    .map_err(|error| seed_error(file.display(), error))?;
+                serde_json::from_str(&text).map_err(|error| seed_error(file.display(), error))?
             }
         };
         let directory = file.parent().filter(|parent| *parent != Path::new(""));
@@ -249,7 +251,7 @@ mod tests {
         assert_eq!(names(read(&at("b.bpmn"), |_| ()).expect("usable").expect("there")), ["b.bpmn"]);
 
         let manifest = r#"{"deploy": ["notes.txt"], "start": [{"process": "p", "times": 2}]}"#;
-        fs::write(at(MANIFEST), manifest).expect("written");
+        fs::write(at(MANIFEST), format!("\u{feff}{manifest}")).expect("written");
         for given in [folder.path().to_owned(), at(MANIFEST)] {
             let found = read(&given, |_| ()).expect("usable").expect("there");
             assert_eq!((found.start[0].times, names(found)), (2, vec!["notes.txt".into()]));
