@@ -1,6 +1,7 @@
 //! `grpc.health.v1.Health` for the process as a whole (gateway-behaviour §10).
 
 use std::pin::Pin;
+use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
@@ -10,6 +11,9 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server::Health;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
+use beegate_actors::gateway::Gateway;
+use beegate_auth::Authenticator;
+
 /// The service names that clients can check.
 const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
 
@@ -18,17 +22,29 @@ const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
 pub struct HealthService {
     serving: watch::Receiver<bool>,
     cut_off: watch::Receiver<bool>,
+    authentication: Option<(Authenticator, Gateway)>,
 }
 
 impl HealthService {
-    /// A service that reports `serving`, unless the gateway is cut off.
+    /// A service that reports `serving`, unless the gateway is cut off or has never been able to
+    /// check credentials.
     #[must_use]
-    pub fn new(serving: watch::Receiver<bool>, cut_off: watch::Receiver<bool>) -> Self {
-        Self { serving, cut_off }
+    pub fn new(
+        serving: watch::Receiver<bool>,
+        cut_off: watch::Receiver<bool>,
+        authentication: Option<(Authenticator, Gateway)>,
+    ) -> Self {
+        Self { serving, cut_off, authentication }
+    }
+
+    fn refuses_everybody(&self) -> bool {
+        let Some((authenticator, gateway)) = &self.authentication else { return false };
+        authenticator.obstacle_with(&gateway.view()).is_some()
     }
 
     fn response(&self) -> HealthCheckResponse {
-        let serving = *self.serving.borrow() && !*self.cut_off.borrow();
+        let serving =
+            *self.serving.borrow() && !*self.cut_off.borrow() && !self.refuses_everybody();
         let status = if serving { ServingStatus::Serving } else { ServingStatus::NotServing };
         HealthCheckResponse { status: status.into() }
     }
@@ -63,8 +79,16 @@ impl Health for HealthService {
         }
         let changes =
             WatchStream::new(self.serving.clone()).merge(WatchStream::new(self.cut_off.clone()));
+        // The authenticator announces no changes, so it is asked until it works.
+        let waiting = self.clone();
+        let works = futures::stream::once(async move {
+            while waiting.refuses_everybody() {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            true
+        });
         let (this, mut last) = (self.clone(), None);
-        let responses = changes.map(move |_| this.response());
+        let responses = changes.merge(works).map(move |_| this.response());
         let distinct = responses.filter(move |next| last.replace(next.status) != Some(next.status));
         Ok(Response::new(Box::pin(distinct.map(Ok))))
     }
@@ -77,7 +101,7 @@ mod tests {
     #[tokio::test]
     async fn a_gateway_does_not_serve_while_it_is_cut_off() {
         let (serving, cut_off) = (watch::Sender::new(true), watch::Sender::new(false));
-        let service = HealthService::new(serving.subscribe(), cut_off.subscribe());
+        let service = HealthService::new(serving.subscribe(), cut_off.subscribe(), None);
         let request = || Request::new(HealthCheckRequest::default());
         let mut changes = service.watch(request()).await.unwrap().into_inner();
         for is_cut_off in [false, true, false] {

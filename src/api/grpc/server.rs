@@ -194,10 +194,11 @@ fn common(
     let (fleet, emulate_8_6) = (Fleet::new(config, &gateway), config.compatibility.exact);
     let metrics = Arc::new(metrics());
     gateway.metrics().add(metrics.clone());
+    let authentication = authenticator.clone().map(|one| (one, gateway.clone()));
     Ok(Common {
         renewals: Renewals::default(),
         services: Services {
-            health: HealthService::new(serving, gateway.cut_off()),
+            health: HealthService::new(serving, gateway.cut_off(), authentication),
             fleet: (!emulate_8_6).then(|| fleet.clone()),
             reflection: config
                 .grpc
