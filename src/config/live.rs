@@ -7,10 +7,10 @@ use arc_swap::ArcSwap;
 use serde_json::{Map, Value, json};
 
 use crate::config::Config;
+use crate::encoding;
 use crate::error::Source;
 use crate::reload;
 use crate::secret::{MASK, is_secret, printable};
-use crate::sources::encoding;
 use crate::sources::layers::Loaded;
 use crate::sources::loader::Loader;
 use beegate_model::{Significance, event};

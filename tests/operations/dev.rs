@@ -144,6 +144,7 @@ fn both_loopback_addresses_are_served_and_a_moved_rest_port_is_found() {
     for (variable, expected) in [("SERVER_PORT", 0), ("BEEGATE_REST_PORT", 2)] {
         let mut command = beegate();
         command.env("BEEGATE_GRPC_PORT", grpc.to_string()).env(variable, other.to_string());
+        command.env("SERVER_SERVLET_CONTEXTPATH", "/shop").env("SERVER_SSL_ENABLED", "true");
         let (code, _, err) = run(command.args(["instances", "--timeout", "90s"]));
         assert_eq!(code, expected, "{variable}: {err}");
     }

@@ -29,6 +29,7 @@ mod proxy;
 mod reload;
 mod requests;
 mod security;
+mod settings;
 mod stand_in;
 mod test_command;
 mod trees;

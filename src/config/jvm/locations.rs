@@ -28,16 +28,17 @@ pub(super) struct Search<'s> {
 
 impl Search<'_> {
     /// The files of locations that are separated by `;`, lowest precedence first.
-    ///
-    /// # Errors
-    /// The reason why a location is unsupported or missing.
-    pub(super) fn files(&self, group: &str) -> Result<Vec<File>, String> {
+    /// `problems` gets the reason for each location that is unsupported or missing.
+    pub(super) fn files(&self, group: &str, problems: &mut Vec<String>) -> Vec<File> {
         let mut ranked = Vec::new();
         for location in group.split(';').map(str::trim).filter(|part| !part.is_empty()) {
-            ranked.append(&mut self.location(location)?);
+            match self.location(location) {
+                Ok(files) => ranked.extend(files),
+                Err(problem) => problems.push(problem),
+            }
         }
         ranked.sort_by_key(|(profile, _)| *profile);
-        Ok(ranked.into_iter().map(|(_, file)| file).collect())
+        ranked.into_iter().map(|(_, file)| file).collect()
     }
 
     /// The files of one location, each with the position of its profile.

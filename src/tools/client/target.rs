@@ -10,7 +10,7 @@ use super::environment::{Environment, GRPC_ADDRESS, INSECURE, REST_ADDRESS, SECU
 use super::options::{AdminOptions, GatewayOptions, TlsOptions};
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_config::{Config, HttpUrl, Loader, Source};
+use beegate_config::{Config, HttpUrl, Loaded, Loader, Source};
 
 /// How far `port_offset` = 1 shifts a port.
 const OFFSET_STEP: i32 = 10;
@@ -112,8 +112,11 @@ impl Sources {
     /// Reads the environment and the configuration. An invalid configuration is an error only if
     /// the command line refers to it: `config.toml` may belong to another program.
     pub(super) fn read(loader: &Loader) -> Result<Self, CallError> {
-        let (config, source) = match loader.load() {
-            Ok(mut loaded) => (loaded.config, loaded.sources.remove("rest.port")),
+        let (config, source) = match loader.load_for_client() {
+            Ok(mut loaded) => {
+                ignore_application(&mut loaded);
+                (loaded.config, loaded.sources.remove("rest.port"))
+            }
             Err(error) if loader.file.is_none() && loader.overrides.is_empty() => {
                 warn(format!("warning: the configuration is ignored: {error}"));
                 (Config::defaults(), None)
@@ -227,6 +230,17 @@ impl Sources {
             Endpoint::listener(&admin.host, admin.port, admin.tls.enabled, ""),
         ]
         .map(|endpoint| Endpoint { tls: endpoint.tls || tls.is_requested(), ..endpoint })
+    }
+}
+
+/// `beegate dev` ignores an application's path and TLS, so the commands that call it must too.
+fn ignore_application(Loaded { config, sources, .. }: &mut Loaded) {
+    let is_of_spring = |key: &str| matches!(sources.get(key), Some(Source::Environment(name)) if !name.starts_with("BEEGATE_"));
+    if config.embedded_broker() && is_of_spring("rest.base_path") {
+        config.rest.base_path = Config::defaults().rest.base_path;
+    }
+    if config.embedded_broker() && is_of_spring("rest.tls.enabled") {
+        config.rest.tls.enabled = false;
     }
 }
 

@@ -135,7 +135,7 @@ pub(super) fn unknown_calls(
 
 /// The release to check against. Models can be checked even if the configuration is invalid.
 fn version(arguments: &CheckArguments, loader: &Loader) -> CamundaVersion {
-    match loader.load() {
+    match loader.load_for_client() {
         Ok(loaded) => loaded.config.broker.camunda_version,
         Err(error) => {
             warn(format!("warning: ignoring the configuration: {error}"));

@@ -35,8 +35,10 @@ pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
     execute(async {
         let address = match &arguments.address {
             Some(address) => address.clone(),
-            None => control_address(&loader.load().map_err(CallError::Configuration)?.config)
-                .to_string(),
+            None => {
+                control_address(&loader.load_for_client().map_err(CallError::Configuration)?.config)
+                    .to_string()
+            }
         };
         let status = apply(&address, &arguments.fault).await?;
         let text = match &arguments.fault {

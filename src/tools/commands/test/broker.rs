@@ -79,11 +79,6 @@ impl Broker {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["dev", "--ephemeral", "--set", "broker.partitions=1"]);
         command.args(["--set", "slow_log.log=false"]);
-        // A gateway reads Spring's variables, but here they belong to the application under test.
-        remove_variables(
-            &mut command,
-            &["SERVER_", "MANAGEMENT_", "SPRING_", "LOGGING_", "JAVA_", "JDK_"],
-        );
         if let Some(file) = &loader.file {
             command.arg("--config").arg(file);
         }
@@ -196,14 +191,5 @@ impl Broker {
     ) -> Result<T, CallError> {
         let url = format!("{}/actuator/{path}", self.addresses.monitoring);
         self.client.http().await?.json(method, &url, None, body).await
-    }
-}
-
-/// Keeps the variables whose names start like one of these from a command.
-pub(super) fn remove_variables(command: &mut Command, prefixes: &[&str]) {
-    for (name, _) in std::env::vars_os() {
-        if prefixes.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
-            command.env_remove(name);
-        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::broker::{Addresses, remove_variables};
+use super::broker::Addresses;
 use crate::client::connection_variables;
 use crate::project::models;
 
@@ -29,7 +29,11 @@ const OTHER_CLUSTER: [&str; 15] = [
 pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: &str) {
     // They could send the tests, or their credentials, to a real cluster.
     connection_variables().for_each(|name| _ = command.env_remove(name));
-    remove_variables(command, &OTHER_CLUSTER);
+    for (name, _) in std::env::vars_os() {
+        if OTHER_CLUSTER.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            command.env_remove(name);
+        }
+    }
     for component in ["CONSOLE", "OPERATE", "OPTIMIZE", "TASKLIST"] {
         command.env_remove(format!("CAMUNDA_{component}_BASE_URL"));
     }
