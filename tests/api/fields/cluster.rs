@@ -174,6 +174,6 @@ fn start_rest_api(received: Arc<Mutex<Received>>) -> String {
         let target = request.url.as_str().trim_start_matches("http://localhost").to_owned();
         let request = (request.method.to_string(), target, request.body.clone().into());
         received.lock().unwrap().forwarded.push(request);
-        Response::new(200)
+        Response::new(200).set_body_string("{}")
     })
 }

@@ -147,7 +147,7 @@ async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
         Some(header) if header == "Basic c2hvcDpyaWdodA==" => {
             Response::new(200).set_body_json(json!({ "username": "shop" }))
         }
-        _ => Response::new(STATUS.load(Relaxed)),
+        _ => Response::new(STATUS.load(Relaxed)).set_body_json(json!({})),
     });
     let gateway = Process::start(&[&format!("rest.reads_from={url}")]).await;
     STATUS.store(401, Relaxed);
@@ -310,7 +310,7 @@ async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
         Some(header) if *header == valid => {
             Response::new(200).set_body_json(json!({ "username": "shop" }))
         }
-        _ => Response::new(STATUS.load(Relaxed)),
+        _ => Response::new(STATUS.load(Relaxed)).set_body_json(json!({})),
     });
     let gateway = Process::start(&[&format!("rest.reads_from={url}")]).await;
     STATUS.store(401, Relaxed);
