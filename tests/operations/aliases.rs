@@ -8,7 +8,8 @@ use crate::process::Process;
 
 /// The rows of the manual's table: where, released name, alias.
 fn documented() -> impl Iterator<Item = [&'static str; 3]> {
-    include_str!("../../docs/reference/upgrading.md").lines().filter_map(|line| {
+    let page = include_str!("../../docs/reference/upgrading.md");
+    page.lines().skip_while(|line| *line != "## Aliases").filter_map(|line| {
         let cells = line.split('|').map(|cell| cell.trim().trim_matches('`'));
         cells.filter(|cell| !cell.is_empty()).collect::<Vec<_>>().try_into().ok()
     })
