@@ -1,6 +1,7 @@
 //! The fixture of all tests: a gateway with its frontends, usually in front of an embedded broker.
 //!
-//! Dropping it stops everything. [`Fixture::end`] first checks that nothing has leaked.
+//! Dropping it stops everything, and fails the test if something has panicked. [`Fixture::end`]
+//! first checks that nothing has leaked.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use beegate::model::ClusterView;
 use bytes::Bytes;
 pub use harness::models::one_task as task_process;
 use harness::models::{self, end, flows, start};
+use harness::panics::PanicCheck;
 use harness::{Retry, TEST_TIMEOUT, eventually};
 use serde_json::Value;
 use tonic::transport::Channel;
@@ -45,6 +47,7 @@ pub struct Fixture {
     pub frontends: Frontends,
     shutdown: StopOnDrop,
     pub broker: Option<BrokerHandle>,
+    _panics: PanicCheck,
 }
 
 impl Fixture {
@@ -95,11 +98,11 @@ impl Fixture {
     }
 
     fn open(config: Config, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
-        let shutdown = shutdown.into();
+        let (shutdown, _panics) = (shutdown.into(), PanicCheck::start());
         gateway.request_log().open_logs(&config).expect("the logs open");
         let frontends = Frontends::open(&config, &gateway);
         let (grpc, rest) = (frontends.grpc, frontends.rest);
-        Self { config, gateway, grpc, rest, frontends, shutdown, broker: None }
+        Self { config, gateway, grpc, rest, frontends, shutdown, broker: None, _panics }
     }
 
     /// Opens the admin port, which closes with the gateway.

@@ -13,6 +13,7 @@ pub mod models;
 #[cfg(feature = "openapi")]
 pub mod openapi;
 pub mod page;
+pub mod panics;
 pub mod ports;
 #[cfg(feature = "process")]
 pub mod process;

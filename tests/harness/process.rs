@@ -1,9 +1,9 @@
 //! Runs beegate as a child process, optionally with a separate broker, and reads its resource
 //! usage.
 
+mod log;
 mod running;
 
-use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
 
+use self::log::LogCheck;
 pub use self::running::{Lines, Running, signal};
 use crate::{Retry, TEST_TIMEOUT, eventually, models, ports, soon, web};
 
@@ -90,7 +91,9 @@ pub fn logged_url(started: &str, port: &str) -> String {
 pub fn run(command: &mut Command) -> (i32, String, String) {
     let Output { status, stdout, stderr } = command.output().expect("runs");
     let text = |bytes| String::from_utf8(bytes).expect("a string");
-    (status.code().expect("an exit code"), text(stdout), text(stderr))
+    let (out, err) = (text(stdout), text(stderr));
+    assert!(!err.lines().any(log::is_panic), "{err}");
+    (status.code().expect("an exit code"), out, err)
 }
 
 /// Host and port of a URL.
@@ -98,7 +101,7 @@ pub fn address(url: &str) -> &str {
     url.trim_start_matches("http://")
 }
 
-/// A running gateway, killed when it is dropped.
+/// A running gateway, killed when it is dropped. A panic in its log then fails the test.
 pub struct Process {
     child: Child,
     /// `None` if it uses its embedded broker.
@@ -114,6 +117,7 @@ pub struct Process {
     pub admin: String,
     /// The URL of the monitoring port.
     pub monitoring: String,
+    _panics: LogCheck,
 }
 
 /// A broker in this process.
@@ -173,17 +177,12 @@ impl Process {
         command.arg("--config").arg(folder.path().join("gate.toml"));
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
         let mut child = command.stderr(Stdio::piped()).spawn().expect("starts");
-        let errors = BufReader::new(child.stderr.take().expect("a pipe"));
+        let errors = child.stderr.take().expect("a pipe");
         let (sender, log) = mpsc::unbounded_channel();
-        // Echo the log, so that it appears in the output of a failed test.
-        std::thread::spawn(move || {
-            let mut lines =
-                errors.lines().map_while(Result::ok).inspect(|line| eprintln!("{line}"));
-            lines.try_for_each(|line| sender.send(line))
-        });
+        let _panics = log::read(errors, move |line| drop(sender.send(line)));
         let (log, (grpc, rest, admin, monitoring)) = (Mutex::new(log), Default::default());
         let mut process =
-            Self { child, broker, folder, listeners, log, grpc, rest, admin, monitoring };
+            Self { child, broker, folder, listeners, log, grpc, rest, admin, monitoring, _panics };
         let started = process.logged("event=started").await;
         [process.grpc, process.rest, process.admin, process.monitoring] =
             ["grpc", "rest", "admin", "monitoring"].map(|port| logged_url(&started, port));

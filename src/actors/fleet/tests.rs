@@ -48,6 +48,7 @@ fn open(gateway: &Gateway, frontend: Frontend) -> SessionHandle {
 async fn gateways_of_a_fleet_announce_their_load_and_shutdown() {
     let unreachable = Address::new("127.0.0.1", 1);
     let (one, one_stop) = gateway("blue", "a", &unreachable).await;
+    let _panics = harness::panics::PanicCheck::start();
     let contact = address(&one).await;
     let (two, two_stop) = gateway("blue", "b", &contact).await;
     let (other, other_stop) = gateway("red", "c", &contact).await;

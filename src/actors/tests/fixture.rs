@@ -7,14 +7,22 @@ use beegate_gossip::SwimConfig;
 use beegate_model::Millis;
 use beegate_net::Handlers;
 use beegate_wire::events::{TOPICS_PROPERTY, topics_from_property};
+use harness::panics::PanicCheck;
 
 /// Stops a gateway when its test ends. Otherwise it would call its brokers' ports until the process
-/// exits.
-pub(super) struct StopOnDrop(Option<Shutdown>);
+/// exits. The test then fails if something has panicked.
+pub(super) struct StopOnDrop {
+    shutdown: Option<Shutdown>,
+    _panics: PanicCheck,
+}
 
 impl StopOnDrop {
+    fn new(shutdown: Shutdown) -> Self {
+        Self { shutdown: Some(shutdown), _panics: PanicCheck::start() }
+    }
+
     pub async fn stop(mut self, grace: Duration) -> usize {
-        self.0.take().expect("it runs").stop(grace).await
+        self.shutdown.take().expect("it runs").stop(grace).await
     }
 }
 
@@ -22,13 +30,13 @@ impl std::ops::Deref for StopOnDrop {
     type Target = Shutdown;
 
     fn deref(&self) -> &Shutdown {
-        self.0.as_ref().expect("it runs")
+        self.shutdown.as_ref().expect("it runs")
     }
 }
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        if let Some(shutdown) = self.0.take() {
+        if let Some(shutdown) = self.shutdown.take() {
             // The test's runtime is about to end.
             let stop = shutdown.stop(Duration::ZERO);
             std::thread::spawn(move || actix_rt::System::new().block_on(stop));
@@ -44,14 +52,14 @@ fn fatal() -> Fatal {
 pub(super) fn gateway(config: Config, view: ClusterView) -> (Gateway, StopOnDrop) {
     let own = endpoint(Address::new("127.0.0.1", 1));
     let (gateway, shutdown) = Gateway::detached(config, own, view, fatal()).unwrap();
-    (gateway, StopOnDrop(Some(shutdown)))
+    (gateway, StopOnDrop::new(shutdown))
 }
 
 /// A gateway that gossips.
 pub(super) async fn start(config: Config, options: MemberOptions) -> (Gateway, StopOnDrop) {
     let started = Gateway::start(config, options, Default::default(), fatal());
     let (gateway, shutdown) = started.await.unwrap();
-    (gateway, StopOnDrop(Some(shutdown)))
+    (gateway, StopOnDrop::new(shutdown))
 }
 
 /// A gateway that has found the leader of partition 1 through this member.

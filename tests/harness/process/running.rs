@@ -1,22 +1,22 @@
 //! A command that runs while the test reads its output.
 
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::Read;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 
+use super::log::{self, LogCheck};
 use crate::{Retry, TEST_TIMEOUT};
 
 /// The lines of a child's output.
-pub struct Lines(Receiver<String>);
+pub struct Lines {
+    lines: Receiver<String>,
+    _panics: LogCheck,
+}
 
 impl Lines {
     fn of(pipe: impl Read + Send + 'static) -> Self {
         let (sender, lines) = mpsc::channel();
-        let read = BufReader::new(pipe).lines().map_while(Result::ok);
-        std::thread::spawn(move || {
-            read.inspect(|line| eprintln!("{line}")).try_for_each(|line| sender.send(line))
-        });
-        Self(lines)
+        Self { lines, _panics: log::read(pipe, move |line| drop(sender.send(line))) }
     }
 
     /// The lines up to and including the first that contains `text`.
@@ -24,7 +24,9 @@ impl Lines {
     pub fn until(&self, text: &str) -> String {
         let mut read = String::new();
         loop {
-            let Ok(line) = self.0.recv_timeout(TEST_TIMEOUT) else { panic!("no {text}: {read}") };
+            let Ok(line) = self.lines.recv_timeout(TEST_TIMEOUT) else {
+                panic!("no {text}: {read}")
+            };
             read += &format!("{line}\n");
             if line.contains(text) {
                 return read;
@@ -40,16 +42,16 @@ impl Lines {
 
     /// The next line, if it has arrived.
     pub fn try_next(&self) -> Option<String> {
-        self.0.try_recv().ok()
+        self.lines.try_recv().ok()
     }
 
     /// The remaining lines of a child that has exited.
     pub fn rest(&self) -> String {
-        self.0.iter().map(|line| line + "\n").collect()
+        self.lines.iter().map(|line| line + "\n").collect()
     }
 }
 
-/// A child process, killed when it is dropped.
+/// A child process, killed when it is dropped. A panic in its output then fails the test.
 pub struct Running {
     /// The process, whose standard input is a pipe.
     pub child: Child,
