@@ -8,8 +8,10 @@ use super::response::Refused;
 
 /// The JSON for the brokers.
 pub(super) fn with_defaults(body: &[u8]) -> Result<String, Refused> {
-    let limits: FlowControl =
-        serde_json::from_slice(body).map_err(|error| Refused::bad(error.to_string()))?;
+    let mut json = serde_json::Deserializer::from_slice(body);
+    let limits: FlowControl = serde_path_to_error::deserialize(&mut json)
+        .map_err(|error| Refused::bad(error.to_string()))?;
+    json.end().map_err(|error| Refused::bad(error.to_string()))?;
     Ok(serde_json::to_string(&limits).expect("numbers and strings always serialize"))
 }
 
@@ -259,7 +261,8 @@ mod tests {
         for (body, cause) in [
             ("", "EOF"),
             ("[", "EOF"),
-            (r#"{"write":{"limit":"x"}}"#, "limit"),
+            ("{} x", "trailing characters"),
+            (r#"{"write":{"limit":"x"}}"#, "write.limit: invalid type"),
             (r#"{"write":{"rampUp":"30s"}}"#, "30s"),
             (r#"{"write":{"rampUp":-1}}"#, "out of range"),
             (r#"{"request":{"algorithm":"best"}}"#, "best"),
@@ -267,7 +270,7 @@ mod tests {
             let Err(Refused::Bad(detail)) = with_defaults(body.as_bytes()) else {
                 panic!("{body}")
             };
-            assert!(detail.contains(cause) || detail.contains("invalid type"), "{body}: {detail}");
+            assert!(detail.contains(cause), "{body}: {detail}");
         }
     }
 }
