@@ -192,9 +192,14 @@ mod tests {
         let billing = groups.get_mut("billing").unwrap();
         assert!(billing.leader_lost(NOW, PartitionId(1), BrokerId(0), 1));
         assert_eq!((leaders(&groups, "billing"), leaders(&groups, "sales")), (0, 2));
+        let sales = groups.get_mut("sales").unwrap();
+        assert!(sales.leader_lost(NOW + Millis(1), PartitionId(1), BrokerId(0), 1));
         let due = groups.poll_timeout().expect("a doubt ends");
         assert_eq!(groups.handle_timeout(due), ["billing".into()]);
         assert_eq!(leaders(&groups, "billing"), 1);
+        let second = Member { id: MemberId::new("1"), ..broker(&[("billing", 0)]) };
+        groups.apply(NOW, &Event::MemberAdded(second));
+        assert_eq!(leaders(&groups, "billing"), 1, "a second broker does not replace the group");
     }
 
     #[test]
@@ -268,8 +273,10 @@ mod tests {
         groups.apply(NOW, &Event::MemberAdded(member.clone()));
         groups.apply(NOW, &Event::MemberRemoved(member.clone()));
         assert!(groups.prune(late, true).is_empty());
-        groups.apply(NOW, &Event::MemberAdded(member));
+        groups.apply(NOW, &Event::MemberAdded(member.clone()));
         assert!(groups.prune(late + GRACE_PERIOD, true).is_empty(), "it came back in time");
+        groups.apply(NOW, &Event::MemberRemoved(member));
+        assert!(groups.prune(late + GRACE_PERIOD, true).is_empty(), "each absence has its period");
     }
 
     #[test]

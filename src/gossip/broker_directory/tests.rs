@@ -109,6 +109,8 @@ fn a_leader_must_have_the_highest_term() {
     let view = view(&directory);
     assert_eq!(view.partition(2).unwrap().followers, [BrokerId(0)]);
     assert!(view.partition(3).unwrap().followers.is_empty(), "not listed any more");
+    directory.apply(NOW, &changed(&three_partitions())).unwrap();
+    assert_eq!(self::view(&directory).partition(2).unwrap().followers, [], "it leads again");
 }
 
 #[test]
@@ -215,6 +217,37 @@ fn doubt_period_backs_off_to_two_seconds_and_resets_on_a_response() {
     assert_eq!(grown, [250, 500, 1_000, 2_000, 2_000, 2_000]);
     assert!(!directory.leader_confirmed(NOW, one, zero, 1), "it leads already");
     assert_eq!(doubt(&mut directory), 250);
+}
+
+#[test]
+fn doubts_about_two_partitions_end_each_at_its_own_time() {
+    let mut directory = BrokerDirectory::new();
+    directory.apply(NOW, &added(&three_partitions())).unwrap();
+    directory.leader_lost(NOW, PartitionId(2), BrokerId(0), 1);
+    directory.leader_lost(NOW + Millis(100), PartitionId(1), BrokerId(0), 1);
+    for (end, leaders) in [(250, [None, Some(0)]), (350, [Some(0), Some(0)])] {
+        assert_eq!(directory.poll_timeout(), Some(NOW + Millis(end)));
+        directory.handle_timeout(NOW + Millis(end));
+        assert_eq!([1, 2].map(|partition| leader(&directory, partition)), leaders);
+    }
+}
+
+#[test]
+fn each_doubt_and_its_end_make_a_new_view_that_says_why() {
+    let (one, zero) = (PartitionId(1), BrokerId(0));
+    let mut directory = BrokerDirectory::new();
+    directory.apply(NOW, &added(&three_partitions())).unwrap();
+    for (step, source) in (1..).zip(["doubted", "reply", "doubted", "gossip, doubt ended"]) {
+        let (now, version) = (NOW + Millis(250 * step), directory.version());
+        assert!(match source {
+            "doubted" => directory.leader_lost(now, one, zero, 1),
+            "reply" => directory.leader_confirmed(now, one, zero, 1),
+            _ => directory.handle_timeout(now),
+        });
+        let partition = &view(&directory).partitions[0];
+        assert_eq!((partition.leader_source, partition.leader_seen), (source, now));
+        assert!(directory.version() > version, "{source}");
+    }
 }
 
 #[test]
@@ -431,7 +464,8 @@ fn a_configuration_is_given_up_only_when_no_broker_has_it() {
     let ours = ClusterTopology { cluster_id: "first".to_owned(), ..full() };
     let restored = ClusterTopology { version: ours.version - 1, ..ours.clone() };
     let installed = ClusterTopology { cluster_id: "second".to_owned(), ..full() };
-    for other in [restored, installed] {
+    let further = ClusterTopology { version: ours.version + 1, ..installed.clone() };
+    for other in [restored, installed, further] {
         let mut directory = BrokerDirectory::new();
         directory.apply(NOW, &added(&leading(0, 1))).unwrap();
         directory.apply(NOW, &added(&leading(1, 2))).unwrap();

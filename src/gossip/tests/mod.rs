@@ -2,6 +2,7 @@
 
 mod properties;
 mod recovery;
+mod suspicion;
 
 use std::collections::VecDeque;
 
@@ -436,6 +437,7 @@ fn own_properties_are_announced_at_the_next_tick() {
 fn updates_over_the_limits_are_rejected_and_counted() {
     let mut config = SwimConfig::default();
     config.limits.members_max = 2;
+    config.limits.updates_max = 4;
     config.limits.property_bytes_max = 10;
     let mut swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
     let members = (2..6).map(|n| other(&n.to_string(), n, 10)).collect();
@@ -445,6 +447,9 @@ fn updates_over_the_limits_are_rejected_and_counted() {
         Member { properties: [("name".into(), "long value".into())].into(), ..other("2", 2, 11) };
     swim.handle(START, Input::Gossip(vec![chatty]));
     assert_eq!(swim.counters().refused, 3);
+    swim.handle(START, Input::Gossip((11..16).map(|newer| other("2", 2, newer)).collect()));
+    let incarnation = swim.member(&MemberId::new("2")).unwrap().member.incarnation;
+    assert_eq!((incarnation, swim.counters().refused), (14, 4));
 }
 
 #[test]
