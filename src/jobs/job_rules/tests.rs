@@ -1,5 +1,7 @@
 //! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
 
+mod in_progress;
+
 use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
 
 use super::*;
@@ -86,6 +88,17 @@ fn a_tenant_without_tokens_does_not_hold_up_the_others() {
 }
 
 #[test]
+fn a_rate_rests_each_time_that_it_has_cut_another_tenants_jobs_short() {
+    let rules = alone(&[rule(Some("a"), Some(1.0))]);
+    for now in [1_000, 1_050] {
+        assert_eq!(permit(admit(&rules, &["a", "b"], now)).jobs, 1);
+        permit(admit(&rules, &["a", "b"], now)).charge("b", Millis(now));
+        let rest = permit(admit(&rules, &["a", "b"], now));
+        assert_eq!((rest.jobs, rest.complete_at), (100, Millis(now + 50)));
+    }
+}
+
+#[test]
 fn a_limit_outlasts_a_pause_that_expires() {
     let pause = Rule { expires_at: Some(Millis(5_000)), ..rule(None, None) };
     let mut rules = alone(&[pause.clone(), rule(None, Some(2.0))]);
@@ -107,6 +120,24 @@ fn a_removal_wins_over_a_stale_copy_and_a_clock_that_is_ahead() {
     exchange(("stale", &mut stale), ("b", &mut b), 2);
     exchange(("a", &mut a), ("stale", &mut stale), 3);
     assert_eq!([&a, &b, &stale].map(|rules| rules.active().count()), [0; 3]);
+}
+
+#[test]
+fn every_change_reaches_a_peer_that_was_up_to_date() {
+    let (mut a, mut b) = (alone(&[]), alone(&[]));
+    let mut rate_at_peer = |a: &mut JobRules| {
+        exchange(("a", a), ("b", &mut b), 0);
+        assert!(serde_json::json!(a.update_for("b", Millis(0)))["rules"].is_null(), "sent once");
+        b.active().find_map(|rule| rule.jobs_per_second)
+    };
+    for rate in [Some(1.0), Some(2.0)] {
+        a.configure(vec![rule(None, rate)]);
+        assert_eq!(rate_at_peer(&mut a), rate);
+        a.set(rule(None, Some(9.0)), Millis(0)).unwrap();
+        assert_eq!(rate_at_peer(&mut a), Some(9.0));
+        a.remove(rule(None, rate), Millis(0));
+        assert_eq!(rate_at_peer(&mut a), rate);
+    }
 }
 
 #[test]

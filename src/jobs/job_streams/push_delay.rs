@@ -120,6 +120,8 @@ mod tests {
         let pushes = [(100, 100), (200, 8_000), (4_000, 8_001), (7_000, 8_002), (8_100, 8_100)];
         assert_eq!(delays(&pushes), [Some(0), None, None, Some(995), Some(0)]);
         assert_eq!(delays(&[(0, 8_000), (10, 8_001)]), [None, None], "also the very first");
+        let twice = [(0, 8_000), (8_100, 8_100), (20_000, 28_000)];
+        assert_eq!(delays(&twice), [None, Some(0), None], "also after a freeze of the same length");
     }
 
     #[test]

@@ -237,6 +237,34 @@ fn equal_clients_share_a_registration_and_a_poll_that_end_with_the_last_of_them(
 }
 
 #[test]
+fn a_remove_is_repeated_each_time_that_it_fails() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    rig.streams.close(client, &mut rig.out);
+    for done in [false, false, true] {
+        assert_eq!(rig.effects(), [remove(1, "0")]);
+        rig.streams.removed(id(1), &broker("0"), done, rig.now, &mut rig.out);
+        rig.wait(RETRY);
+    }
+    assert_eq!((rig.effects(), rig.streams.streams.len()), (vec![], 0));
+}
+
+#[test]
+fn pushes_stop_and_resume_with_each_rule_even_if_it_ends_before_the_broker_responds() {
+    let mut rig = Rig::new();
+    rig.join(true);
+    for _ in 0..2 {
+        rig.configure(POLLED_JOBS, Coverage::AllTenants);
+        assert!(rig.effects().contains(&remove(1, "0")));
+        rig.configure(POLLED_JOBS, Coverage::None);
+        rig.removed(1);
+        assert!(rig.effects().contains(&add(1, "0")));
+        rig.added(1, true);
+        assert_eq!(rig.info().confirmed_by, [&broker("0")]);
+    }
+}
+
+#[test]
 fn a_failed_add_is_repeated_and_a_good_one_only_rarely() {
     let mut rig = Rig::new();
     rig.open("w", 1);

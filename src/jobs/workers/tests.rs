@@ -84,6 +84,18 @@ fn only_jobs_without_a_result_before_their_deadline_time_out() {
 }
 
 #[test]
+fn after_a_timeout_the_next_job_is_awaited() {
+    let mut gateway = Gateway::new(false);
+    for key in [1, 2, 3] {
+        gateway.activate("w", &[key], key * 10_000);
+    }
+    for (now, next) in [(11_001, Some(21_001)), (21_001, Some(31_001)), (31_001, None)] {
+        gateway.report(now);
+        assert_eq!(gateway.ledger.next_deadline(), next.map(Millis));
+    }
+}
+
+#[test]
 fn a_timeout_counts_for_the_worker_that_had_the_job() {
     let mut gateway = Gateway::new(false);
     gateway.activate("slow", &[1], 0);
@@ -106,6 +118,12 @@ fn a_result_at_another_gateway_is_counted_once_and_is_no_timeout() {
     let expected = JobCounts { activated: 2, completed: 1, timed_out: 1, ..JobCounts::default() };
     assert_eq!((fleet.job_types[0].workers.len(), fleet.job_types[0].jobs), (1, expected));
     assert_eq!(a.ledger.take_results_to_forward(), []);
+    a.activate("w", &[3], 9_000);
+    a.finish("w", 3, Outcome::Completed, 9_001);
+    a.finish("w", 4, Outcome::Returned, 9_001);
+    a.seen.forwarded(JobResult { key: Key(5), outcome: Outcome::Gone, at: HOUR, micros: 0 });
+    assert_eq!(a.report(9_003).job_types[0].finished_ms_ago, Some(2));
+    assert_eq!(a.ledger.take_results_to_forward(), [], "its own, returned, or forwarded before");
 }
 
 #[test]
