@@ -182,4 +182,13 @@ mod tests {
         drop(waiting);
         assert!(overflow.state.lock().waiting.is_empty());
     }
+
+    #[test]
+    fn a_loan_that_ends_unread_passes_the_turn_on() {
+        let overflow = Overflow::default();
+        for session in [1, 2] {
+            assert!(overflow.borrow(session, 10, 100) && !overflow.borrow(3, 10, 100));
+            overflow.repay(10, 10);
+        }
+    }
 }

@@ -279,6 +279,18 @@ mod tests {
         };
         assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
         assert_eq!(tight.budget(Limit::ResultBytes).usage().refused, 2);
+        let _full_again = [result(1).await, result(1).await, result(1).await];
+        assert!(matches!(result(1).await, (None, 2)), "it waits the second time too");
+    }
+
+    #[test]
+    fn a_connection_gets_its_share_back_after_each_request() {
+        let limits = admission(|_| ());
+        let sender = limits.sender(1);
+        for _ in 0..1_000 {
+            let request = limits.request(Purpose::Ordinary, Some(sender.clone()), None);
+            assert_eq!(request.hold(2 << 20), Ok(()));
+        }
     }
 
     /// Sends results of `size` bytes in chunks of 16 KiB, one of each in turn, as gRPC for Go does.

@@ -100,6 +100,17 @@ fn a_new_leader_gets_a_full_window_at_once() {
 }
 
 #[test]
+fn a_leader_that_is_lost_again_leaves_no_timer_and_delays_no_other_partition() {
+    let mut queue = HoldQueue::new(8);
+    hold(&mut queue, (), ONE, Class::Creation);
+    hold(&mut queue, (), TWO, Class::Creation);
+    drop(queue.poll(Millis(10), |awaited| awaited == ONE));
+    assert_eq!(queue.next_due(), Some(Millis(1_010)));
+    drop(queue.poll(Millis(20), |_| false));
+    assert_eq!(queue.next_due(), Some(Millis(5_000)));
+}
+
+#[test]
 fn a_pause_ends_once_although_its_leader_is_announced_too_early() {
     let mut queue = HoldQueue::new(8);
     let place = hold(&mut queue, (), ONE, Class::Completion);
