@@ -26,6 +26,8 @@ mod identity;
 mod passwords;
 mod provider;
 mod subject;
+#[cfg(test)]
+mod tests;
 mod tokens;
 
 pub use authenticator::{Access, Authenticator};

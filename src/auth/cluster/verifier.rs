@@ -488,4 +488,33 @@ mod tests {
         eventually("all workers are busy", || stalled.load(Ordering::Relaxed) == RUNNING_MAX).await;
         assert_eq!(soon(log_in("admin:right")).await.unwrap(), Ok(()));
     }
+
+    #[tokio::test]
+    async fn credentials_that_a_flood_evicted_or_that_nobody_awaited_can_be_checked_later() {
+        let mut config = Config::defaults();
+        config.use_embedded_broker(&harness::mock::serve(|_| harness::mock::Response::new(401)));
+        config.authentication.timeout = Duration::from_secs(3600);
+        let cluster = Cluster::start(&config).unwrap();
+        let request = |attempt: usize| {
+            let authorization = header(&format!("ann:{attempt}")).into_bytes().into();
+            Arc::new(Request {
+                authorization,
+                is_verified: false,
+                peer: None,
+                physical_tenant: None,
+            })
+        };
+        {
+            let mut state = cluster.state.lock();
+            for request in (0..=QUEUED_MAX).map(request) {
+                cluster.enqueue(&mut state, cluster.digest(&request), &request);
+            }
+        }
+        let is_idle = || cluster.state.lock().lanes.iter().all(|lane| lane.workers == 0);
+        eventually("the queue is empty", is_idle).await;
+        assert!(cluster.state.lock().refused.is_empty(), "the cluster was not asked");
+        for request in [0, QUEUED_MAX].map(request) {
+            assert_eq!(soon(cluster.decide(&request)).await.result.err(), Some(Refusal::Rejected));
+        }
+    }
 }

@@ -97,7 +97,7 @@ mod tests {
         }
         let nameless = LENIENT.encode("nothing");
         let binary = LENIENT.encode(b"\xff\xfe:x");
-        let long = "A".repeat(3000);
+        let long = LENIENT.encode(format!("a:{}", "b".repeat(3000)));
         for bad in ["!", &nameless, &binary, &long, ""] {
             let refused = parsed(format!("Basic {bad}").as_bytes());
             assert!(matches!(refused, Err(Refusal::Malformed(_))), "{bad:.20}: {refused:?}");

@@ -133,6 +133,23 @@ mod tests {
         assert_eq!(all(&mut queue), [0, 20, 10, 1, 2]);
     }
 
+    proptest::proptest! {
+        #[test]
+        fn it_keeps_its_capacity_and_loses_no_entry(steps: [Option<(u8, u8)>; 30]) {
+            let (mut queue, mut waiting) = (FairQueue::new(3), std::collections::BTreeSet::new());
+            for (entry, step) in steps.into_iter().enumerate() {
+                let (left, is_due) = if let Some((address, name)) = step {
+                    waiting.insert(entry);
+                    let evicted = queue.push(ip(address % 4), &(name % 4).to_string(), entry);
+                    (evicted, waiting.len() > 3)
+                } else {
+                    (queue.pop(), !waiting.is_empty())
+                };
+                assert_eq!(left.map(|entry| waiting.remove(&entry)), is_due.then_some(true));
+            }
+        }
+    }
+
     #[test]
     fn an_ipv6_network_counts_as_one_address() {
         let v6 = |address: &str| network(address.parse().expect("an address"));

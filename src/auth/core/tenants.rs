@@ -124,6 +124,7 @@ mod tests {
         assert!(tenants.failed(RULE, Millis(hour)).is_none());
         assert!(tenants.failed_since(Millis(hour)) && !tenants.failed_since(Millis(hour + 1)));
         tenants.store([].into(), Millis(hour));
+        assert!(tenants.usable(RULE, true, Millis(hour + 60_000)).is_none(), "the outage is over");
         tenants.refused();
         assert!(tenants.usable(RULE, true, Millis(hour)).is_none());
     }

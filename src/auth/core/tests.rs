@@ -337,6 +337,16 @@ fn a_repeated_unknown_key_costs_one_fetch_a_minute() {
 }
 
 #[test]
+fn a_failed_fetch_does_not_show_that_a_key_is_absent() {
+    let mut cache = cache();
+    cache.fetched(Some(vec![key(&rsa())]), Millis(0));
+    assert_eq!(found(&mut cache, "new", 0), "fetch");
+    cache.fetched(None, Millis(0));
+    assert!(matches!(cache.lookup(Some("new"), true, Millis(0)), Lookup::Unknown));
+    assert_eq!(found(&mut cache, "new", SECOND), "fetch");
+}
+
+#[test]
 fn a_full_table_of_absent_keys_drops_only_its_expired_entries() {
     // The cooldown keeps fetches, which also prune the table, away until the last lookups.
     let mut cache = KeyCache::new(Millis(HOUR), Millis(70 * SECOND));

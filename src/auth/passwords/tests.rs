@@ -38,9 +38,14 @@ async fn only_the_correct_password_is_accepted() {
     let passwords = passwords(vec![user("demo", "s3cret"), user("other", "")]);
     assert_eq!(name(&passwords, "demo", "s3cret").await.as_deref(), Ok("demo"));
     assert_eq!(name(&passwords, "other", "").await.as_deref(), Ok("other"));
-    for (user, password) in
-        [("demo", "s3cre"), ("demo", ""), ("other", "s3cret"), ("nobody", "s3cret"), ("", "")]
-    {
+    for (user, password) in [
+        ("demo", "s3cre"),
+        ("demos", "3cret"),
+        ("demo", ""),
+        ("other", "s3cret"),
+        ("nobody", "s3cret"),
+        ("", ""),
+    ] {
         assert_eq!(name(&passwords, user, password).await, Err(Refusal::Password), "{user}");
     }
     assert_eq!(passwords.identify(None, None).await.err(), Some(Refusal::NoCredentials));
@@ -88,6 +93,21 @@ async fn a_new_hash_ends_open_calls_only_if_the_password_is_new() {
 }
 
 #[tokio::test]
+async fn a_reload_that_keeps_a_hash_checks_only_the_tenants_of_its_user() {
+    let mut config = Config::defaults();
+    config.authentication = settings(vec![user("demo", "s3cret")]);
+    config.authentication.mode = beegate_config::AuthenticationMode::Basic;
+    let authenticator = crate::Authenticator::start(&config).expect("starts").expect("a mode");
+    let grant = authenticator.grant(Some(&header("demo", "never checked")), None).expect("a grant");
+    let mut revoked = Box::pin(grant.revoked());
+    for (tenants, end) in [(["t1", "t2"], None), (["t1", "t3"], Some(Refusal::Changed))] {
+        config.authentication.users[0].tenants = tenants.map(String::from).into();
+        authenticator.reconfigure(&config);
+        assert_eq!(futures::FutureExt::now_or_never(&mut revoked), end);
+    }
+}
+
+#[tokio::test]
 async fn calls_with_the_same_credentials_share_one_check() {
     // Far more concurrent calls than the queue holds.
     let passwords = passwords(vec![user("demo", "s3cret")]);
@@ -96,6 +116,11 @@ async fn calls_with_the_same_credentials_share_one_check() {
         assert_eq!(result.as_deref(), Ok("demo"));
     }
     assert!(passwords.shared.cache().running.is_empty());
+    let again = Credentials::parse(&header("demo", "s3cret")).expect("credentials");
+    assert!(matches!(passwords.begin(again, None), Lookup::Cached(Some(_))));
+    let shared = Arc::downgrade(&passwords.shared);
+    drop(passwords);
+    harness::eventually("the threads exit", || shared.strong_count() == 0).await;
 }
 
 #[tokio::test]
@@ -129,6 +154,7 @@ async fn a_flood_is_refused_without_delaying_others() {
         passwords.shared.check(job);
     }
     assert!(passwords.shared.cache().running.is_empty());
+    assert!(attempt(flood, "x", 9).borrow().is_none(), "a skipped check leaves no verdict");
 }
 
 #[test]
@@ -138,4 +164,11 @@ fn a_new_hash_has_a_fresh_salt_and_matches_its_password() {
     assert_ne!(one.to_string(), other.to_string());
     assert_eq!(PasswordHash::try_from(one.to_string()), Ok(one.clone()));
     assert!(matches(&one, b"s3cret") && !matches(&one, b"s3cres"));
+}
+
+#[test]
+fn an_unknown_user_costs_as_much_as_the_slowest_hash() {
+    let password_hash = hashed(b"", NonZeroU32::MIN).expect("random numbers");
+    let quick = Configured { password_hash, ..user("quick", "") };
+    assert_eq!(Users::new(&[quick.clone(), user("slow", ""), quick]).decoy.rounds, FEW);
 }

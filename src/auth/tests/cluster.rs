@@ -1,0 +1,195 @@
+//! The modes in which the cluster decides.
+
+use super::*;
+use crate::{Lease, Protection};
+
+const ME: &str = "/v2/authentication/me as caller";
+const TOPOLOGY: &str = "/v2/topology";
+
+/// A secured cluster that responds to the checks of any credentials with these statuses.
+fn cluster(statuses: &[u16], cache: Duration) -> (Server, Config) {
+    let server = Server::start();
+    server.set(ME, statuses, json!({"username": "demo"}));
+    let mut config = server.config(Mode::Cluster);
+    config.authentication.cluster_cache = cache;
+    (server, config)
+}
+
+async fn lease(authenticator: &Authenticator) -> Lease {
+    match call(authenticator, PASSWORD).await {
+        Ok(Access::Cluster(_, lease) | Access::Anonymous(lease) | Access::Undecided(lease)) => {
+            lease
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn an_acceptance_is_cached_only_for_the_same_header_and_physical_tenant() {
+    let (server, config) = cluster(&[401], Duration::from_secs(3_600));
+    server.set(&format!("/physical-tenants/ab{ME}"), &[200, 401], json!({"username": "demo"}));
+    let authenticator = start(&config);
+    for (header, physical_tenant, refusal) in [
+        (PASSWORD, Some("ab"), None),
+        (WRONG_PASSWORD, Some("ab"), Some(Refusal::Rejected)),
+        (PASSWORD, Some("a"), Some(Refusal::Rejected)),
+        (PASSWORD, None, Some(Refusal::Rejected)),
+        (&format!("{PASSWORD}a"), Some("b"), Some(Refusal::Rejected)),
+        (PASSWORD, Some("ab"), None),
+    ] {
+        let (value, scope) = (Some(header.as_bytes()), physical_tenant.map(Arc::from));
+        let access = authenticator.authenticate(None, value, None, None, scope.as_ref());
+        assert_eq!(access.await.err(), refusal, "{header} {physical_tenant:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_cluster_is_asked_for_its_settings_once_and_never_who_may_start_a_process() {
+    let (server, config) = cluster(&[200], Duration::from_secs(3_600));
+    server.set("/v2/groups/search as caller", &[403], "");
+    let authenticator = start(&config);
+    assert_eq!(lease(&authenticator).await.may_start("order").await, Ok(true));
+    call(&authenticator, &bearer("demo", 3_600)).await.unwrap();
+    assert_eq!(server.requests("/v2/groups/search as caller"), 1);
+}
+
+#[tokio::test]
+async fn a_token_whose_acceptance_is_stale_waits_for_the_verdict() {
+    let (server, config) = cluster(&[200, 401], Duration::from_millis(1));
+    let (authenticator, token) = (start(&config), bearer("demo", 3_600));
+    call(&authenticator, &token).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    server.routes.lock().get_mut(ME).unwrap().delay = Duration::from_millis(100);
+    let began = Instant::now();
+    let is_refused = call(&authenticator, &token).await.is_err();
+    assert!(is_refused || began.elapsed() >= Duration::from_secs(1));
+}
+
+#[tokio::test]
+async fn only_a_valid_token_outlasts_an_outage_and_never_after_a_refusal() {
+    let cache = Duration::from_millis(1);
+    for (header, outlasts, is_kept) in [
+        (bearer("demo", 3_600), true, true),
+        (bearer("demo", 3_600), false, false),
+        (bearer("demo", -1), true, false),
+        (PASSWORD.to_owned(), true, false),
+    ] {
+        let (server, mut config) = cluster(&[200], cache);
+        config.authentication.outlast_outages = outlasts;
+        let authenticator = start(&config);
+        for (status, is_accepted) in
+            [(200, true), (503, is_kept), (401, false), (503, false)].repeat(2)
+        {
+            server.set(ME, &[status], json!({"username": "demo"}));
+            // A kept token does not wait for its check, which has ended once the next begins.
+            let mut retry = Retry::default();
+            while server.requests(ME) < 2 {
+                drop(call(&authenticator, &header).await);
+                retry.pause("the credentials are not checked again").await;
+            }
+            assert_eq!(
+                call(&authenticator, &header).await.is_ok(),
+                is_accepted,
+                "{status} {header}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_counts_whatever_its_body_and_a_failed_address_is_not_asked_again() {
+    let ((failed, mut config), second) = (cluster(&[503], Duration::ZERO), Server::start());
+    second.set(ME, &[401, 403], " ".repeat(2 << 20));
+    config.rest.reads_from.push(second.url);
+    let authenticator = start(&config);
+    for _ in 0..2 {
+        assert_eq!(call(&authenticator, PASSWORD).await.err(), Some(Refusal::Rejected));
+    }
+    assert_eq!(failed.requests(ME), 1);
+}
+
+#[tokio::test]
+async fn the_default_tenant_is_implied_only_without_multi_tenancy_and_other_tenants() {
+    for (multi_tenancy, listed, expected) in [
+        (false, json!([]), "<default>"),
+        (true, json!([]), ""),
+        (false, json!([{"tenantId": "a"}]), "a"),
+    ] {
+        let (server, mut config) = cluster(&[200], Duration::ZERO);
+        server.set(ME, &[200], json!({"username": "demo", "tenants": listed}));
+        config.multi_tenancy.enabled = multi_tenancy;
+        assert_eq!(tenants(call(&start(&config), PASSWORD).await.unwrap()), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_context_path_is_wrong_only_if_the_status_is_public_at_the_root_alone() {
+    for (below, root, is_wrong) in [(401, 204, true), (204, 204, false), (401, 401, false)] {
+        let (server, mut config) = cluster(&[200], Duration::ZERO);
+        server.set("/camunda/v2/status", &[below], "");
+        server.set("/v2/status", &[root], "");
+        config.rest.reads_from[0] += "/camunda";
+        let authenticator = start(&config);
+        let is_probing = || authenticator.obstacle().is_some_and(|text| text.starts_with("no API"));
+        eventually("the probe ends", || !is_probing()).await;
+        assert_eq!(authenticator.obstacle().is_some(), is_wrong, "{below} {root}");
+    }
+}
+
+#[tokio::test]
+async fn an_open_call_ends_at_a_refusal_or_at_two_failed_checks_in_a_row() {
+    let ends = async |statuses: &[u16], expected| {
+        let (server, config) = cluster(statuses, Duration::ZERO);
+        let began = Instant::now();
+        let refusal = soon(lease(&start(&config)).await.revoked()).await;
+        assert_eq!((refusal, server.requests(ME)), (expected, statuses.len()), "{statuses:?}");
+        assert!(began.elapsed().as_secs() + 1 >= statuses.len() as u64, "at most one a second");
+    };
+    tokio::join!(
+        ends(&[200, 401], Refusal::Rejected),
+        ends(&[200, 503, 503], Refusal::ClusterUnavailable),
+        ends(&[200, 503, 200, 503, 401], Refusal::Rejected),
+    );
+}
+
+#[tokio::test]
+async fn one_secured_address_closes_the_gateway_and_ends_anonymous_calls() {
+    let (open, changing) = (Server::start(), Server::start());
+    open.set(TOPOLOGY, &[200], json!({"brokers": []}));
+    changing.set(TOPOLOGY, &[503], "");
+    let mut config = open.config(Mode::Auto);
+    config.rest.reads_from.push(changing.url.clone());
+    let (began, authenticator) = (Instant::now(), start(&config));
+    let mut revoked = lease(&authenticator).await.revoked().boxed();
+    assert_eq!(authenticator.protection(), Some(Protection::Open));
+    assert_eq!(authenticator.obstacle_with(&Default::default()), None);
+    assert_eq!((&mut revoked).now_or_never(), None);
+    changing.set(TOPOLOGY, &[401], "");
+    assert_eq!(soon(revoked).await, Refusal::NoAuthorization);
+    assert_eq!(call(&authenticator, PASSWORD).await.err(), Some(Refusal::Rejected));
+    assert!(authenticator.is_enforcing());
+    assert!(began.elapsed() >= Duration::from_secs(1), "probes are a second apart");
+}
+
+#[tokio::test]
+async fn an_undecided_gateway_is_open_only_if_all_brokers_last_seen_are_older_than_8_8() {
+    let server = Server::start();
+    server.set(TOPOLOGY, &[503], "");
+    let authenticator = start(&server.config(Mode::Auto));
+    for (versions, is_open) in [
+        (&[][..], false),
+        (&["8.6.0", "8.7.9"], true),
+        (&[], true),
+        (&["8.7.9", "8.8.0"], false),
+        (&[], false),
+    ] {
+        let mut view = harness::views::led_by(&[Some(0), Some(1)][..versions.len()]);
+        for (broker, version) in view.brokers.iter_mut().zip(versions) {
+            broker.version = (*version).to_owned();
+        }
+        let access = authenticator.admit_undecided(lease(&authenticator).await, &view);
+        assert_eq!(access.is_ok(), is_open, "{versions:?}");
+        assert_eq!(authenticator.obstacle_with(&view).is_none(), is_open, "{versions:?}");
+    }
+    assert!(authenticator.decisions().1.contains(&("unavailable", 3)));
+}

@@ -1,0 +1,177 @@
+//! Tokens, with keys and tenants from an identity provider.
+
+use std::pin::pin;
+
+use futures::future::{join_all, maybe_done};
+
+use super::*;
+use crate::LastToken;
+
+const TENANTS: &str = "/api/tenants/for-token as caller";
+
+/// Calls over one connection, and returns the caller's name.
+fn connection(config: &Config) -> impl AsyncFn(&str) -> Result<String, Refusal> {
+    let (authenticator, last) = (start(config), LastToken::default());
+    async move |header| {
+        let header = Some(header.as_bytes());
+        soon(authenticator.authenticate(Some(&last), header, None, None, None)).await.map(name)
+    }
+}
+
+#[tokio::test]
+async fn nothing_that_resembles_the_last_token_of_a_connection_passes_as_it() {
+    let (config, token) = (Server::start().config(Mode::Oidc), bearer("ann", 3_600));
+    let call = connection(&config);
+    let mut forged = vec![bearer("", 3_600), format!("{token}A"), format!("{token}.")];
+    for at in "Bearer ".len()..token.len() {
+        forged.push(token[..at].to_owned());
+        forged.push(format!("{}!{}", &token[..at], &token[at + 1..]));
+    }
+    for header in forged {
+        assert_eq!(call(&token).await.as_deref(), Ok("ann"));
+        assert!(call(&header).await.is_err(), "{header}");
+    }
+    assert_eq!(call(&bearer("bob", 3_600)).await.as_deref(), Ok("bob"));
+}
+
+#[tokio::test]
+async fn a_cached_token_is_refused_once_it_has_expired() {
+    let config = Server::start().config(Mode::Oidc);
+    let (call, mut retry) = (connection(&config), Retry::default());
+    let mut token = bearer("ann", 1);
+    while call(&token).await.is_err() {
+        retry.pause("no token is accepted before it expires").await;
+        token = bearer("ann", 1);
+    }
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    assert_eq!(call(&token).await, Err(Refusal::Expired));
+}
+
+#[tokio::test]
+async fn a_cached_token_is_refused_each_time_its_key_is_withdrawn() {
+    let (server, token) = (Server::start(), bearer("ann", 3_600));
+    let mut config = server.config(Mode::Oidc);
+    config.authentication.keys_refresh = Duration::from_millis(20);
+    config.authentication.keys_cooldown = Duration::from_millis(20);
+    let (call, successor) = (connection(&config), Signer::ecdsa("k1", "ES256"));
+    for (signer, refusal) in [(&*SIGNER, None), (&successor, Some(Refusal::Signature))].repeat(2) {
+        server.set("/keys", &[200], jwks(&[signer]));
+        eventually("a fetch has finished", || server.requests("/keys") > 1).await;
+        assert_eq!(call(&token).await.err(), refusal);
+    }
+}
+
+#[tokio::test]
+async fn discovered_keys_are_used_only_if_the_document_names_the_issuer() {
+    for (issuer, refusal) in [
+        (json!(ISSUER), None),
+        (json!(format!("{ISSUER}/other")), Some(Refusal::NoKeys)),
+        (json!(null), Some(Refusal::NoKeys)),
+    ] {
+        let server = Server::start();
+        let document = json!({"issuer": issuer, "jwks_uri": format!("{}/keys", server.url)});
+        server.set("/.well-known/openid-configuration", &[200], document);
+        let mut config = server.config(Mode::Oidc);
+        config.authentication.jwks_url = "".into();
+        config.authentication.issuer_backend_url = server.url.into();
+        let authenticator = start(&config);
+        assert_eq!(call(&authenticator, &bearer("ann", 3_600)).await.err(), refusal, "{issuer}");
+        let names_issuer = authenticator.obstacle().map(|text| text.contains("names the issuer"));
+        assert_eq!(names_issuer, refusal.map(|_| true));
+    }
+}
+
+#[tokio::test]
+async fn keys_that_the_backend_address_lacks_come_from_the_public_one() {
+    let (public, backend) = (Server::start(), Server::start());
+    let document = json!({"issuer": public.url, "jwks_uri": format!("{}/keys", public.url)});
+    backend.set("/.well-known/openid-configuration", &[200], document);
+    backend.set("/keys", &[404], "");
+    let mut config = backend.config(Mode::Identity);
+    config.authentication.provider = beegate_config::IdentityProvider::Generic;
+    config.authentication.jwks_url = "".into();
+    config.authentication.issuer_backend_url = backend.url.into();
+    assert_eq!(connection(&config)(&bearer("ann", 3_600)).await.as_deref(), Ok("ann"));
+}
+
+#[tokio::test]
+async fn a_new_key_that_was_used_during_the_cooldown_is_fetched_right_after_it() {
+    let (server, token) = (Server::start(), bearer("ann", 3_600));
+    server.set("/keys", &[200], jwks(&[&Signer::ecdsa("old", "ES256")]));
+    let mut config = server.config(Mode::Oidc);
+    config.authentication.keys_cooldown = Duration::from_secs(1);
+    let authenticator = start(&config);
+    eventually("it has the old key", || authenticator.obstacle().is_none()).await;
+    server.set("/keys", &[200], jwks(&[&SIGNER]));
+    drop(call(&authenticator, &token).await);
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    assert_eq!(call(&authenticator, &token).await.err(), None);
+}
+
+fn with_identity(statuses: &[u16]) -> (Server, Config) {
+    let server = Server::start();
+    server.set(TENANTS, statuses, json!([{"tenantId": "fetched"}]));
+    let mut config = server.config(Mode::Oidc);
+    config.multi_tenancy.enabled = true;
+    config.authentication.identity_base_url = server.url.clone().into();
+    (server, config)
+}
+
+#[tokio::test]
+async fn concurrent_calls_share_one_request_for_tenants_and_a_claim_needs_none() {
+    for (claim, status, expected, requests) in [
+        ("", 200, Ok("fetched"), 1),
+        ("", 503, Err(Refusal::Tenants), 1),
+        ("org", 200, Ok("own"), 0),
+    ] {
+        let (server, mut config) = with_identity(&[status]);
+        config.authentication.tenants_claim = claim.parse().unwrap();
+        let (authenticator, token) = (start(&config), bearer("ann", 3_600));
+        eventually("it has the keys", || authenticator.obstacle().is_none()).await;
+        let mut calls = pin!(maybe_done(join_all([(); 3].map(|()| call(&authenticator, &token)))));
+        {
+            // The server cannot respond until all calls have begun.
+            let _routes = server.routes.lock();
+            calls.as_mut().now_or_never();
+        }
+        calls.as_mut().await;
+        for result in calls.take_output().unwrap() {
+            assert_eq!(result.map(tenants), expected.map(String::from));
+        }
+        assert_eq!(server.requests(TENANTS), requests);
+    }
+}
+
+#[tokio::test]
+async fn tenants_outlast_an_outage_of_identity_unless_it_has_refused_the_token() {
+    for (status, is_kept) in [(500, true), (429, true), (401, false), (403, false), (404, false)] {
+        let (server, mut config) = with_identity(&[200, status, 503]);
+        config.authentication.tenants_cache = Duration::ZERO;
+        let (authenticator, token) = (start(&config), bearer("ann", 3_600));
+        let began = Instant::now();
+        for is_accepted in [true, is_kept, is_kept] {
+            assert_eq!(call(&authenticator, &token).await.is_ok(), is_accepted, "{status}");
+        }
+        let may_retry = !is_kept || began.elapsed() > Duration::from_secs(4);
+        assert!(may_retry || server.requests(TENANTS) == 2, "no pause after {status}");
+    }
+}
+
+#[tokio::test]
+async fn each_change_of_tenants_applies_once_the_cache_time_has_passed() {
+    let (server, mut config) = with_identity(&[200]);
+    config.authentication.tenants_cache = Duration::from_millis(300);
+    let (authenticator, token) = (start(&config), bearer("ann", 3_600));
+    for tenant in ["a", "b", "c"] {
+        server.set(TENANTS, &[200], json!([{"tenantId": tenant}]));
+        tokio::time::sleep(Duration::from_millis(310)).await;
+        assert_eq!(tenants(call(&authenticator, &token).await.unwrap()), tenant);
+    }
+}
+
+#[test]
+fn an_address_that_is_no_url_prevents_the_start() {
+    let (_server, mut config) = with_identity(&[200]);
+    config.authentication.identity_base_url = "identity:8080".into();
+    assert!(matches!(Authenticator::start(&config), Err(crate::StartError::Address { .. })));
+}
