@@ -148,7 +148,6 @@ impl KeyCache {
         self.confirmed = Some(now);
         let withdrawn = self.keys.iter().any(|old| !keys.contains(old.as_ref()));
         self.keys = keys.into_iter().map(Arc::new).collect();
-        self.absent.retain(|_, until| *until > now);
         withdrawn
     }
 

@@ -348,7 +348,7 @@ fn a_failed_fetch_does_not_show_that_a_key_is_absent() {
 
 #[test]
 fn a_full_table_of_absent_keys_drops_only_its_expired_entries() {
-    // The cooldown keeps fetches, which also prune the table, away until the last lookups.
+    // The cooldown keeps fetches away until the last lookups.
     let mut cache = KeyCache::new(Millis(HOUR), Millis(70 * SECOND));
     assert!(cache.begin(Millis(0)));
     cache.fetched(Some(vec![key(&rsa())]), Millis(0));

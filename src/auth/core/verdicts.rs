@@ -34,19 +34,14 @@ impl<U: Clone> Verdicts<U> {
 
     /// The cached result, if any. `Some(None)` is a wrong password.
     pub fn lookup(&mut self, digest: &Digest, now: Millis) -> Option<Option<U>> {
-        if let Some((user, used)) = self.passed.get_mut(digest) {
-            if now - *used < self.idle_timeout {
-                *used = now;
-                return Some(Some(user.clone()));
-            }
-            self.passed.remove(digest);
+        if let Some((user, used)) = self.passed.get_mut(digest)
+            && now - *used < self.idle_timeout
+        {
+            *used = now;
+            return Some(Some(user.clone()));
         }
         let at = *self.wrong.get(digest)?;
-        if now - at < WRONG_TTL {
-            return Some(None);
-        }
-        self.wrong.remove(digest);
-        None
+        if now - at < WRONG_TTL { Some(None) } else { None }
     }
 
     /// Stores the result of a check.
