@@ -58,3 +58,17 @@ pub(crate) fn fail(message: &str) {
     assert!(thread::panicking(), "{message}");
     eprintln!("{message}");
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "the product panicked at")]
+    fn a_panic_that_ends_only_another_thread_fails_the_test() {
+        let _check = PanicCheck::start();
+        assert!(thread::spawn(|| Duration::from_secs_f64(-1.0)).join().is_err());
+    }
+}

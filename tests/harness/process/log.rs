@@ -44,3 +44,13 @@ impl Drop for LogCheck {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[should_panic(expected = "text=overflow")]
+    fn an_injected_panic_hides_no_other() {
+        let log = "event=actor_panicked text=injected\nevent=actor_panicked text=overflow";
+        super::read(log.as_bytes(), drop);
+    }
+}
