@@ -101,6 +101,15 @@ impl Zone {
         })
     }
 
+    /// Its name or, for a bare offset, that offset.
+    fn id(&self) -> Cow<'_, str> {
+        match self.name() {
+            Some(name) => name,
+            None if self.offset == Offset::UTC => "Z".into(),
+            None => self.offset.to_string().into(),
+        }
+    }
+
     /// The same instant in the zone called `name`.
     pub(crate) fn moved(&self, at: civil::DateTime, name: &str) -> Option<(civil::DateTime, Zone)> {
         let of_region = || Some(Zone { region: Some(region(name)?), ..Zone::UTC });
@@ -137,14 +146,14 @@ impl Zone {
         }
     }
 
-    /// Compares two zoned date-times by instant, and then by local time, as the JVM does.
+    /// Compares two zoned date-times by instant, then by local time and zone id, as the JVM does.
     pub(crate) fn order(&self, a: civil::DateTime, other: &Zone, b: civil::DateTime) -> Ordering {
         let instant = |zone: &Zone, at: civil::DateTime| {
             at.duration_since(civil::DateTime::ZERO)
                 - SignedDuration::from_secs(i64::from(zone.offset.seconds()))
         };
         let instants = instant(self, a).cmp(&instant(other, b));
-        instants.then(a.cmp(&b)).then_with(|| self.name().cmp(&other.name()))
+        instants.then(a.cmp(&b)).then_with(|| self.id().cmp(&other.id()))
     }
 
     /// Compares two zoned times of day as if they were on the same day.

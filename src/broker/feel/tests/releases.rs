@@ -66,6 +66,18 @@ fn now_has_a_zone_id_with_every_release() {
 }
 
 #[test]
+fn equal_times_are_ordered_by_their_zone_ids() {
+    for (text, expected) in [
+        (r#"now() = @"1970-01-01T00:00:00Z""#, "false"),
+        (r#"now() >= @"1970-01-01T00:00:00Z""#, "false"),
+        (r#"now() <= @"1970-01-01T00:00:00Z""#, "true"),
+        (r#"@"2031-01-01T00:00:00+01:00" < @"2031-01-01T00:00:00@Europe/Paris""#, "true"),
+    ] {
+        assert_eq!(evaluate(text, Some(Release::V8_7)), expected, "{text}");
+    }
+}
+
+#[test]
 fn a_zone_id_in_brackets_is_read_from_8_9_on() {
     for text in [
         r#"date and time("2031-03-04T09:30:00+01:00[Europe/Paris]").hour"#,
