@@ -409,9 +409,12 @@ impl World {
         let queue = QueueKey::new(TYPES[0], &["a".to_owned()]);
         let round_trip = one_of(rng, &[0, 3, 20]);
         let partitions = self.all.len();
+        let mut needs_pause = true;
         for call in 0..8 {
-            // The shortest pause, that of a test, and that of a slow worker.
-            self.advance(Millis(one_of(rng, &[round_trip / 2, 2 * round_trip, 12_000])));
+            if needs_pause || rng.random_ratio(1, 2) {
+                // The shortest pause, that of a test, and that of a slow worker.
+                self.advance(Millis(one_of(rng, &[round_trip / 2, 2 * round_trip, 12_000])));
+            }
             for _ in 0..rng.random_range(1..=2 * partitions) {
                 self.created += 1;
                 self.available(one_of(rng, &self.all), (0, 0));
@@ -438,6 +441,7 @@ impl World {
             let got = self.received - before;
             assert_eq!(got, jobs.min(max_jobs), "call {call} on {partitions} partitions");
             assert!(self.waiting.is_empty(), "call {call} has its jobs, but does not end");
+            needs_pause = got < max_jobs || partitions > FAN_OUT;
         }
     }
 
