@@ -168,7 +168,7 @@ pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), 
         Some(_) => false,
     };
     if let Some(value) = output {
-        let value = expression::bytes(&value);
+        let value = expression::charged_bytes(tx, &value);
         if let Some(reason) = overload::refuses_output(tx, value.len()) {
             overload::hold(tx, child.key, child.process_instance, reason);
             return Ok(());
