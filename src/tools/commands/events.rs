@@ -14,9 +14,7 @@ use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
 use crate::output::{escaped, printable};
 use beegate_config::{DevCluster, Loader};
-use beegate_model::{
-    PartitionId, ValueType, {Millis, UtcTime},
-};
+use beegate_model::{Millis, PartitionId, UtcTime, ValueType};
 use beegate_operations::if_served;
 use beegate_rest_model::Object;
 
