@@ -65,7 +65,16 @@ fn with_authentication_only_a_command_runs() {
     };
     let (code, _, err) = test(&[]);
     assert!(code == 2 && err.contains(REASON) && !err.contains("--user"), "{code}: {err}");
-    let (code, out, err) = test(&["--", env!("CARGO_BIN_EXE_beegate"), "--version"]);
-    assert!(code == 0 && !out.contains('%'), "{code}: {out}");
-    assert_has(&err, &[&format!("incomplete: {REASON}"), &format!("the models: {REASON}")]);
+
+    let folder = Folder::new();
+    let page = format!("{}/c.html", folder.path());
+    for (option, value, expected) in [("--coverage", page.as_str(), 0), ("--min-coverage", "50", 1)]
+    {
+        let (code, out, err) =
+            test(&[option, value, "--", env!("CARGO_BIN_EXE_beegate"), "--version"]);
+        assert_eq!((code, err.matches(REASON).count()), (expected, 1), "{err}");
+        assert!(!out.contains('%') && !err.contains('%'), "{out}{err}");
+        assert_has(&err, &["the command never called this broker"]);
+    }
+    assert!(!std::path::Path::new(&page).exists());
 }

@@ -112,16 +112,9 @@ impl Broker {
         Ok(topology["brokers"][0]["version"].as_str().map(Release::of))
     }
 
-    /// Fails if the broker asks for credentials.
-    pub(super) async fn check_access(&self) -> Result<(), CallError> {
-        match self.release().await {
-            Err(error) if error.has_status(StatusCode::UNAUTHORIZED) => Err(CallError::Failed(
-                "beegate test needs a broker without authentication; leave out \
-                 `authentication.mode` and `broker.authorizations`"
-                    .to_owned(),
-            )),
-            result => result.map(drop),
-        }
+    /// Whether the broker asks for credentials. Other errors show in the calls that follow.
+    pub(super) async fn needs_credentials(&self) -> bool {
+        self.release().await.is_err_and(|error| error.has_status(StatusCode::UNAUTHORIZED))
     }
 
     /// Visits all items of a kind, however many, with one page in memory at a time.
@@ -130,22 +123,22 @@ impl Broker {
         limit: usize,
         mut visit: impl AsyncFnMut(T) -> Result<(), CallError>,
     ) -> Result<(), CallError> {
-        let (mut after, mut left) = (None::<String>, usize::MAX);
-        while left > 0 {
-            let request = json!({"page": {"limit": limit, "after": after}});
+        let mut request = json!({"page": {"limit": limit}});
+        let mut first_total = None;
+        let mut visited = 0;
+        loop {
             let Page::<T> { items, page } = self.client.post(T::PATH, request).await?;
             // The first count ends the search, even if a process keeps adding items.
-            left = if items.len() < limit {
-                0
-            } else {
-                left.min(page.total_items).saturating_sub(limit)
-            };
-            after = page.end_cursor;
+            let total = *first_total.get_or_insert(page.total_items);
             for item in items {
                 visit(item).await?;
+                visited += 1;
             }
+            if visited >= total || page.end_cursor.is_none() {
+                return Ok(());
+            }
+            request = json!({"page": {"limit": limit, "after": page.end_cursor}});
         }
-        Ok(())
     }
 
     /// An evaluation with its inputs and rules.

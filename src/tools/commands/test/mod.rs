@@ -51,6 +51,8 @@ use suite::Suite;
 use workers::Workers;
 
 const STRICT: &str = "--strict allows no warnings";
+const NO_CREDENTIALS: &str = "beegate test needs a broker without authentication; leave out \
+    `authentication.mode` and `broker.authorizations`";
 
 /// Arguments of `beegate test`.
 #[derive(Args, Debug)]
@@ -132,7 +134,9 @@ pub(crate) fn run(arguments: &TestArguments, loader: &Loader) -> ExitCode {
         if !arguments.command.is_empty() {
             return run_command(arguments, &broker).await;
         }
-        broker.check_access().await?;
+        if broker.needs_credentials().await {
+            return Err(CallError::Failed(NO_CREDENTIALS.to_owned()));
+        }
         let (project, mut workers) = (arguments.project()?, None);
         if !arguments.worker.is_empty() {
             workers =
@@ -149,11 +153,15 @@ pub(crate) fn run(arguments: &TestArguments, loader: &Loader) -> ExitCode {
 async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitCode, CallError> {
     let project = arguments.project()?;
     let (code, observer) = command::run(broker, &project, &arguments.command).await?;
-    let coverage = observer.hits.coverage();
-    let access = broker.check_access().await;
-    if access.is_ok() {
-        print(coverage.text());
+    if broker.needs_credentials().await {
+        warn(format!("no coverage and no check of the models: {NO_CREDENTIALS}"));
+        observer.warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
+        let needs_coverage = arguments.min_coverage.is_some_and(|minimum| minimum > 0.0);
+        let fails = needs_coverage || (arguments.strict && !observer.warnings.is_empty());
+        return Ok(if code == 0 && fails { ExitCode::FAILURE } else { code.into() });
     }
+    let coverage = observer.hits.coverage();
+    print(coverage.text());
     if project.models.is_empty() {
         warn(format!(
             "no coverage: no model is in {}; name their folder before `--`",
@@ -161,10 +169,7 @@ async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitC
         ));
     }
     let mut warnings = &observer.warnings | &observer.hits.warnings;
-    let checked = match access {
-        Ok(()) => Suite::new(broker, &project, None).check_models().await,
-        Err(error) => Err(error),
-    };
+    let checked = Suite::new(broker, &project, None).check_models().await;
     warnings.extend(optional(checked, "cannot check the models").into_iter().flatten());
     warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;

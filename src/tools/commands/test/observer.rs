@@ -49,7 +49,9 @@ impl<'a> Observer<'a> {
     }
 
     async fn try_look(&mut self, broker: &Broker, when: &str) -> Result<(), CallError> {
-        broker.check_access().await?;
+        if broker.needs_credentials().await {
+            return Ok(());
+        }
         self.hits.collect(broker).await?;
         self.warnings.extend(warnings::of_gateways(broker).await?);
         let lines = diagnosis::describe(broker, Extent::Open, None).await?;
