@@ -484,4 +484,19 @@ pub(crate) mod tests {
         assert_eq!(refused.err(), Some(GatewayError::ShuttingDown));
         assert_eq!(admission.admit_session().err(), Some(GatewayError::ShuttingDown));
     }
+
+    #[test]
+    fn a_held_command_leaves_room_on_its_connection_and_at_its_broker() {
+        let tight = admission(|l| l.in_flight_per_session = 1);
+        let session = tight.budget(Limit::PerSession).another();
+        let bytes = tight.budget(Limit::BrokerBytes).limit();
+        let send = |permits: &mut Permits| tight.admit_to_broker(permits, || Some(BrokerId(0)));
+        let mut first = tight.admit(bytes, &session, ORDINARY).unwrap();
+        send(&mut first).unwrap();
+        first.release_for_hold();
+        let mut second = tight.admit(1 << 20, &session, ORDINARY).unwrap();
+        assert_eq!(send(&mut second), Ok(()));
+        second.count_as_held(tight.admit_hold_always(1, ORDINARY));
+        assert!(tight.admit(1, &session, ORDINARY).is_ok());
+    }
 }

@@ -379,5 +379,7 @@ mod tests {
         let _others = admission.budget(Limit::RequestBytes).take_always(64 << 20);
         moving.paused(Duration::from_secs(60)).await;
         assert_eq!(began.elapsed().as_secs(), 130, "sooner while its memory is needed");
+        queued.paused(Duration::from_secs(60)).await;
+        assert_eq!(began.elapsed().as_secs(), 190, "but not if it holds little");
     }
 }

@@ -186,6 +186,7 @@ mod tests {
             let room = |job_bytes| memory.room(job_bytes, 0, &readers(&memory));
             assert_eq!([Some(MIB), Some(1_000), None].map(room), expected, "{used} MiB");
         }
+        assert_eq!(memory.room(Some(99 * MIB), 0, &readers(&memory)), usize::MAX, "no job starves");
     }
 
     #[test]
@@ -202,7 +203,9 @@ mod tests {
     #[test]
     fn nothing_is_reserved_for_jobs_of_unknown_size() {
         let memory = ResponseBytes::new(64 * MIB);
-        let _requests = [(); 4].map(|()| memory.reserve(None, 32, None, readers(&memory)));
+        let _large = memory.reserve(None, 1_000, None, readers(&memory));
+        assert!(!memory.awaits_sizes(), "a response holds one batch at most");
+        let _requests = [(); 3].map(|()| memory.reserve(None, 32, None, readers(&memory)));
         assert_eq!((memory.total.used(), memory.awaits_sizes()), (0, true));
     }
 

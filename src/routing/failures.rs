@@ -231,3 +231,18 @@ impl Failures {
         recent
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_incident_has_its_own_messages() {
+        let failures = Failures::default();
+        for (now, detail, private) in [(0, "first", Some("order 7")), (30_000, "second", None)] {
+            failures.record_with(Cause::Refused, "shop", &detail, private, Millis(now));
+            let failure = &failures.recent(Millis(now))[0];
+            assert_eq!((&*failure.detail, failure.private.as_deref()), (detail, private));
+        }
+    }
+}

@@ -377,6 +377,17 @@ mod tests {
     }
 
     #[test]
+    fn lower_bounds_apply_at_once() {
+        let mut attempts = Attempts::new(BOUNDS);
+        for key in ["a", "b"].map(key) {
+            assert!(matches!(attempts.begin(key, fingerprint_of(1), (), Millis(0)), Decision::Run));
+            attempts.finish(key, &Ok(reply(40)), Millis(0));
+        }
+        attempts.set_bounds(Bounds { bytes: 50, ..BOUNDS });
+        assert_eq!(attempts.bytes(), 40);
+    }
+
+    #[test]
     fn an_unexecuted_attempt_may_be_retried() {
         let mut attempts = Attempts::new(BOUNDS);
         let refused = GatewayError::NoTopology;

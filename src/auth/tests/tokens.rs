@@ -95,6 +95,16 @@ async fn keys_that_the_backend_address_lacks_come_from_the_public_one() {
 }
 
 #[tokio::test]
+async fn keycloak_needs_no_discovery_document() {
+    let server = Server::start();
+    server.set("/protocol/openid-connect/certs", &[200], jwks(&[&SIGNER]));
+    let mut config = server.config(Mode::Identity);
+    config.authentication.jwks_url = "".into();
+    config.authentication.issuer_backend_url = server.url.into();
+    assert_eq!(connection(&config)(&bearer("ann", 3_600)).await.as_deref(), Ok("ann"));
+}
+
+#[tokio::test]
 async fn a_new_key_that_was_used_during_the_cooldown_is_fetched_right_after_it() {
     let (server, token) = (Server::start(), bearer("ann", 3_600));
     server.set("/keys", &[200], jwks(&[&Signer::ecdsa("old", "ES256")]));

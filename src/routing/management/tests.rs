@@ -123,8 +123,9 @@ fn from_8_10_on_the_coordinator_has_the_lowest_node_and_then_zone() {
         ("8.10.0", ["east_0", "0"], "0"),
         ("8.10.0", ["us-east-2_0", "us-east_0"], "us-east_0"),
     ] {
-        let mut view = harness::views::led_by(&[Some(0)]);
+        let mut view = harness::views::led_by(&[Some(0), Some(1)]);
         view.brokers[0].version = version.into();
+        view.brokers[1].version = "8.10.0".into();
         view.configured_members = ids(&members);
         assert_eq!(coordinator(&ConfigurationRequest::Query, &view).as_str(), expected);
     }
