@@ -80,13 +80,16 @@ impl ConditionWait {
 /// The process instance, owner and event of a subscription.
 type WaitId = (Key, Key, ElementIndex);
 
+/// The scope, event and condition that a group of subscriptions shares.
+type GroupId = (Key, ElementIndex, Option<Box<KeptCondition>>);
+
 /// All condition subscriptions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Conditions {
     /// Each with the scopes whose variables it sees.
     waits: BTreeMap<WaitId, (ConditionWait, Vec<Key>)>,
     /// By each of those scopes, and then by condition.
-    groups: BTreeMap<(Key, ElementIndex, Option<Box<KeptCondition>>), BTreeSet<WaitId>>,
+    groups: BTreeMap<GroupId, BTreeSet<WaitId>>,
 }
 
 impl Conditions {
