@@ -179,7 +179,10 @@ mod tests {
         let overflow = Overflow::default();
         let waiting = [1, 1, 2, 3].map(|session| overflow.wait(session, 3 * WINDOW, 2 * WINDOW));
         assert_eq!(waiting.each_ref().map(Option::is_some), [true, true, true, false]);
-        drop(waiting);
+        let [first, rest @ ..] = waiting;
+        drop(first);
+        assert!(overflow.has_waiting(1), "its second body still waits");
+        drop(rest);
         assert!(overflow.state.lock().waiting.is_empty());
     }
 

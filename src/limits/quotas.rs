@@ -379,3 +379,40 @@ impl MetricsSource for Quotas {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn call(quotas: &Quotas, session: &AccountCache, client: &str, tenant: &str) -> Option<Held> {
+        let info =
+            SessionInfo { frontend: beegate_model::Frontend::Grpc, peer: None, principal: None };
+        let caller = Some((Source::Token, client));
+        quotas.admit(session, &info, caller, [tenant].into_iter(), QuotaUse::Work(Use::Call)).ok()
+    }
+
+    #[test]
+    fn callers_of_one_connection_are_charged_apart_and_only_for_admitted_calls() {
+        for (multi_tenancy, dry_run, admitted) in
+            [(true, false, 0), (true, true, 1), (false, false, 1)]
+        {
+            let mut config = Config::defaults();
+            config.multi_tenancy.enabled = multi_tenancy;
+            config.quotas.dry_run = dry_run;
+            (config.quotas.client.concurrency, config.quotas.tenant.concurrency) = (1, 1);
+            let (quotas, session) = (Quotas::new(&config), AccountCache::default());
+            let _open = call(&quotas, &session, "zoe", "a").unwrap();
+            assert_eq!(call(&quotas, &session, "bob", "a").is_some(), admitted == 1);
+            assert!(call(&quotas, &session, "bob", "b").is_some());
+            let second = call(&quotas, &session, "zoe", "b");
+            assert_eq!(second.is_some(), dry_run);
+            let clients = &quotas.snapshot()["clients"]["busiest"];
+            let zoe = 1 + u8::from(dry_run);
+            assert_eq!([&clients[0]["admitted"], &clients[0]["open_calls"]], [zoe, zoe]);
+            assert_eq!(
+                (&clients[1]["admitted"], &clients[2]),
+                (&json!(admitted + 1), &Value::Null)
+            );
+        }
+    }
+}

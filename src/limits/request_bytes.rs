@@ -382,4 +382,15 @@ mod tests {
         queued.paused(Duration::from_secs(60)).await;
         assert_eq!(began.elapsed().as_secs(), 190, "but not if it holds little");
     }
+
+    #[test]
+    fn a_full_share_stops_only_large_requests_that_it_could_take() {
+        let limits = admission(|_| ());
+        let (sender, share) = (limits.sender(1), limits.budget(Limit::SessionBytes).limit());
+        let request = |purpose| limits.request(purpose, Some(sender.clone()), None);
+        let _full = request(Purpose::Ordinary).share().unwrap().take_always(share);
+        let fits = |bytes| request(Purpose::Ordinary).hold(bytes).is_ok();
+        assert_eq!([100, share / 2, share + 1].map(fits), [true, false, true]);
+        assert_eq!(request(Purpose::JobResult).hold(share / 2), Ok(()));
+    }
 }

@@ -217,4 +217,17 @@ mod tests {
         let _poll = memory.total.waiter();
         assert!(unread.is_contended());
     }
+
+    #[test]
+    fn far_beyond_the_budget_only_a_response_within_its_reservation_is_kept() {
+        for (used, bytes, is_kept) in
+            [(100, MIB + 1, true), (128, MIB, true), (128, MIB + 1, false)]
+        {
+            let memory = ResponseBytes::new(64 * MIB);
+            let _held = memory.total.take_always(used * MIB);
+            let charge = memory.reserve(Some(MIB), 1, None, readers(&memory)).settle(bytes);
+            assert_eq!(charge.is_some(), is_kept);
+            assert_eq!(memory.total.usage().refused, u64::from(!is_kept));
+        }
+    }
 }

@@ -245,4 +245,29 @@ mod tests {
             assert_eq!((&*failure.detail, failure.private.as_deref()), (detail, private));
         }
     }
+
+    #[test]
+    fn failures_persist_until_they_pause_and_are_then_forgotten() {
+        for (cause, is_persistent) in [(Cause::WaitEnded, true), (Cause::Other, false)] {
+            let failures = Failures::default();
+            for now in [0, 40_000] {
+                failures.record(cause, "", &"cut", Millis(now));
+            }
+            let failure = &failures.recent(Millis(40_000))[0];
+            assert_eq!((failure.count, failure.is_persistent), (2, is_persistent));
+            assert_eq!([80_000, 120_000].map(|now| failures.recent(Millis(now)).len()), [1, 0]);
+        }
+    }
+
+    #[test]
+    fn a_flood_of_callers_is_bounded_and_known_ones_still_count() {
+        let failures = Failures::default();
+        for caller in (0..=CALLERS_MAX).chain([0]) {
+            failures.accept(&caller.to_string());
+            failures.record(Cause::Refused, &caller.to_string(), &"", Millis(0));
+        }
+        let recent = failures.recent(Millis(0));
+        assert_eq!((recent.len(), recent[0].count), (SUBJECTS_MAX, 2));
+        assert!(failures.was_accepted("0") && !failures.was_accepted(&CALLERS_MAX.to_string()));
+    }
 }

@@ -494,3 +494,17 @@ fn a_new_incarnation_means_new_data_and_a_new_version_does_not() {
         assert_eq!(view(&directory).replaced_at, replaced_at);
     }
 }
+
+#[test]
+fn a_leader_without_a_handler_for_the_configuration_counts_as_confirmed() {
+    let mut directory = BrokerDirectory::new();
+    directory.apply(NOW, &added(&leading(0, 1))).unwrap();
+    for (reply, unconfirmed) in
+        [(SyncReply::Payload(&configuration::encode(None)), 1), (SyncReply::Unsupported, 0)]
+    {
+        let version = directory.version();
+        directory.end_sync(NOW, BrokerId(0), reply).unwrap();
+        assert_eq!(view(&directory).unconfirmed_brokers.len(), unconfirmed);
+        assert!(directory.version() > version);
+    }
+}

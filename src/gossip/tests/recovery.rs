@@ -89,3 +89,25 @@ fn a_reply_at_the_same_incarnation_ends_only_the_suspicion_of_a_broker() {
         assert_eq!(events.contains(&Event::ReachabilityChanged(member)), expected == Alive);
     }
 }
+
+#[test]
+fn relays_may_add_extra_fields_only_until_the_member_itself_is_heard() {
+    let plain = other("0", 2, 10);
+    let extended = Member { original: Some(Default::default()), ..plain.clone() };
+    let predecessor = Member { timestamp: START - Millis(1), incarnation: 9, ..extended.clone() };
+    let mut fixture = Fixture::with_members(&["0"]);
+    for (update, is_relayed, kept) in [
+        (&predecessor, true, &plain),
+        (&extended, true, &extended),
+        (&plain, true, &extended),
+        (&plain, false, &plain),
+        (&extended, true, &plain),
+    ] {
+        if is_relayed {
+            fixture.input(Input::Gossip(vec![update.clone()]));
+        } else {
+            fixture.receive(Request::Sync(update.clone().into()));
+        }
+        assert_eq!(&fixture.swim.member(&plain.id).unwrap().member, kept);
+    }
+}

@@ -1,6 +1,9 @@
 //! Tests of the ledger and of merged reports.
 
+use std::sync::Arc;
+
 use beegate_model::{Frontend, Key, Millis};
+use parking_lot::Mutex;
 
 use super::*;
 
@@ -80,6 +83,8 @@ fn only_jobs_without_a_result_before_their_deadline_time_out() {
         in_progress: 1,
     };
     assert_eq!(gateway.report(2_000).job_types[0].jobs, expected);
+    let recent = &gateway.report(2_000).job_types[0].workers[0].last_minute;
+    assert_eq!((recent.finished, recent.failed), (2, 1));
     assert_eq!(gateway.report(6_000).job_types[0].jobs.timed_out, 2);
 }
 
@@ -89,6 +94,7 @@ fn after_a_timeout_the_next_job_is_awaited() {
     for key in [1, 2, 3] {
         gateway.activate("w", &[key], key * 10_000);
     }
+    assert_eq!(gateway.report(10_500).job_types[0].workers[0].longest_held_ms, 500);
     for (now, next) in [(11_001, Some(21_001)), (21_001, Some(31_001)), (31_001, None)] {
         gateway.report(now);
         assert_eq!(gateway.ledger.next_deadline(), next.map(Millis));
@@ -242,4 +248,73 @@ fn the_most_common_error_survives_rare_ones_and_ends_after_a_minute() {
     assert_eq!((jobs.incidents, jobs.timed_out, jobs.job_errors.len()), (52, 1, 4));
     assert_eq!(jobs.job_errors[0], ("no order 0".to_owned(), 26));
     assert_eq!(report(60_000).last_minute, Default::default());
+}
+
+#[test]
+fn a_late_return_does_not_end_the_next_activation() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("w", &[1], 20);
+    gateway.finish("w", 1, Outcome::Returned, 10);
+    assert_eq!(gateway.report(30).job_types[0].jobs.in_progress, 1);
+}
+
+#[test]
+fn results_apply_in_the_order_of_their_times() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("w", &[1], 0);
+    gateway.finish("w", 1, Outcome::Completed, 1_500);
+    gateway.finish("w", 1, Outcome::Extended(Millis(5_000)), 900);
+    assert_eq!(gateway.report(9_000).job_types[0].jobs.timed_out, 0);
+}
+
+#[test]
+fn lost_results_hide_only_the_timeouts_of_that_time() {
+    let mut gateway = Gateway::new(false);
+    gateway.seen.lost_results = true;
+    for (now, timed_out) in [(0, 0), (5_000, 1)] {
+        gateway.activate("w", &[1], now);
+        assert_eq!(gateway.report(now + 2_000).job_types[0].jobs.timed_out, timed_out);
+    }
+}
+
+impl Observer for Mutex<Vec<bool>> {
+    fn ended(&self, timed_out: bool) {
+        self.lock().push(timed_out);
+    }
+}
+
+#[test]
+fn an_adopted_job_times_out_for_its_observer_unless_its_worker_was_released() {
+    for (name, job_type, times_out) in
+        [("w", None, false), ("w", Some("t"), false), ("w", Some("u"), true), ("v", None, true)]
+    {
+        let (mut gateway, ends) = (Gateway::new(false), Arc::new(Mutex::new(Vec::new())));
+        let watch = Watch::new(Some(ends.clone()), Default::default());
+        let job = NewJob { key: Key(1), traceparent: Some("trace".into()), watch };
+        gateway.seen.adopted(worker("t", "w"), job, Millis(1_000), Millis(0));
+        assert_eq!(gateway.report(0).job_types[0].jobs.in_progress, 1);
+        gateway.ledger.release_worker(name, job_type);
+        assert_eq!(gateway.ledger.collect(Vec::new(), HOUR)[0].result.outcome, Outcome::TimedOut);
+        assert_eq!(*ends.lock(), [times_out], "{name} {job_type:?}");
+    }
+}
+
+#[test]
+fn workers_without_a_series_are_summed() {
+    let mut gateway = Gateway::new(false);
+    for pod in 0..SERIES_MAX + 2 {
+        gateway.activate(&pod.to_string(), &[1], 7);
+    }
+    gateway.report(9);
+    let others = &gateway.ledger.series()[&None];
+    assert_eq!((others.jobs.activated, others.last_seen), (2, Millis(7)));
+}
+
+#[test]
+fn only_the_latest_poll_of_a_worker_counts() {
+    let (pollers, poller) = (Pollers::default(), worker("t", "w").poller(&[]));
+    for size in [32, 1].map(PollSize::FreeCapacity) {
+        pollers.record(poller, size, HOUR);
+        assert_eq!(pollers.latest(poller, HOUR), Some(size));
+    }
 }

@@ -169,6 +169,7 @@ fn new_names_share_an_account_while_the_table_is_full() {
     drop(accounts.of(Source::Address, "2", NOW).enter(Use::Call, NOW));
     let third = accounts.of(Source::Address, "3", NOW);
     assert_eq!((third.source(), third.name()), (Source::Shared, OTHER), "2 is not full again");
+    assert_eq!([(); 2].map(|()| third.enter(Use::Call, NOW).is_ok()), [true, false]);
     assert_eq!(
         accounts.of(Source::Token, "vip", NOW).name(),
         "vip",

@@ -211,3 +211,13 @@ fn each_kind_has_its_class() {
     assert_eq!(Class::of(CommandKind::ResolveIncident), Class::Progress);
     assert_eq!(Class::of(CommandKind::CompleteJob), Class::Completion);
 }
+
+#[test]
+fn a_limit_lasts_from_the_latest_refusal() {
+    let mut concurrency = Concurrency::new(100);
+    for now in [Millis(0), WINDOW] {
+        concurrency.record(Feedback::Refused, 40, now);
+    }
+    assert_eq!(concurrency.expire_limit(LIMIT_TTL), None);
+    assert_eq!(concurrency.expire_limit(LIMIT_TTL + WINDOW), Some(100));
+}

@@ -15,6 +15,8 @@ fn at(millis: i64) -> Millis {
 fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
     let mut detector = FailureDetector::new(at(0));
     assert_eq!(detector.next_check(), None, "an idle connection may be silent for ever");
+    detector.check(at(1_000));
+    assert_eq!(detector.fault(), None);
     detector.sent(at(5_000));
     assert_eq!(detector.next_check(), Some(at(5_400)));
     assert!(!detector.take_ping(at(5_399)) && detector.take_ping(at(5_400)));
@@ -246,7 +248,20 @@ fn only_lasting_changes_are_logged() {
         breaker.set(now, ejected.then_some(Fault::Silent), false);
         if report.should_log(&breaker, now) {
             lines.push((second, breaker.is_healthy()));
+            assert!(report.is_settled(&breaker));
         }
     }
     assert_eq!(lines, [(63, false), (83, true)]);
+}
+
+#[test]
+fn a_leader_that_keeps_responding_is_not_stuck_although_a_command_waits() {
+    let mut detector = FailureDetector::new(at(0));
+    detector.sent(at(0));
+    for now in (0..60_000).step_by(500).map(at) {
+        detector.received(now);
+        detector.responded(now);
+        detector.check(now);
+        assert_eq!(detector.fault(), None);
+    }
 }

@@ -240,3 +240,12 @@ fn each_command_leaves_once_in_order_and_in_time() {
         assert!(world.held.is_empty() && world.paused.is_empty());
     }
 }
+
+#[test]
+fn a_pause_without_held_commands_ends_too() {
+    let mut queue = HoldQueue::<()>::new(8);
+    queue.begin_pause(ONE, Millis(0));
+    assert_eq!(queue.next_due(), Some(STEP));
+    assert!(queue.poll(STEP, |_| true).is_empty());
+    assert!(matches!(queue.poll(STEP + SETTLE, |_| true)[..], [HoldEvent::Resumed { .. }]));
+}

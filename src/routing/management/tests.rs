@@ -110,7 +110,7 @@ fn the_coordinator_is_the_lexicographically_first_remaining_member() {
     assert_eq!(coordinator(down, &["0", "1", "2"]), at("1"));
     let remove =
         ConfigurationRequest::ForceRemoveBrokers { brokers: ids(&["0", "1"]), dry_run: false };
-    assert_eq!(coordinator(remove, &["0", "1", "2"]), at("2"));
+    assert_eq!(coordinator(remove, &["0", "1", "2", "3"]), at("2"));
 }
 
 /// The order is that of Camunda's `MemberId.ID_COMPARATOR`.
@@ -137,6 +137,8 @@ fn a_coordinator_is_found_as_a_member_and_partitions_at_command_addresses() {
     let coordinator = Target::Coordinator(MemberId::new("2"));
     let address = |target: &Target, view: &ClusterView| locate(target, view).map(|to| to.address);
     assert_eq!(address(&coordinator, &view).as_deref(), Ok("broker-2:26502"));
+    view.brokers.iter_mut().find(|it| it.id == BrokerId(2)).unwrap().version = "8.8.0".into();
+    assert_eq!(locate(&coordinator, &view).map(|to| to.release), Ok(Release::V8_8));
     view.members.push(MemberView {
         id: MemberId::new("2"),
         address: "moved:1".to_owned(),
