@@ -415,4 +415,16 @@ mod tests {
             );
         }
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn names_and_unlogged_refusals_are_counted() {
+        let mut config = Config::defaults();
+        config.quotas.client.concurrency = 1;
+        let quotas = Quotas::new(&config);
+        let _calls = [(); 4].map(|()| call(&quotas, &AccountCache::default(), "zoe", "a"));
+        let mut out = Exposition::default();
+        quotas.expose(&mut out);
+        assert!(out.finish().contains("beegate_quota_names{of=\"client\"} 1\n"));
+        assert_eq!(quotas.suppressed.load(Relaxed), 2);
+    }
 }

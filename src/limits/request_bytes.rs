@@ -232,6 +232,7 @@ impl Drop for RequestBytes {
 mod tests {
     use std::pin::pin;
 
+    use futures::FutureExt as _;
     use futures::future::join_all;
     use tokio::sync::Semaphore;
     use tokio::task::yield_now;
@@ -254,6 +255,7 @@ mod tests {
             "70 of 80 bytes in use, 2 more requested, 10 reserved for workers and small requests"
         ));
         assert!(other.hold(1).is_ok());
+        assert_eq!(request.hold(70), Ok(()), "what it holds is never refused");
         drop((request, other));
         assert_eq!(tight.bytes(), 0);
     }
@@ -392,5 +394,20 @@ mod tests {
         let fits = |bytes| request(Purpose::Ordinary).hold(bytes).is_ok();
         assert_eq!([100, share / 2, share + 1].map(fits), [true, false, true]);
         assert_eq!(request(Purpose::JobResult).hold(share / 2), Ok(()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_waiting_result_continues_as_soon_as_there_is_room() {
+        let limits = admission(|_| ());
+        let budget = limits.budget(Limit::ResultBytes);
+        let full = budget.take_always(2 * budget.limit());
+        let [borrower, next] = [1, 2].map(|session| {
+            limits.request(Purpose::JobResult, Some(limits.sender(session)), Some(GRACE))
+        });
+        borrower.hold(1 << 20).unwrap();
+        let mut waiting = pin!(next.reserve(1 << 20));
+        assert_eq!(waiting.as_mut().now_or_never(), None);
+        drop(full);
+        assert_eq!(waiting.now_or_never(), Some(Ok(())));
     }
 }

@@ -111,3 +111,12 @@ fn relays_may_add_extra_fields_only_until_the_member_itself_is_heard() {
         assert_eq!(&fixture.swim.member(&plain.id).unwrap().member, kept);
     }
 }
+
+#[test]
+fn the_members_from_a_requested_sync_are_learned() {
+    let mut fixture = Fixture::new(vec![]);
+    let outputs = fixture.input(Input::SyncWith(vec![address(2)]));
+    let Some(&Output::Send { token, .. }) = outputs.last() else { panic!("{outputs:?}") };
+    fixture.input(Input::Response { token, response: Response::Members(vec![other("0", 2, 10)]) });
+    assert_eq!(fixture.state("0"), Some(MemberState::Alive));
+}

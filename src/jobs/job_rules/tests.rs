@@ -374,3 +374,11 @@ fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
     let job = PartitionResponse::Jobs { count: 1, truncated: false };
     assert_eq!(polls.responded(stuck, job, Millis(7_000), &mut out), []);
 }
+
+#[test]
+fn a_configured_rule_names_the_peer_that_has_it() {
+    let (mut a, mut b) = (alone(&[]), alone(&[]));
+    a.configure(vec![Rule { gateway: None, ..rule(None, Some(1.0)) }]);
+    exchange(("a", &mut a), ("b", &mut b), 0);
+    assert_eq!(b.active().next().unwrap().gateway.as_deref(), Some("a"));
+}

@@ -179,3 +179,13 @@ fn new_names_share_an_account_while_the_table_is_full() {
     assert_eq!(accounts.of(Source::Address, "3", later).name(), "3");
     assert!(std::sync::Arc::ptr_eq(&accounts.of(Source::Address, "1", later), &first));
 }
+
+#[test]
+fn idle_accounts_are_evicted_at_most_once_a_second() {
+    let mut accounts = Accounts::new(1);
+    for (name, millis, account) in
+        [("a", 0, "a"), ("b", 0, "b"), ("c", 999, OTHER), ("c", 1_000, "c")]
+    {
+        assert_eq!(accounts.of(Source::Token, name, Duration::from_millis(millis)).name(), account);
+    }
+}

@@ -220,4 +220,5 @@ fn a_limit_lasts_from_the_latest_refusal() {
     }
     assert_eq!(concurrency.expire_limit(LIMIT_TTL), None);
     assert_eq!(concurrency.expire_limit(LIMIT_TTL + WINDOW), Some(100));
+    assert!(!concurrency.is_limited());
 }

@@ -249,3 +249,14 @@ fn a_pause_without_held_commands_ends_too() {
     assert!(queue.poll(STEP, |_| true).is_empty());
     assert!(matches!(queue.poll(STEP + SETTLE, |_| true)[..], [HoldEvent::Resumed { .. }]));
 }
+
+#[test]
+fn the_backoff_starts_anew_after_an_accepted_command() {
+    let mut queue = HoldQueue::new(1);
+    let places = [(); 2].map(|()| hold(&mut queue, (), ONE, Class::Creation));
+    for (place, now) in places.into_iter().zip([10, 40].map(Millis)) {
+        assert_eq!(queue.poll(now, |_| true).len(), 1);
+        queue.hold((), ONE, place, now);
+        assert_eq!(queue.poll(now + Millis(20), |_| true).len(), 1);
+    }
+}
