@@ -12,7 +12,8 @@ const LAST_LINES: Duration = Duration::from_secs(2);
 /// Whether a line reports a panic that no test has injected. A problem only repeats such a report.
 pub(super) fn is_panic(line: &str) -> bool {
     let reports = line.contains("panicked at") || line.contains("_panicked");
-    reports && !line.contains(INJECTED) && !line.contains("problem_")
+    let repeats = line.contains("problem_began") || line.contains("problem_ended");
+    reports && !repeats && !line.contains(INJECTED)
 }
 
 /// Fails when it is dropped if the output reports a panic. Drop it after the child has ended.
@@ -50,7 +51,9 @@ mod tests {
     #[test]
     #[should_panic(expected = "text=overflow")]
     fn an_injected_panic_hides_no_other() {
-        let log = "event=actor_panicked text=injected\nevent=actor_panicked text=overflow";
+        let log = "event=actor_panicked text=injected\n\
+                   event=problem_began subject=actor_panicked\n\
+                   event=actor_panicked text=overflow backtrace=problem_of";
         super::read(log.as_bytes(), drop);
     }
 }
