@@ -1,6 +1,8 @@
 //! Executes the command, poll or stream of the current call.
 
-use super::{Caller, NameLimit, account};
+use super::account;
+use super::caller::Caller;
+use super::name_limit::NameLimit;
 use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
 use beegate_auth::Lease;
 use beegate_error::GatewayError;
