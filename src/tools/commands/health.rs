@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn waiting_ends_when_the_gateway_is_ready_or_the_time_is_up() {
-        assert_eq!(exit_code(&["", NOT_READY, READY], Duration::from_secs(90)), ExitCode::SUCCESS);
+        let starting = &[NOT_READY, NOT_READY, READY];
+        assert_eq!(exit_code(starting, Duration::from_secs(90)), ExitCode::SUCCESS);
         assert_eq!(exit_code(&[NOT_READY; 10], 2 * RETRY_INTERVAL), ExitCode::FAILURE);
     }
 
