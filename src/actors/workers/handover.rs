@@ -33,7 +33,7 @@ pub(super) async fn hand_over(shared: &Shared, peers: &Peers) {
     tokio::time::sleep(clock.until(adopted_at + HANDOVER_OVERLAP)).await;
     let running: BTreeSet<Key> = limited_jobs().iter().map(|job| job.key).collect();
     let ended = jobs.iter().map(|job| job.key).filter(|key| !running.contains(key));
-    // Unlike other outcomes, this one cannot end a later activation of the same job.
+    // This outcome cannot end a later activation of the same job.
     let result = |key| JobResult { key, outcome: Outcome::Returned, at: adopted_at, micros: 0 };
     peers.forward(ended.map(result).collect(), Vec::new()).await;
 

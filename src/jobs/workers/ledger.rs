@@ -242,9 +242,9 @@ impl Ledger {
     /// Applies a result to the activation that was running at its time, if there is one.
     fn settle(&mut self, result: JobResult, traced: &mut Vec<TracedJob>) -> bool {
         let running = (result.key, result.at)..=(result.key, Millis(i64::MAX));
-        // A job that was returned before it reached a worker may already be with the next one.
-        let is_later =
-            |job: &Activation| result.outcome == Outcome::Returned && job.since > result.at;
+        // A job that was returned or has failed may already be with the next worker.
+        let unlocks = matches!(result.outcome, Outcome::Returned | Outcome::Failed);
+        let is_later = |job: &Activation| unlocks && job.since > result.at;
         let id =
             self.jobs.range(running).next().filter(|(_, job)| !is_later(job)).map(|(id, _)| *id);
         let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };

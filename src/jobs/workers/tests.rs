@@ -251,11 +251,13 @@ fn the_most_common_error_survives_rare_ones_and_ends_after_a_minute() {
 }
 
 #[test]
-fn a_late_return_does_not_end_the_next_activation() {
-    let mut gateway = Gateway::new(false);
-    gateway.activate("w", &[1], 20);
-    gateway.finish("w", 1, Outcome::Returned, 10);
-    assert_eq!(gateway.report(30).job_types[0].jobs.in_progress, 1);
+fn a_late_return_or_failure_does_not_end_the_next_activation() {
+    for outcome in [Outcome::Returned, Outcome::Failed] {
+        let mut gateway = Gateway::new(false);
+        gateway.activate("w", &[1], 20);
+        gateway.finish("w", 1, outcome, 10);
+        assert_eq!(gateway.report(30).job_types[0].jobs.in_progress, 1, "{outcome:?}");
+    }
 }
 
 #[test]
