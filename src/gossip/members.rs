@@ -152,7 +152,7 @@ impl Members {
                     && state == MemberState::Alive
                     && !self.may_accuse(&id)
                 {
-                    // A broker with a leased node id replies without refuting. We have told nobody
+                    // A broker with a leased node id replies without refuting. We notified nobody
                     // of our suspicion, so it needs no new incarnation.
                     self.end_suspicion(&id);
                 }

@@ -1,4 +1,4 @@
-//! Tells from its options whose file beegate has found in one of Spring's default locations.
+//! Decides by its options whose file beegate has found in one of Spring's default locations.
 
 use super::document::{Kind, Setting};
 use super::names::{self, JvmName};
@@ -35,7 +35,7 @@ impl Owner {
         let mut owner = Self::Application;
         let mut parents: Vec<(usize, String)> = Vec::new();
         for line in text.lines().filter_map(|line| line.split('#').next()) {
-            // The mistake may be the indentation of this very line.
+            // The error may be the indentation of this very line.
             if canonical(line).contains("initialcontactpoints") {
                 return Self::Gateway;
             }
