@@ -119,7 +119,8 @@ def check_addresses(servers):
 def main():
     with Servers() as servers:
         gateway = Gateway(servers, mode="oidc", issuer=BACKEND, keys_cooldown="100ms", keys_refresh="1s")
-        report(gateway.probe("joined")[0] == 503, "it has not joined before Keycloak starts")
+        seen = gateway.probe("joined")[0], gateway.probe("ready")[0]
+        report(seen == (503, 503), "it is not ready before Keycloak starts", str(seen))
         keycloak = start(servers)
         servers.until("Keycloak has started", lambda: "Listening on" in servers.logs[keycloak].read_text(), TIMEOUT)
         servers.until("it serves its realm", lambda: fetch(BACKEND)[0] == 200, TIMEOUT)
@@ -130,8 +131,8 @@ def main():
         unused, logged = token("PS256"), len(gateway.log.read_text())
         servers.stop(keycloak)
         servers.until("the outage is noticed", lambda: "identity_keys_not_fetched" in gateway.log.read_text()[logged:])
-        seen = gateway.probe("joined")[0], gateway.call(unused)[0]
-        report(seen == (200, 200), "in an outage it stays joined, and accepts tokens", str(seen))
+        seen = gateway.probe("joined")[0], gateway.probe("ready")[0], gateway.call(unused)[0]
+        report(seen == (200, 200, 200), "in an outage it stays ready, and accepts tokens", str(seen))
         code, out = Gateway(servers, mode="oidc", issuer=BACKEND).verify({"CAMUNDA_OAUTH_TOKEN": unused})
         explained = "Unavailable" in out and "issuer_backend_url" in out
         report(code == 1 and explained, "a gateway that starts in the outage is unavailable, and verify says why", out)

@@ -89,7 +89,10 @@ class Gateway:
         settings |= {f"authentication.{key}": value for key, value in authentication.items()}
         command = [BINARY, *(f"--set={key}={value}" for key, value in settings.items())]
         self.log = servers.logs[servers.start(f"beegate-{self.grpc}", command, env={})]
-        servers.until("the gateway has its leaders", lambda: self.probe("ready")[0] == 200)
+        # Not `/ready`, which also waits for the identity provider.
+        leaders = "actuator/health/gatewayPartitionLeaderAwareness"
+        servers.until("the gateway has its leaders", lambda: self.probe(leaders)[0] == 200)
+        servers.until("its ports are open", lambda: self.probe("startup")[0] == 200)
 
     def probe(self, name):
         return fetch(f"http://127.0.0.1:{self.monitoring}/{name}")
