@@ -15,12 +15,13 @@ from pathlib import Path
 from typing import Any
 
 import grpc
-from launcher import TIMEOUT, Gateway, free_port, gateway, member, request
+from launcher import TIMEOUT, Gateway, gateway, member, request
 from opentelemetry import propagate
 from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.trace import Tracer
+from ports import free_port
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 

@@ -2,25 +2,17 @@
 
 import json
 import os
-import socket
 import subprocess
 import time
 import urllib.request
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
+from ports import free_port
+
 TIMEOUT = 60
-HELD = ExitStack()
-
-
-def free_port() -> int:
-    """A port for a server. It stays bound, so that the system gives it to no other socket."""
-    held = HELD.enter_context(socket.socket())
-    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    held.bind(("127.0.0.1", 0))
-    return held.getsockname()[1]
 
 
 def request(url: str, body: Any = None, headers: dict[str, str] | None = None) -> Any:

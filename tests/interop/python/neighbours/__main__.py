@@ -17,6 +17,8 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
+from ports import free_port
+
 from .rows import ROWS
 from .stage import TIMEOUT, Load, Node, Stage, until
 
@@ -137,7 +139,7 @@ def silent_address(gateway, ports):
 
 def run_column(stage, column, names):
     """Returns whether all its cells pass."""
-    command, internal = stage.port(), stage.port()
+    command, internal = free_port(), free_port()
     keys = ("host=broker.test", f"command_port={command}", f"internal_port={internal}", "data=data", "partitions=1")
     broker = Node(stage, "broker", *(f"broker.{key}" for key in keys))
     broker.start()

@@ -17,6 +17,7 @@ import uuid
 from contextlib import suppress
 
 from identity_provider import AUDIENCE, signer
+from ports import free_port
 
 from .stage import RUBBISH, Node, Server, background
 
@@ -85,7 +86,7 @@ class IdentityProvider(Service):
 
 class Proxy(IdentityProvider):
     def __init__(self, gateway):
-        super().__init__(gateway, f"http://provider.test:{gateway.stage.port()}/realm")
+        super().__init__(gateway, f"http://provider.test:{free_port()}/realm")
         gateway.environment |= {"BEEGATE_USE_PROXY": "true", "HTTP_PROXY": self.url}
 
 

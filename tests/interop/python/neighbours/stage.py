@@ -3,7 +3,6 @@
 import http.client
 import json
 import os
-import socket
 import subprocess
 import threading
 from contextlib import ExitStack, closing, suppress
@@ -15,6 +14,7 @@ from urllib.parse import urlsplit
 
 import launcher
 from identity_provider import Provider
+from ports import free_port
 
 TIMEOUT = 60
 RUBBISH = bytes(range(256)) * 16
@@ -33,13 +33,6 @@ class Stage:
     folder: Path
     cleanup: ExitStack
 
-    def port(self):
-        """A port that stays reserved, so that no connection takes it while its server is down."""
-        held = self.cleanup.enter_context(socket.socket())
-        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        held.bind(("127.0.0.1", 0))
-        return held.getsockname()[1]
-
 
 class Node:
     """A beegate process with a working directory of its own."""
@@ -47,7 +40,7 @@ class Node:
     def __init__(self, stage, name, *settings):
         self.stage, self.folder = stage, stage.folder / name
         self.folder.mkdir()
-        self.ports = {name: stage.port() for name in ("grpc", "rest", "monitoring", "admin", "cluster")}
+        self.ports = {name: free_port() for name in ("grpc", "rest", "monitoring", "admin", "cluster")}
         self.settings = [
             *(f"{name}.{key}" for name, port in self.ports.items() for key in ("host=127.0.0.1", f"port={port}")),
             "threads.data=1", "drain.delay=0s", "limits.max_queue_time=0s", "cluster.membership.probe_timeout=2s",
@@ -128,7 +121,7 @@ class Handler(Provider):
 
 class Server:
     def __init__(self, stage):
-        self.port = stage.port()
+        self.port = free_port()
         self.open()
         stage.cleanup.callback(self.close)
 
