@@ -138,7 +138,7 @@ def silent_address(gateway, ports):
 
 
 def run_column(stage, column, names):
-    """Returns whether all its cells pass."""
+    """Returns the failures of its cells."""
     command, internal = free_port(), free_port()
     keys = ("host=broker.test", f"command_port={command}", f"internal_port={internal}", "data=data", "partitions=1")
     broker = Node(stage, "broker", *(f"broker.{key}" for key in keys))
@@ -156,13 +156,14 @@ def run_column(stage, column, names):
     if column == 2:
         cells["FirstAddress", "hangs"] = silent_address(gateway("FirstAddress"), (command, internal))
     cells = {key: steps for key, steps in cells.items() if key[0] in names or not names}
-    printing = threading.Lock()
+    printing, failures = threading.Lock(), []
 
     def step(key):
         try:
             result, has_passed = next(cells[key]), True
         except (AssertionError, OSError, subprocess.TimeoutExpired) as error:
-            result, has_passed = f"FAILED: {error}", False
+            result, has_passed = "FAILED", False
+            failures.append(f"{key[0]}, {key[1]}: {error}")
         if result:
             with printing:
                 print(f"| {key[0]} | {key[1]} | {result} |", flush=True)
@@ -173,7 +174,8 @@ def run_column(stage, column, names):
         remaining = passing(cells)
         broker.stop()
         broker.start()
-        return len(passing(remaining)) == len(cells)
+        passing(remaining)
+    return failures
 
 
 def main(binary, *names):
@@ -182,13 +184,15 @@ def main(binary, *names):
     binary = str(Path(binary).resolve())
     libraries = subprocess.run(["ldd", binary], capture_output=True, text=True).stdout
     assert "libc" in libraries, "system.c needs a dynamically linked binary"
-    passed = []
+    failures = []
     for column in range(3):
         with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
             shim, source = Path(folder, "system.so"), Path(__file__).with_name("system.c")
             subprocess.run(["cc", "-shared", "-fPIC", source, "-o", shim, "-ldl"], check=True)
-            passed.append(run_column(Stage(binary, shim, Path(folder), cleanup), column, names))
-    return 0 if all(passed) else 1
+            failures += run_column(Stage(binary, shim, Path(folder), cleanup), column, names)
+    for failure in failures:
+        print(failure)
+    return 1 if failures else 0
 
 
 sys.exit(main(*sys.argv[1:]))

@@ -77,7 +77,12 @@ class Node:
         part = f'--cut\r\nContent-Disposition: form-data; name="{field}"; filename="{name}"\r\n\r\n{content}\r\n'
         return self.call(path, f"{part}--cut--\r\n", headers={"Content-Type": "multipart/form-data; boundary=cut"})
 
+    def last_lines(self):
+        log = self.folder / "stderr"
+        return log.read_text()[-500:] if log.is_file() else "its log is a pipe"
+
     def is_up(self, probe):
+        assert self.process.poll() is None, f"the gateway has exited: {self.last_lines()}"
         return self.call(probe, port="monitoring")[0] == 200
 
     def metric(self, name):
