@@ -189,6 +189,7 @@ mod tests {
         let sales = groups.get_mut("sales").unwrap().view(NOW, None, &[]);
         let numbers = (sales.cluster_size, sales.partitions_count, sales.replication_factor);
         assert_eq!(numbers, (1, 2, 1));
+        assert!(!sales.awaits_configuration, "only the default group requests it");
         let billing = groups.get_mut("billing").unwrap();
         assert!(billing.leader_lost(NOW, PartitionId(1), BrokerId(0), 1));
         assert_eq!((leaders(&groups, "billing"), leaders(&groups, "sales")), (0, 2));
@@ -200,6 +201,15 @@ mod tests {
         let second = Member { id: MemberId::new("1"), ..broker(&[("billing", 0)]) };
         groups.apply(NOW, &Event::MemberAdded(second));
         assert_eq!(leaders(&groups, "billing"), 1, "a second broker does not replace the group");
+    }
+
+    #[test]
+    fn the_partition_with_the_most_replicas_gives_the_replication_factor() {
+        let mut groups = Groups::default();
+        groups.apply(NOW, &Event::MemberAdded(broker(&[("sales", 2)])));
+        groups.apply(NOW, &Event::MetadataChanged(broker(&[("sales", 1)])));
+        let view = groups.get_mut("sales").unwrap().view(NOW, None, &[]);
+        assert_eq!((view.partitions_count, view.replication_factor), (2, 1));
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Tests of the directory, using golden broker infos and configurations.
 
+mod confirmation;
+
 use super::*;
 use crate::Swim;
 use crate::{SwimConfig, SwimIdentity};
@@ -127,6 +129,32 @@ fn removed_broker_loses_its_roles_but_partitions_and_dimensions_remain() {
 }
 
 #[test]
+fn a_partition_without_replicas_remains_while_the_cluster_may_have_it() {
+    // The configurations name partition 2 only as a replica, and only in the routing state.
+    for (partitions_count, payload, remaining) in
+        [(0, vec![], 3), (3, payload_with(1, 2, &[2]), 2), (3, payload_with(1, 1, &[2, 4]), 2)]
+    {
+        let info = BrokerInfo { partitions_count, ..three_partitions() };
+        let mut directory = BrokerDirectory::new();
+        directory.apply(NOW, &added(&info)).unwrap();
+        directory.learn_configuration(NOW, &payload).unwrap();
+        directory.apply(NOW, &Event::MemberRemoved(member(&info))).unwrap();
+        assert_eq!(view(&directory).partitions.len(), remaining);
+    }
+}
+
+#[test]
+fn replicas_are_listed_by_broker_whichever_announces_itself_first() {
+    let mut directory = BrokerDirectory::new();
+    for node_id in [2, 0, 1].map(BrokerId) {
+        directory.apply(NOW, &added(&BrokerInfo { node_id, ..mixed() })).unwrap();
+    }
+    let view = view(&directory);
+    assert_eq!(view.partition(2).unwrap().followers, [0, 1, 2].map(BrokerId));
+    assert_eq!(view.partition(3).unwrap().inactive, [0, 1, 2].map(BrokerId));
+}
+
+#[test]
 fn brokers_in_two_zones_may_share_a_node_id() {
     let mut directory = BrokerDirectory::new();
     let mut west = three_partitions();
@@ -248,6 +276,14 @@ fn each_doubt_and_its_end_make_a_new_view_that_says_why() {
         assert_eq!((partition.leader_source, partition.leader_seen), (source, now));
         assert!(directory.version() > version, "{source}");
     }
+    assert_eq!(view(&directory).doubted_leaders, [(one, zero)].into(), "until it responds");
+    let later = NOW + Millis(2_000);
+    directory.leader_confirmed(later, one, zero, 1);
+    let confirmed = view(&directory);
+    let sources: Vec<_> =
+        confirmed.partitions.iter().map(|p| (p.leader_source, p.leader_seen)).collect();
+    assert_eq!(sources, [("reply", later), ("gossip", NOW), ("gossip", NOW)]);
+    assert!(confirmed.doubted_leaders.is_empty());
 }
 
 #[test]
@@ -424,6 +460,7 @@ fn configurations_of_the_same_version_are_merged_by_member() {
     assert_eq!(learn(&later), Ok(true));
     assert_eq!(learn(&full), Ok(false));
     assert_eq!(directory.configuration().unwrap().topology, later);
+    assert_eq!(view(&directory).replaced_at, None);
 }
 
 #[test]
@@ -457,54 +494,4 @@ fn a_lower_term_wins_once_no_higher_one_is_announced() {
     assert_eq!((leader(&directory, 1), view(&directory).replaced_at), (Some(1), None));
     directory.apply(NOW, &changed(&leading(1, 1))).unwrap();
     assert_eq!((leader(&directory, 1), view(&directory).replaced_at), (Some(1), Some(NOW)));
-}
-
-#[test]
-fn a_configuration_is_given_up_only_when_no_broker_has_it() {
-    let ours = ClusterTopology { cluster_id: "first".to_owned(), ..full() };
-    let restored = ClusterTopology { version: ours.version - 1, ..ours.clone() };
-    let installed = ClusterTopology { cluster_id: "second".to_owned(), ..full() };
-    let further = ClusterTopology { version: ours.version + 1, ..installed.clone() };
-    for other in [restored, installed, further] {
-        let mut directory = BrokerDirectory::new();
-        directory.apply(NOW, &added(&leading(0, 1))).unwrap();
-        directory.apply(NOW, &added(&leading(1, 2))).unwrap();
-        let mut report = |broker, topology: &ClusterTopology| {
-            let payload = configuration::encode(Some(topology));
-            directory.end_sync(NOW, BrokerId(broker), SyncReply::Payload(&payload)).unwrap();
-            let view = view(&directory);
-            let adopted = directory.configuration().unwrap().topology == other;
-            assert_eq!(view.replaced_at.is_some(), adopted);
-            (adopted, view.unconfirmed_brokers.len())
-        };
-        for _ in 0..2 {
-            assert_eq!(report(0, &ours), (false, 0));
-            assert_eq!([report(1, &other), report(1, &other)], [(false, 1); 2], "it may lag");
-        }
-        assert_eq!([report(0, &other), report(0, &other)], [(false, 2), (true, 0)]);
-    }
-}
-
-#[test]
-fn a_new_incarnation_means_new_data_and_a_new_version_does_not() {
-    let mut directory = BrokerDirectory::new();
-    for (version, incarnation, replaced_at) in [(1, 0, None), (2, 0, None), (2, 1, Some(NOW))] {
-        let payload = field(1, &[&[0x08, version, 7 << 3, incarnation]]);
-        directory.learn_configuration(NOW, &payload).unwrap();
-        assert_eq!(view(&directory).replaced_at, replaced_at);
-    }
-}
-
-#[test]
-fn a_leader_without_a_handler_for_the_configuration_counts_as_confirmed() {
-    let mut directory = BrokerDirectory::new();
-    directory.apply(NOW, &added(&leading(0, 1))).unwrap();
-    for (reply, unconfirmed) in
-        [(SyncReply::Payload(&configuration::encode(None)), 1), (SyncReply::Unsupported, 0)]
-    {
-        let version = directory.version();
-        directory.end_sync(NOW, BrokerId(0), reply).unwrap();
-        assert_eq!(view(&directory).unconfirmed_brokers.len(), unconfirmed);
-        assert!(directory.version() > version);
-    }
 }
