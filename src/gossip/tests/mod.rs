@@ -1,8 +1,10 @@
 //! Tests of individual protocol rules. Whole clusters are simulated in `tests/simulation`.
 
+mod probes;
 mod properties;
 mod recovery;
 mod suspicion;
+mod syncs;
 
 use std::collections::VecDeque;
 
@@ -56,7 +58,12 @@ impl Fixture {
     }
 
     fn with_members(ids: &[&str]) -> Self {
-        let mut fixture = Self::new(vec![]);
+        Self::configured(SwimConfig::default(), ids)
+    }
+
+    fn configured(config: SwimConfig, ids: &[&str]) -> Self {
+        let swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
+        let mut fixture = Self { swim, now: START };
         let members = ids.iter().zip(2..).map(|(id, port)| other(id, port, 10)).collect();
         fixture.input(Input::Gossip(members));
         fixture
@@ -89,15 +96,19 @@ impl Fixture {
 
     /// Advances the clock, failing every request immediately. Returns all outputs in order.
     fn run_alone(&mut self, span: Millis) -> Vec<Output> {
+        self.run(span, |token, _| Input::RequestFailed { token })
+    }
+
+    /// The same, with the given outcome for each request.
+    fn run(&mut self, span: Millis, outcome: fn(RequestToken, &Request) -> Input) -> Vec<Output> {
         let end = self.now + span;
         let mut seen = Vec::new();
         while self.swim.poll_timeout() <= end {
             self.now = self.swim.poll_timeout();
             let mut outputs: VecDeque<_> = self.input(Input::Tick).into();
             while let Some(output) = outputs.pop_front() {
-                if let Output::Send { token, .. } = &output {
-                    let token = *token;
-                    outputs.extend(self.input(Input::RequestFailed { token }));
+                if let Output::Send { token, request, .. } = &output {
+                    outputs.extend(self.input(outcome(*token, request)));
                 }
                 seen.push(output);
             }
@@ -115,13 +126,13 @@ impl Fixture {
 fn gossip_timer_runs_only_with_pending_updates() {
     // All other intervals are longer.
     let config = SwimConfig { gossip_interval: Millis(10), ..SwimConfig::default() };
-    let swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
-    let mut fixture = Fixture { swim, now: START };
-    fixture.input(Input::Tick);
+    let mut fixture = Fixture::configured(config, &[]);
     let gossip = START + Millis(10);
     assert!(fixture.swim.poll_timeout() > gossip);
     fixture.input(Input::SetProperty { name: "a".to_owned(), value: Some("1".into()) });
     assert_eq!(fixture.swim.poll_timeout(), gossip);
+    fixture.run_alone(Millis(10));
+    assert!(fixture.swim.poll_timeout() > gossip + Millis(10), "without members, it is dropped");
 }
 
 #[test]
@@ -237,8 +248,11 @@ fn first_response_adds_the_member_and_starts_a_sync() {
     });
     let token = synced.expect("a synchronisation");
     let all = vec![other("0", 9, 10), other("1", 8, 10), fixture.swim.own().clone()];
-    let events = fixture.events(Input::Response { token, response: Response::Members(all) });
-    assert_eq!(events, [Event::MemberAdded(other("1", 8, 10))]);
+    assert!(fixture.swim.has_contacted_all());
+    let outputs = fixture.input(Input::Response { token, response: Response::Members(all) });
+    assert_eq!(outputs, [Output::Event(Event::MemberAdded(other("1", 8, 10)))], "no second sync");
+    assert_eq!(fixture.swim.counters(), Counters { syncs: 1, ..Counters::default() });
+    assert!(!fixture.swim.has_contacted_all());
 }
 
 #[test]
@@ -277,7 +291,18 @@ fn rumours_about_us_are_refuted_once() {
     for state in [MemberState::Suspect, MemberState::Dead, MemberState::Suspect] {
         fixture.input(Input::Gossip(vec![in_state(&own, state)]));
     }
-    assert_eq!(fixture.swim.own().incarnation, own.incarnation + 1);
+    let refutation = Member { incarnation: own.incarnation + 1, ..own };
+    assert_eq!((fixture.swim.own(), fixture.swim.counters().refutations), (&refutation, 1));
+    assert_eq!(recipients_of(&refutation, &fixture.run_alone(Millis(250))), [2], "also gossiped");
+}
+
+/// The ports that get this update in a datagram.
+fn recipients_of(update: &Member, outputs: &[Output]) -> Vec<u16> {
+    let port = |output: &Output| match output {
+        Output::Datagram { to, updates } if updates.contains(update) => Some(to.port),
+        _ => None,
+    };
+    outputs.iter().filter_map(port).collect()
 }
 
 #[test]
@@ -329,9 +354,10 @@ fn another_version_or_a_later_start_replaces_the_member() {
     let events = fixture.events(Input::Gossip(vec![upgraded.clone()]));
     let expected = [Event::MemberRemoved(other("0", 2, 10)), Event::MemberAdded(upgraded.clone())];
     assert_eq!(events, expected);
+    assert_eq!(fixture.events(Input::Gossip(vec![other("0", 2, 11)])), [], "it is not newer");
 
     let later = Millis(START.0 + 1);
-    let moved = Member { address: address(99), timestamp: later, incarnation: 12, ..upgraded };
+    let moved = Member { address: address(99), timestamp: later, ..upgraded };
     let events = fixture.events(Input::Gossip(vec![moved.clone()]));
     assert!(matches!(&events[..], [Event::MemberRemoved(_), Event::MemberAdded(m)] if *m == moved));
 
@@ -340,6 +366,10 @@ fn another_version_or_a_later_start_replaces_the_member() {
     fixture.input(Input::Gossip(vec![stale]));
     let known = &fixture.swim.member(&MemberId::new("0")).unwrap().member;
     assert_eq!((&known.address, known.incarnation), (&address(99), 13));
+
+    let successor = Member { timestamp: later + Millis(1), incarnation: 14, ..moved };
+    fixture.input(Input::Gossip(vec![in_state(&successor, MemberState::Dead)]));
+    assert_eq!(fixture.state("0"), None, "a dead successor is not added");
 }
 
 #[test]
@@ -403,16 +433,21 @@ fn indirect_probes_report_whether_the_target_responded() {
 #[test]
 fn only_direct_contact_revives_a_dead_member() {
     let mut fixture = Fixture::with_members(&["gw-0", "gw-1"]);
-    let dead = in_state(&other("gw-0", 2, 10), MemberState::Dead);
+    let dead = in_state(&other("gw-0", 2, 11), MemberState::Dead);
     fixture.input(Input::Gossip(vec![dead]));
-    assert_eq!(fixture.events(Input::Gossip(vec![other("gw-0", 2, 10)])), []);
+    assert_eq!(fixture.events(Input::Gossip(vec![other("gw-0", 2, 11)])), []);
     assert_eq!(fixture.swim.counters().stale, 1);
 
     let own = fixture.swim.own().clone();
     fixture.receive(probe_of(other("gw-0", 2, 10), own));
-    assert_eq!(fixture.state("gw-0"), Some(MemberState::Suspect), "until it refutes its death");
     fixture.input(Input::Gossip(vec![other("gw-0", 2, 11)]));
+    assert_eq!(fixture.state("gw-0"), Some(MemberState::Suspect), "until it refutes its death");
+    fixture.input(Input::Gossip(vec![other("gw-0", 2, 12)]));
     assert_eq!(fixture.state("gw-0"), Some(MemberState::Alive));
+
+    fixture.input(Input::Gossip(vec![in_state(&other("gw-0", 2, 12), MemberState::Dead)]));
+    fixture.receive(Request::Sync(other("gw-0", 2, 12).into()));
+    assert_eq!(fixture.state("gw-0"), Some(MemberState::Suspect), "also at the same incarnation");
 }
 
 #[test]
@@ -443,10 +478,11 @@ fn updates_over_the_limits_are_rejected_and_counted() {
     let members = (2..6).map(|n| other(&n.to_string(), n, 10)).collect();
     swim.handle(START, Input::Gossip(members));
     assert_eq!((swim.members().count(), swim.counters().refused), (2, 2));
-    let chatty =
-        Member { properties: [("name".into(), "long value".into())].into(), ..other("2", 2, 11) };
-    swim.handle(START, Input::Gossip(vec![chatty]));
-    assert_eq!(swim.counters().refused, 3);
+    for (bytes, refused) in [(6, 2), (7, 3)] {
+        let properties = [("name".into(), "x".repeat(bytes))].into();
+        swim.handle(START, Input::Gossip(vec![Member { properties, ..other("2", 2, 11) }]));
+        assert_eq!(swim.counters().refused, refused);
+    }
     swim.handle(START, Input::Gossip((11..16).map(|newer| other("2", 2, newer)).collect()));
     let incarnation = swim.member(&MemberId::new("2")).unwrap().member.incarnation;
     assert_eq!((incarnation, swim.counters().refused), (14, 4));
@@ -472,66 +508,6 @@ fn updates_are_split_into_datagrams() {
     assert_eq!(sizes, [1; 6], "three updates to two members each");
 }
 
-/// The seconds, out of 150, in which we synchronise with a peer that probes us every second. `peer`
-/// returns that peer and the other members it reports at a given second.
-fn synchronisations(peer: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
-    let (mut fixture, mut seconds) = (Fixture::new(vec![]), Vec::new());
-    for second in 0..150 {
-        fixture.now = START + Millis(second * 1_000);
-        let ((peer, others), own) = (peer(second), fixture.swim.own().clone());
-        let (_, mut outputs) = fixture.receive(probe_of(peer.clone(), own.clone()));
-        outputs.extend(fixture.input(Input::Tick));
-        let all = [vec![peer, own], others].concat();
-        for output in outputs {
-            if let Output::Send { token, request: Request::Sync(_), .. } = output {
-                seconds.push(second);
-                fixture.input(Input::Response { token, response: Response::Members(all.clone()) });
-            }
-        }
-    }
-    seconds
-}
-
-#[test]
-fn syncs_back_off_after_contact_with_all_members() {
-    let unknown = in_state(&other("1", 3, 10), MemberState::Suspect);
-    let seconds = synchronisations(|_| (other("0", 2, 10), vec![unknown.clone()]));
-    assert_eq!(seconds[..8], [0, 1, 2, 4, 8, 16, 26, 36], "the peer knows more than we do");
-}
-
-#[test]
-fn syncs_are_skipped_while_nothing_changes() {
-    assert_eq!(synchronisations(|_| (other("0", 2, 10), vec![])), [0, 51, 111]);
-    let changed = Member { properties: [("p".into(), "v".into())].into(), ..other("0", 2, 11) };
-    let peer = |second| if second < 80 { other("0", 2, 10) } else { changed.clone() };
-    assert_eq!(synchronisations(|second| (peer(second), vec![])), [0, 51, 80, 140]);
-}
-
-#[test]
-fn local_change_triggers_a_skipped_sync() {
-    let (mut fixture, peer) = (Fixture::new(vec![]), other("0", 2, 10));
-    let sync = |outputs: Vec<Output>| {
-        outputs.into_iter().find_map(|output| match output {
-            Output::Send { token, request: Request::Sync(_), .. } => Some(token),
-            _ => None,
-        })
-    };
-    let own = fixture.swim.own().clone();
-    let token =
-        sync(fixture.receive(probe_of(peer.clone(), own.clone())).1).expect("the first one");
-    fixture.input(Input::Response {
-        token,
-        response: Response::Members(vec![peer.clone(), own.clone()]),
-    });
-    fixture.now = START + Millis(20_000);
-    assert_eq!(sync(fixture.receive(probe_of(peer, own)).1), None);
-    fixture.now = START + Millis(21_000);
-    assert!(
-        sync(fixture.input(Input::SetProperty { name: "p".into(), value: Some("v".into()) }))
-            .is_some()
-    );
-}
-
 #[test]
 fn a_gateway_gives_a_suspect_broker_time_and_tells_nobody_else() {
     let mut fixture = Fixture::with_members(&["0", "east_1"]);
@@ -552,16 +528,13 @@ fn a_gateway_gives_a_suspect_broker_time_and_tells_nobody_else() {
 #[test]
 fn an_update_of_a_known_member_is_passed_on() {
     let newer = other("0", 2, 11);
-    let worse = [MemberState::Suspect, MemberState::Dead].map(|state| in_state(&newer, state));
+    let restarted = Member { timestamp: START + Millis(1), ..other("0", 2, 12) };
+    let worse = [MemberState::Suspect, MemberState::Dead].map(|state| in_state(&restarted, state));
     let mut fixture = Fixture::with_members(&["0", "1"]);
-    for update in std::iter::once(newer).chain(worse) {
+    for update in [newer, restarted].into_iter().chain(worse) {
         fixture.now = fixture.now + Millis(250);
         let outputs = fixture.input(Input::Gossip(vec![update.clone()]));
-        let passes_it_on = |output: &Output| match output {
-            Output::Datagram { to, updates } => *to == address(3) && updates.contains(&update),
-            _ => false,
-        };
-        assert!(outputs.iter().any(passes_it_on), "{update:?}");
+        assert!(recipients_of(&update, &outputs).contains(&3), "{update:?}");
     }
 }
 

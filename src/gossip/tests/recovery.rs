@@ -113,10 +113,11 @@ fn relays_may_add_extra_fields_only_until_the_member_itself_is_heard() {
 }
 
 #[test]
-fn the_members_from_a_requested_sync_are_learned() {
+fn the_members_from_a_requested_sync_are_learned_even_if_it_is_slow() {
     let mut fixture = Fixture::new(vec![]);
     let outputs = fixture.input(Input::SyncWith(vec![address(2)]));
     let Some(&Output::Send { token, .. }) = outputs.last() else { panic!("{outputs:?}") };
+    fixture.run_alone(Millis(900));
     fixture.input(Input::Response { token, response: Response::Members(vec![other("0", 2, 10)]) });
-    assert_eq!(fixture.state("0"), Some(MemberState::Alive));
+    assert_eq!((fixture.state("0"), fixture.swim.counters().syncs), (Some(MemberState::Alive), 1));
 }

@@ -79,12 +79,27 @@ fn the_suspicion_and_the_death_of_a_gateway_are_passed_on() {
 }
 
 #[test]
+fn the_settings_decide_who_is_notified_at_once_unless_the_suspect_is_a_broker() {
+    for (id, broadcast_updates, notify_suspect, notified) in [
+        ("gw-0", false, false, vec![]),
+        ("gw-0", false, true, vec![2]),
+        ("gw-0", true, false, vec![2, 3]),
+        ("0", true, false, vec![2]),
+    ] {
+        let config = SwimConfig { broadcast_updates, notify_suspect, ..SwimConfig::default() };
+        let mut fixture = Fixture::configured(config, &[id]);
+        fixture.input(Input::Gossip(vec![other("gw-1", 3, 10)]));
+        let suspect = in_state(&other(id, 2, 10), MemberState::Suspect);
+        assert_eq!(recipients_of(&suspect, &fixture.run_alone(Millis(100))), notified, "{id}");
+    }
+}
+
+#[test]
 fn only_the_latest_deaths_are_remembered_and_not_for_ever() {
     let mut config = SwimConfig::default();
     config.limits.members_max = 2;
     let memory = config.tombstone_ttl;
-    let swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
-    let (mut fixture, ids) = (Fixture { swim, now: START }, ["gw-0", "gw-1", "gw-2"]);
+    let (mut fixture, ids) = (Fixture::configured(config, &[]), ["gw-0", "gw-1", "gw-2"]);
     let members = ids.map(|id| other(id, 2, 10));
     for member in &members {
         fixture.input(Input::Gossip(vec![member.clone(), in_state(member, MemberState::Dead)]));
