@@ -1,6 +1,7 @@
 //! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
 
 mod in_progress;
+mod rounds;
 
 use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
 
@@ -59,6 +60,9 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     let a = ["a".to_owned()];
     assert!(!rules.gate(DEFAULT_GROUP).restricts("other", &a));
     assert!(!rules.gate("billing").restricts("t", &a));
+    let coverage = |tenants: &[String]| rules.gate(DEFAULT_GROUP).coverage("t", tenants);
+    assert_eq!((coverage(&[]), coverage(&a)), (Coverage::None, Coverage::AllTenants));
+    assert_eq!(coverage(&["a".to_owned(), "b".to_owned()]), Coverage::SomeTenants);
     let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
     assert!(matches!(admit(&default, &[], 0), Admission::Wait(_)));
 }
@@ -85,6 +89,13 @@ fn a_tenant_without_tokens_does_not_hold_up_the_others() {
     let rest = permit(admit(&rules, &["a", "b"], 1_500));
     assert_eq!((rest.jobs, rest.complete_at), (100, Millis(2_000)));
     assert_eq!(rest.tenants, Some(vec!["b".to_owned()]));
+}
+
+#[test]
+fn the_rate_of_a_tenant_without_slots_does_not_bound_the_others() {
+    let no_slots_yet = Rule { concurrent: Some(1), ..rule(Some("a"), None) };
+    let rules = alone(&[no_slots_yet, rule(Some("a"), Some(1.0)), rule(Some("b"), Some(5.0))]);
+    assert_eq!(permit(admit(&rules, &["a", "b"], 1_000)).jobs, 5);
 }
 
 #[test]
@@ -176,6 +187,9 @@ fn a_new_gateway_activates_nothing_until_it_has_the_rules() {
     let mut second = joined(&[("first", false)]);
     exchange(("second", &mut second), ("first", &mut first), 60_001);
     assert!(is_open(&mut second, 60_001));
+    let (mut a, mut b) = (joined(&[("b", false)]), joined(&[("a", false)]));
+    exchange(("a", &mut a), ("b", &mut b), 60_001);
+    assert!(!is_open(&mut a, 60_999) && is_open(&mut a, 61_000), "its peer is new, too");
 }
 
 #[test]
@@ -299,6 +313,17 @@ fn an_older_release_gets_no_rule_that_it_would_take_for_a_pause() {
 }
 
 #[test]
+fn an_older_release_removes_a_rule_without_giving_it_an_end() {
+    let mut rules = alone(&[rule(None, None)]);
+    let response = serde_json::json!({
+        "revision": 1, "known": null, "loaded": true, "tokens": [],
+        "rules": [[{ "rule": rule(None, None), "at": 1, "removed": true }], []],
+    });
+    rules.responded("old", serde_json::from_value(response).unwrap(), Millis(1));
+    assert_eq!(kinds(&mut rules, 1), []);
+}
+
+#[test]
 fn a_rule_lasts_for_its_duration_whatever_the_clocks_show() {
     let pause = Rule { expires_at: Some(Millis(60_000)), ..rule(None, None) };
     for (ahead, step) in [(90_000, 0), (-90_000, 0), (0, 300_000), (90_000, -300_000)] {
@@ -351,6 +376,25 @@ fn a_command_knows_the_one_that_undid_it() {
 }
 
 #[test]
+fn a_removal_names_the_configured_rule_or_the_wider_pause_that_remains() {
+    let (pause, rate) = (|tenant| rule(tenant, None), |tenant| rule(tenant, Some(1.0)));
+    for (remaining, removed, expected) in [
+        (pause(None), pause(None), Some("paused by workers.paused in the configuration of g")),
+        (rate(None), rate(None), Some("limited by workers.limits in the configuration of g")),
+        (pause(None), pause(Some("a")), Some("paused for all tenants; resume it without a tenant")),
+        (pause(Some("b")), pause(Some("a")), None),
+        (rate(None), rate(Some("a")), None),
+    ] {
+        let mut rules = alone(&[]);
+        rules.configure(vec![Rule { source: Source::Configuration, ..remaining }]);
+        rules.refresh(Millis(0));
+        let conflict = rules.conflict(&Rule { gateway: Some("g".to_owned()), ..removed }, true);
+        let message = conflict.map(|conflict| conflict.to_string());
+        assert_eq!(message, expected.map(|cause| format!("'t' is still {cause}")));
+    }
+}
+
+#[test]
 fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
     let mut rules = alone(&[Rule { concurrent: Some(1), ..rule(None, None) }]);
     let probe_interval = Millis(10_000);
@@ -381,4 +425,7 @@ fn a_configured_rule_names_the_peer_that_has_it() {
     a.configure(vec![Rule { gateway: None, ..rule(None, Some(1.0)) }]);
     exchange(("a", &mut a), ("b", &mut b), 0);
     assert_eq!(b.active().next().unwrap().gateway.as_deref(), Some("a"));
+    b.configure(vec![rule(None, Some(1.0))]);
+    b.refresh(Millis(0));
+    assert_eq!(b.active().next().unwrap().gateway, None, "unless this gateway has it, too");
 }

@@ -1,9 +1,12 @@
 //! A fleet of three gateways under one limit on jobs in progress.
 
+use std::sync::Arc;
+
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
+use crate::workers::{Observer, Watch};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const JOB_TIMEOUT: i64 = 10_000;
@@ -70,14 +73,18 @@ impl Fleet {
         }
     }
 
+    fn deliver_all(&mut self) {
+        while !self.under_way.is_empty() {
+            self.deliver(0);
+        }
+    }
+
     /// Runs on a perfect network, with jobs that last for one round.
     fn run(&mut self, millis: i64) -> [usize; 3] {
         for _ in 0..millis / 250 {
             self.now += 250;
             (0..3).for_each(|from| self.send_requests(from));
-            while !self.under_way.is_empty() {
-                self.deliver(0);
-            }
+            self.deliver_all();
             self.jobs = Default::default();
             self.poll();
         }
@@ -96,6 +103,7 @@ fn the_limit_holds_however_late_messages_arrive_and_no_slot_is_lost() {
                 1 => fleet.workers[at] = rng.random_range(0..3) * 3,
                 2 | 3 => fleet.jobs[at].truncate(rng.random_range(0..3)),
                 4..10 if messages > 0 => fleet.deliver(rng.random_range(0..messages)),
+                10 => drop(fleet.gateways[at].refresh(Millis(fleet.now))),
                 _ => fleet.send_requests(at),
             }
             let jobs = fleet.poll();
@@ -118,6 +126,24 @@ fn slots_follow_the_workers_and_a_gateway_with_few_keeps_one_spare() {
         fleet.workers = workers;
         assert_eq!(fleet.run(20_000), jobs);
     }
+}
+
+#[test]
+fn an_uneven_division_leaves_only_the_spare_slots_unused() {
+    for (limit, workers, jobs) in [(8, [1, 1, 9], [1, 1, 4]), (7, [1, 9, 9], [1, 3, 2])] {
+        let mut fleet = Fleet::new(limit, workers.map(|count| count.min(1)));
+        fleet.run(2_000);
+        fleet.workers = workers;
+        assert_eq!(fleet.run(1_500), jobs);
+    }
+}
+
+#[test]
+fn a_burst_at_the_only_gateway_with_workers_needs_no_round() {
+    let mut fleet = Fleet::new(9, [1, 0, 0]);
+    fleet.run(2_000);
+    fleet.workers[0] = 20;
+    assert_eq!(fleet.poll(), [9, 0, 0]);
 }
 
 #[test]
@@ -194,6 +220,31 @@ fn a_lower_limit_and_an_adopted_job_count_before_the_next_round() {
 }
 
 #[test]
+fn peers_count_an_adopted_job_at_once_and_after_a_crash_whichever_side_has_asked() {
+    for is_request_lost in [false, true] {
+        let mut fleet = Fleet::new(3, [0, 9, 0]);
+        fleet.run(1_000);
+        fleet.jobs[1].clear();
+        let (scopes, now) = ([concurrency(3).scope], Millis(fleet.now));
+        let _adopted = fleet.gateways[0].adopt(&scopes, Millis(JOB_TIMEOUT), now);
+        fleet.now += 250;
+        fleet.send_requests(1);
+        fleet.deliver_all();
+        assert_eq!(fleet.poll(), [0, 2, 0]);
+
+        fleet.now += 250;
+        fleet.send_requests(0);
+        if is_request_lost {
+            fleet.under_way.clear();
+            fleet.send_requests(1);
+        }
+        fleet.deliver_all();
+        fleet.gateways[0] = gateway("a", 3, fleet.now);
+        assert_eq!(fleet.run(2_000), [0, 2, 0], "{is_request_lost}");
+    }
+}
+
+#[test]
 fn a_round_waits_for_responses_that_take_longer_than_its_interval() {
     let mut fleet = Fleet::new(3, [9, 0, 0]);
     for now in [0, 250] {
@@ -203,4 +254,44 @@ fn a_round_waits_for_responses_that_take_longer_than_its_interval() {
         (0..fleet.under_way.len()).for_each(|_| fleet.deliver(0));
     }
     assert_eq!(fleet.poll(), [3, 0, 0]);
+}
+
+#[test]
+fn a_round_does_not_wait_for_peers_that_have_left() {
+    let mut fleet = Fleet::new(3, [9, 0, 0]);
+    fleet.send_requests(0);
+    assert_eq!(fleet.poll(), [0; 3]);
+    fleet.gateways[0].set_peers(&[], true, Millis(0));
+    fleet.now = 250;
+    fleet.send_requests(0);
+    assert_eq!(fleet.poll(), [3, 0, 0]);
+}
+
+#[test]
+fn a_changed_limit_gets_its_round_at_once_and_a_request_no_more_slots_than_it_asks_for() {
+    let mut rules = alone(&[concurrency(1)]);
+    assert!(matches!(admit(&rules, &[], 0), Admission::Wait(_)));
+    for (limit, jobs) in [(2, 2), (500, 100)] {
+        rules.set(concurrency(limit), Millis(0)).unwrap();
+        rules.refresh(Millis(0));
+        rules.requests(Millis(0));
+        assert_eq!(permit(admit(&rules, &[], 0)).jobs, jobs);
+    }
+    assert!(matches!(rules.gate(DEFAULT_GROUP).admit("t", &[], 0, Millis(0)), Admission::Wait(_)));
+}
+
+#[test]
+fn a_poll_asks_soon_for_the_slot_of_a_new_job_and_its_stream_finds_it_free_when_it_ends() {
+    #[derive(Debug)]
+    struct Stream(JobRules);
+    impl Observer for Stream {
+        fn ended(&self, _: bool) {
+            assert_eq!(permit(admit(&self.0, &[], 1_000)).jobs, 1);
+        }
+    }
+    let mut fleet = Fleet::new(1, [1, 0, 0]);
+    fleet.run(1_000);
+    let [rules, ..] = fleet.gateways;
+    assert!(matches!(admit(&rules, &[], 1_000), Admission::Wait(Millis(1_005))));
+    drop(Watch::new(Some(Arc::new(Stream(rules))), fleet.jobs[0].remove(0)));
 }
