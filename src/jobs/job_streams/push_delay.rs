@@ -127,6 +127,18 @@ mod tests {
     #[test]
     fn a_broker_whose_clock_is_ahead_hides_no_delay() {
         assert_eq!(delays(&[(60_000, 0), (60_100, 6_000)]), [Some(0), None]);
+        let mut delays = PushDelays::default();
+        delays.observe(Key(1), Millis(60_000), Millis(0));
+        let of_other_partition = Key::new(beegate_model::PartitionId(2), 1);
+        assert_eq!(delays.observe(of_other_partition, Millis(60_100), Millis(6_000)), None);
+    }
+
+    #[test]
+    fn a_clock_may_drift_by_a_thousandth_since_the_last_punctual_push() {
+        let drifting = [(0, 0), (499, 500), (999, 1_000)];
+        assert_eq!(delays(&drifting), [Some(0), Some(1), Some(0)]);
+        let delayed = [(0, 0), (900_000, 900_000), (900_001, 900_901)];
+        assert_eq!(delays(&delayed), [Some(0), Some(0), Some(900)]);
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Tests of the registry's invariants.
 
+mod polls;
+
 use super::brokers::{REFRESH, RETRY, REVIEW};
 use super::*;
 use crate::job_timing::{CLIENT_WAIT_MAX, STREAM_POLL_PAUSE};
@@ -11,12 +13,12 @@ const TIMEOUT: Millis = Millis(60_000);
 const BUFFER: Buffer = Buffer { jobs: 3, bytes: 1_000 };
 const POLLED_JOBS: usize = 32;
 
-fn params(worker: &str) -> StreamJobs {
+fn params(worker: &str, timeout: Millis) -> StreamJobs {
     StreamJobs {
         extra_properties: Vec::new(),
         job_type: "t".into(),
         worker: worker.into(),
-        timeout_ms: TIMEOUT.0,
+        timeout_ms: timeout.0,
         fetch_variables: vec![],
         tenant_ids: vec!["<default>".into()],
         authorization: Default::default(),
@@ -72,6 +74,7 @@ struct Rig {
     readers: Vec<ClientId>,
     jobs: u32,
     library_polls: bool,
+    timeout: Millis,
 }
 
 impl Rig {
@@ -86,7 +89,15 @@ impl Rig {
         streams.broker_joined(broker("0"), &mut out);
         streams.cleaned(&broker("0"), &mut out);
         assert_eq!(std::mem::take(&mut out), [Effect::RemoveAll { broker: broker("0") }]);
-        Self { streams, out, now: Millis(0), readers: Vec::new(), jobs: 0, library_polls: false }
+        Self {
+            streams,
+            out,
+            now: Millis(0),
+            readers: Vec::new(),
+            jobs: 0,
+            library_polls: false,
+            timeout: TIMEOUT,
+        }
     }
 
     fn effects(&mut self) -> Vec<Effect<u32>> {
@@ -95,7 +106,7 @@ impl Rig {
 
     fn open(&mut self, worker: &str, fresh: u128) -> ClientId {
         let new = NewClient {
-            params: params(worker),
+            params: params(worker, self.timeout),
             fresh_id: id(fresh),
             buffer: BUFFER,
             coverage: Coverage::None,
@@ -315,6 +326,28 @@ fn a_stream_that_closed_while_its_broker_was_away_is_removed_at_its_return() {
     assert_eq!(rig.effects(), [remove(1, "0")]);
     rig.removed(1);
     assert!(rig.streams.streams.is_empty());
+    rig.open("w", 2);
+    assert_eq!(rig.effects(), [add(2, "0")]);
+}
+
+#[test]
+fn late_responses_of_a_broker_that_has_left_change_nothing() {
+    let mut rig = Rig::new();
+    rig.open("w", 1);
+    rig.streams.broker_left(&broker("0"));
+    rig.added(1, true);
+    assert!(rig.info().confirmed_by.is_empty());
+    rig.removed(1);
+    assert_eq!(rig.effects(), [add(1, "0")]);
+}
+
+#[test]
+fn a_stream_that_no_broker_has_ends_with_its_client() {
+    let mut rig = Rig::new();
+    rig.streams.broker_left(&broker("0"));
+    let client = rig.open("w", 1);
+    rig.streams.close(client, &mut rig.out);
+    assert_eq!(rig.streams.params(id(1)), None);
 }
 
 #[test]
@@ -347,6 +380,10 @@ fn clients_take_turns_whatever_their_results() {
     let turns = [a, b, a, b, a, b, a].into_iter().zip(1..);
     let expected: Vec<_> = turns.map(|(client, job)| send(job, client)).collect();
     assert_eq!(rig.effects(), expected);
+    rig.push(100);
+    rig.finish(b, 50);
+    rig.push(10);
+    assert_eq!((rig.sent_to(a), rig.sent_to(b)), (55, 55), "also beyond the limit for polls");
 }
 
 #[test]
@@ -371,60 +408,9 @@ fn a_buffer_counts_bytes_and_takes_one_job_of_any_size() {
     assert_eq!(rig.effects(), [send(1, client)]);
     rig.streams.reported(client, freed(5_000), rig.now, &mut rig.out);
     assert_eq!(rig.effects(), [send(2, client)]);
-}
-
-#[test]
-fn each_client_gets_a_backlog_up_to_its_limit_and_pushes_beyond_it() {
-    let mut rig = Rig::new();
-    let (hung, healthy) = (rig.join(true), rig.join(true));
-    rig.serve_backlog();
-    assert_eq!(rig.info().blocked_since, Some(rig.now));
-    rig.finish(healthy, 10);
-    assert_eq!(rig.info().blocked_since, None);
-    rig.serve_backlog();
-    assert_eq!((rig.sent_to(hung), rig.sent_to(healthy)), (32, 42));
-    rig.push(1_000);
-    assert_eq!((rig.sent_to(hung), rig.sent_to(healthy)), (532, 542));
-    assert_eq!(rig.requests(), [poll(1, 64), poll(1, 10)]);
-}
-
-#[test]
-fn the_worker_the_setting_and_the_rules_decide_how_much_of_a_backlog_is_polled() {
-    let four = Some(PollSize::FreeCapacity(4));
-    for (own_polls, setting, coverage, expected) in [
-        (None, 100, Coverage::None, 100),
-        (None, 0, Coverage::None, 0),
-        (four, 32, Coverage::None, 0),
-        (Some(PollSize::Batch), 32, Coverage::None, 0),
-        (four, 32, Coverage::AllTenants, 4),
-        (Some(PollSize::Batch), 32, Coverage::AllTenants, 1_000),
-        (None, 0, Coverage::AllTenants, 1_000),
-        (None, 0, Coverage::SomeTenants, 32),
-    ] {
-        let mut rig = Rig::new();
-        let client = rig.join(true);
-        rig.configure(setting, coverage);
-        rig.wait(FIRST_POLL_WAIT - Millis(1));
-        if let Some(size) = own_polls {
-            rig.streams.pollers.record(poller("w"), size, rig.now);
-        }
-        rig.serve_backlog();
-        assert_eq!(rig.sent_to(client), expected, "{own_polls:?}, {setting}, {coverage:?}");
-    }
-}
-
-#[test]
-fn only_a_recent_poll_of_the_same_worker_counts_and_then_for_the_life_of_the_stream() {
-    for (worker, age, expected) in [("w", 60_000, 0), ("w", 60_001, 32), ("other", 0, 32)] {
-        let mut rig = Rig::new();
-        rig.streams.pollers.record(poller(worker), PollSize::Batch, rig.now);
-        rig.wait(Millis(age));
-        let client = rig.join(true);
-        rig.wait(Millis(86_400_000));
-        rig.finish(client, 0);
-        rig.serve_backlog();
-        assert_eq!(rig.sent_to(client), expected, "{worker}, {age}");
-    }
+    rig.streams.offer(id(1), 3, BUFFER.bytes - 10, Origin::Push, rig.now, &mut rig.out);
+    rig.push(1);
+    assert_eq!(rig.effects(), [send(3, client)]);
 }
 
 #[test]
@@ -439,34 +425,6 @@ fn pushes_for_a_client_that_stopped_reading_are_refused_without_a_wait() {
     rig.streams.reported(client, freed(10), rig.now, &mut rig.out);
     rig.push(2);
     assert_eq!((rig.sent_to(client), rig.refused()), (1, 0));
-}
-
-#[test]
-fn a_stream_under_a_rule_is_only_polled() {
-    let mut rig = Rig::new();
-    rig.join(true);
-    rig.configure(POLLED_JOBS, Coverage::AllTenants);
-    rig.wait(Millis(60_000));
-    assert_eq!(rig.effects(), [remove(1, "0"), poll(1, 32)]);
-    assert_eq!(rig.streams.push_target(id(1)), None);
-    // The remove is still in flight, so the add must wait for it.
-    rig.configure(POLLED_JOBS, Coverage::None);
-    assert_eq!(rig.effects(), []);
-    rig.removed(1);
-    assert_eq!(rig.effects(), [add(1, "0")]);
-}
-
-#[test]
-fn a_poll_that_fails_is_repeated_after_a_pause() {
-    let mut rig = Rig::new();
-    rig.join(true);
-    rig.wait(FIRST_POLL_WAIT);
-    rig.effects();
-    rig.polled(0);
-    rig.wait(STREAM_POLL_PAUSE - Millis(1));
-    assert_eq!(rig.effects(), []);
-    rig.wait(Millis(1));
-    assert_eq!(rig.effects(), [poll(1, 32)]);
 }
 
 #[test]
@@ -485,6 +443,7 @@ fn registries_share_the_limit_for_queued_jobs() {
     let [mut first, mut second] = [(); 2].map(|()| {
         let mut rig = Rig::sharing(total.clone());
         rig.join(false);
+        rig.wait(FIRST_POLL_WAIT);
         rig.push(BUFFER.jobs);
         rig
     });
@@ -496,6 +455,7 @@ fn registries_share_the_limit_for_queued_jobs() {
     drop(first);
     second.push(1);
     assert_eq!(second.refused(), 1);
+    assert_eq!(second.requests(), [poll(1, 32), cancel(1)]);
 }
 
 #[test]
@@ -508,64 +468,4 @@ fn a_stream_is_registered_again_where_its_jobs_are_announced() {
         rig.wait(REVIEW);
         assert_eq!(rig.effects(), vec![add(1, "0"); expected], "{at}, {job_type}");
     }
-}
-
-#[test]
-fn a_library_whose_workers_poll_gets_one_job_at_a_time() {
-    let mut rig = Rig::new();
-    let generated = rig.join(true);
-    rig.library_polls = true;
-    let official = rig.join(true);
-    rig.serve_backlog();
-    assert_eq!((rig.sent_to(generated), rig.sent_to(official)), (32, 1));
-}
-
-#[test]
-fn after_a_timeout_a_client_gets_one_job_at_a_time() {
-    let mut rig = Rig::new();
-    let client = rig.join(true);
-    rig.wait(FIRST_POLL_WAIT);
-    rig.push(2);
-    let timeout = Report { ended: 1, timed_out: true, ..Report::default() };
-    rig.streams.reported(client, timeout, rig.now, &mut rig.out);
-    rig.polled(0);
-    assert_eq!(rig.requests(), [poll(1, 32), cancel(1)]);
-    rig.finish(client, 1);
-    assert_eq!(rig.requests(), [poll(1, 1)]);
-}
-
-#[test]
-fn its_limit_grows_again_to_what_it_finishes_in_half_a_timeout() {
-    for (job_millis, expected) in [(100, 32), (10_000, 3), (40_000, 1)] {
-        let mut rig = Rig::new();
-        let client = rig.join(true);
-        for number in 0..40 {
-            rig.push(1);
-            rig.wait(Millis(job_millis));
-            let report = Report { ended: 1, timed_out: number == 0, ..Report::default() };
-            rig.streams.reported(client, report, rig.now, &mut rig.out);
-        }
-        let stream = &rig.streams.streams[&id(1)];
-        assert_eq!(stream.poll_limit(&stream.clients[&client], limits(POLLED_JOBS)), expected);
-    }
-}
-
-#[test]
-fn more_pollers_are_remembered_than_are_listed() {
-    let pollers = Pollers::default();
-    for number in 0..10_000 {
-        pollers.record(poller(&number.to_string()), PollSize::Batch, Millis(number));
-    }
-    assert_eq!(pollers.latest(poller("0"), Millis(0)), Some(PollSize::Batch));
-}
-
-#[test]
-fn a_burst_of_pushes_ends_the_waiting_poll() {
-    let mut rig = Rig::new();
-    rig.join(true);
-    rig.wait(FIRST_POLL_WAIT);
-    rig.push(31);
-    assert_eq!(rig.requests(), [poll(1, 32)]);
-    rig.push(2);
-    assert_eq!(rig.requests(), [cancel(1)]);
 }
