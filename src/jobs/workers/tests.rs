@@ -2,12 +2,20 @@
 
 use std::sync::Arc;
 
-use beegate_model::{Frontend, Key, Millis};
+use beegate_model::{ActivateJobs, Frontend, Key, Millis};
 use parking_lot::Mutex;
 
 use super::*;
 
 const HOUR: Millis = Millis(3_600_000);
+const CLIENT: ClientRef<'_> = ClientRef {
+    mode: Mode::Polling,
+    frontend: Frontend::Grpc,
+    address: None,
+    caller: None,
+    library: Some("zbctl"),
+    tenants: &[],
+};
 
 struct Gateway {
     seen: Observations,
@@ -24,10 +32,7 @@ impl Gateway {
     }
 
     fn open(&mut self, worker: WorkerRef<'_>, now: i64) -> Presence {
-        let (mode, frontend, library) = (Mode::Polling, Frontend::Grpc, Some("zbctl"));
-        let client =
-            ClientRef { mode, frontend, address: None, caller: None, library, tenants: &[] };
-        self.seen.opened(worker, client, Some(PollSize::Batch), Millis(now)).unwrap()
+        self.seen.opened(worker, CLIENT, Some(PollSize::Batch), Millis(now)).unwrap()
     }
 
     fn activate(&mut self, name: &str, keys: &[i64], now: i64) {
@@ -54,8 +59,10 @@ impl Gateway {
 fn a_result_that_arrives_during_a_collection_requests_the_next_one() {
     let mut gateway = Gateway::new(false);
     gateway.activate("w", &[1], 0);
-    assert_eq!(gateway.seen.request_collection(true), Some(Urgency::Normal));
-    drop(gateway.seen.take_results());
+    for _ in 0..2 {
+        assert_eq!(gateway.seen.request_collection(true), Some(Urgency::Normal));
+        drop(gateway.seen.take_results());
+    }
     let requests = (1..=200).filter_map(|key| {
         gateway.finish("w", key, Outcome::Completed, 10);
         Some((key, gateway.seen.request_collection(true)?))
@@ -91,12 +98,12 @@ fn only_jobs_without_a_result_before_their_deadline_time_out() {
 #[test]
 fn after_a_timeout_the_next_job_is_awaited() {
     let mut gateway = Gateway::new(false);
-    for key in [1, 2, 3] {
-        gateway.activate("w", &[key], key * 10_000);
+    for (key, now) in [(2, 10_000), (1, 20_000), (3, 30_000)] {
+        gateway.activate("w", &[key], now);
     }
     assert_eq!(gateway.report(10_500).job_types[0].workers[0].longest_held_ms, 500);
     for (now, next) in [(11_001, Some(21_001)), (21_001, Some(31_001)), (31_001, None)] {
-        gateway.report(now);
+        assert_eq!(gateway.report(now).job_types[0].finished_ms_ago, None);
         assert_eq!(gateway.ledger.next_deadline(), next.map(Millis));
     }
 }
@@ -175,10 +182,45 @@ fn a_worker_that_left_stays_until_the_retention_ends() {
 }
 
 #[test]
+fn a_client_that_left_is_dropped_while_its_worker_stays() {
+    let mut gateway = Gateway::new(false);
+    let rest = ClientRef { frontend: Frontend::Rest, ..CLIENT };
+    gateway.seen.opened(worker("t", "w"), rest, None, Millis(0));
+    let closed = Arc::downgrade(gateway.seen.calls.values().next().unwrap());
+    let _open = gateway.open(worker("t", "w"), 0);
+    let report = gateway.report(2 * HOUR.0);
+    let [client] = &report.job_types[0].workers[0].clients[..] else { panic!("{report:?}") };
+    assert_eq!(client.client.protocol, "grpc");
+    assert!(!report.truncated && closed.upgrade().is_none());
+}
+
+#[test]
+fn polls_without_a_type_and_those_of_verify_are_neither_listed_nor_counted() {
+    let mut gateway = Gateway::new(false);
+    assert!(gateway.seen.opened(worker("", "w"), CLIENT, None, Millis(0)).is_none());
+    let _open = gateway.open(worker("beegate-verify", "w"), 0);
+    assert!(gateway.report(0).job_types.is_empty());
+    assert_eq!(gateway.ledger.series()[&None], Series::default());
+}
+
+#[test]
+fn a_thread_that_is_full_of_names_records_only_known_workers_and_clients() {
+    let mut seen = Observations::default();
+    let mut open = |name: &str, client| seen.opened(worker("t", name), client, None, HOUR);
+    assert!((0..20_000).all(|number| open(&number.to_string(), CLIENT).is_some()));
+    assert!(open("0", CLIENT).is_some() && open("new", CLIENT).is_none());
+    assert!(open("0", ClientRef { library: None, ..CLIENT }).is_none());
+    assert_eq!(seen.workers.len(), 20_000);
+}
+
+#[test]
 fn a_flood_of_names_is_bounded_and_displaces_no_connected_worker() {
     let mut gateway = Gateway::new(false);
     let _real = gateway.open(worker("real", "w"), 0);
-    gateway.report(0);
+    for number in 1..LIMITS.job_types {
+        gateway.seen.announced("default", &number.to_string(), Millis(0));
+    }
+    assert!(!gateway.report(0).truncated);
     let long = "ä".repeat(NAME_MAX);
     let _open: Vec<_> = (0..3 * LIMITS.workers)
         .map(|n| gateway.open(worker(&(n % 1_500).to_string(), &format!("{n}{long}")), 1))
@@ -257,6 +299,8 @@ fn a_late_return_or_failure_does_not_end_the_next_activation() {
         gateway.activate("w", &[1], 20);
         gateway.finish("w", 1, outcome, 10);
         assert_eq!(gateway.report(30).job_types[0].jobs.in_progress, 1, "{outcome:?}");
+        gateway.finish("w", 1, outcome, 20);
+        assert_eq!(gateway.report(30).job_types[0].jobs.in_progress, 0, "an immediate one does");
     }
 }
 
@@ -310,6 +354,13 @@ fn workers_without_a_series_are_summed() {
     gateway.report(9);
     let others = &gateway.ledger.series()[&None];
     assert_eq!((others.jobs.activated, others.last_seen), (2, Millis(7)));
+
+    gateway.activate("late", &[2], 1_000);
+    gateway.report(HOUR.0 + 500);
+    assert_eq!(gateway.ledger.series().len(), 1, "a worker that has left gets no free series");
+    gateway.activate("new", &[3], HOUR.0 + 500);
+    gateway.report(HOUR.0 + 500);
+    assert_eq!(gateway.ledger.series()[&None].jobs.activated, 3, "a new one does at once");
 }
 
 #[test]
@@ -319,4 +370,34 @@ fn only_the_latest_poll_of_a_worker_counts() {
         pollers.record(poller, size, HOUR);
         assert_eq!(pollers.latest(poller, HOUR), Some(size));
     }
+}
+
+#[test]
+fn the_latest_hundred_thousand_pollers_are_remembered() {
+    let pollers = Pollers::default();
+    let poller = |number: i64| serde_json::from_value(number.into()).unwrap();
+    for number in 0..=125_000 {
+        pollers.record(poller(number), PollSize::Batch, Millis(number));
+    }
+    assert_eq!(pollers.latest(poller(0), Millis(0)), None);
+    assert_eq!(pollers.latest(poller(25_001), Millis(0)), Some(PollSize::Batch));
+}
+
+#[test]
+fn only_a_poll_that_waits_shows_the_capacity_of_its_worker() {
+    let poll = |request_timeout_ms| ActivateJobs {
+        frontend: Frontend::Grpc,
+        job_type: "t".into(),
+        worker: "w".into(),
+        timeout_ms: 1_000,
+        max_jobs: 8,
+        extra_properties: Vec::new(),
+        fetch_variables: Vec::new(),
+        tenant_ids: Vec::new(),
+        request_timeout_ms,
+        authorization: Default::default(),
+        max_response_bytes: None,
+    };
+    assert_eq!(PollSize::of(&poll(-1)), PollSize::Batch);
+    assert_eq!(PollSize::of(&poll(0)), PollSize::FreeCapacity(8));
 }
