@@ -1,0 +1,67 @@
+//! Polls under job rules.
+
+use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT};
+
+use super::*;
+use crate::job_rules::{Gate, JobRules, Rule, Scope, Source};
+
+/// A scheduler under a rate, or else under a pause.
+fn restricted(partitions: u16, tenant: Option<&str>, jobs_per_second: Option<f64>) -> LongPolls {
+    let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
+    let rule = Rule {
+        scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
+        jobs_per_second,
+        concurrent: None,
+        expires_at: None,
+        source: Source::Admin,
+        gateway: None,
+        set_by: None,
+        reason: None,
+    };
+    let mut rules = JobRules::new(false, Millis(0));
+    rules.set(rule, Millis(0)).unwrap();
+    rules.refresh(Millis(0));
+    let mut polls = scheduler(partitions);
+    polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut Vec::new());
+    polls
+}
+
+#[test]
+fn a_waiting_poll_asks_as_soon_as_its_type_or_one_of_its_tenants_is_resumed() {
+    for (paused_tenant, requests) in [(None, 0), (Some("a"), 1)] {
+        let mut polls = restricted(1, paused_tenant, None);
+        let queue = QueueKey::new("t", &["a".to_owned(), "b".to_owned()]);
+        let new = NewPoll { queue, ..poll(1, Wait::For(NEVER)) };
+        let sent = outputs(|out| _ = polls.arrive(new, Millis(0), out).unwrap());
+        assert_eq!(respond_all_empty(&mut polls, sent, 0), requests);
+        let resumed = outputs(|out| polls.set_gate(Gate::default().into(), Millis(1), out));
+        assert_eq!(only_request(&resumed).1, 1);
+    }
+}
+
+#[test]
+fn the_only_token_passes_at_once_from_an_empty_or_stuck_partition_to_the_next() {
+    let mut polls = restricted(3, None, Some(0.1));
+    let (_, first) = arrive(&mut polls, 2, Wait::For(NEVER), 10_000);
+    assert_eq!(only_request(&respond(&mut polls, &first, NO_JOBS, 10_000)).1, 2);
+    notify(&mut polls, 3, 14_900);
+    assert_eq!(arrive(&mut polls, 1, Wait::For(NEVER), 14_900).1, []);
+    assert_eq!(only_request(&advance(&mut polls, 15_000)).1, 3);
+}
+
+#[test]
+fn callers_under_one_rate_take_turns() {
+    let mut polls = restricted(1, None, Some(1.0));
+    let ids = ["a", "a", "b", "b"].map(|caller| {
+        let new = NewPoll { queue: queue("t").for_caller(&caller), ..poll(1, Wait::For(NEVER)) };
+        polls.arrive(new, Millis(0), &mut Vec::new()).unwrap()
+    });
+    let served = [1_000, 2_000].map(|now| {
+        let sent = advance(&mut polls, now);
+        polls.permit(only_request(&sent).0).unwrap().charge(DEFAULT_TENANT, Millis(now));
+        respond(&mut polls, &sent, jobs(1), now)[0]
+    });
+    for poll in [ids[0], ids[2]] {
+        assert!(served.contains(&Output::Complete { poll }), "{served:?}");
+    }
+}
