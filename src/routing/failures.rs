@@ -260,6 +260,33 @@ mod tests {
     }
 
     #[test]
+    fn an_error_is_recorded_only_if_it_states_its_cause() {
+        let overloaded = |limit| GatewayError::Overloaded { limit, detail: String::new() };
+        for (error, expected) in [
+            (overloaded(Limit::InFlight), Some(Cause::Limit)),
+            (overloaded(Limit::Adaptive), Some(Cause::Backpressure)),
+            (GatewayError::NoTopology, None),
+        ] {
+            let failures = Failures::default();
+            assert_eq!(failures.record_error(&error, Some("shop"), Millis(0)), expected.is_some());
+            assert_eq!(failures.recent(Millis(0)).pop().map(|failure| failure.cause), expected);
+        }
+    }
+
+    #[test]
+    fn only_the_first_success_after_each_expired_token_is_a_renewal() {
+        let failures = Failures::default();
+        for now in [0, 100_000] {
+            failures.record(Cause::Refused, "shop", &"expired", Millis(now));
+            failures.await_renewal("shop");
+            failures.record_success("shop", || Millis(now));
+            failures.record_success("shop", || Millis(now + 10_000));
+            assert_eq!(failures.renewed(Millis(now + 25_000)), ["shop"]);
+            assert!(failures.renewed(Millis(now + 25_001)).is_empty());
+        }
+    }
+
+    #[test]
     fn a_flood_of_callers_is_bounded_and_known_ones_still_count() {
         let failures = Failures::default();
         for caller in (0..=CALLERS_MAX).chain([0]) {

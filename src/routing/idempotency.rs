@@ -388,6 +388,14 @@ mod tests {
     }
 
     #[test]
+    fn an_outcome_that_just_fits_is_stored() {
+        let mut attempts = Attempts::new(Bounds { keys: 1, ..BOUNDS });
+        attempts.begin(key("a"), fingerprint_of(1), (), Millis(0));
+        attempts.finish(key("a"), &Ok(reply(BOUNDS.bytes)), Millis(0));
+        assert_eq!((attempts.bytes(), attempts.evicted()), (BOUNDS.bytes, 0));
+    }
+
+    #[test]
     fn an_unexecuted_attempt_may_be_retried() {
         let mut attempts = Attempts::new(BOUNDS);
         let refused = GatewayError::NoTopology;

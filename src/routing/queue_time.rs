@@ -204,6 +204,19 @@ mod tests {
     }
 
     #[test]
+    fn one_short_wait_in_an_interval_shows_that_the_queue_drains() {
+        let late = 3 * TARGET;
+        for (shortest, expected) in [(TARGET, Ok(())), (2 * TARGET, Err(TARGET))] {
+            let mut rule = QueueTime::default();
+            for sample in 0..MIN_SAMPLES {
+                let waited = if sample == 5 { shortest } else { late };
+                assert_eq!(rule.pass(Class::Poll, waited, TARGET, Millis(0)), Ok(()));
+            }
+            assert_eq!(rule.pass(Class::Poll, late, TARGET, interval(TARGET)), expected);
+        }
+    }
+
+    #[test]
     fn a_thread_that_seldom_gets_a_turn_is_overloaded_too() {
         let mut rule = QueueTime::default();
         let mut last = Ok(());

@@ -184,7 +184,8 @@ mod tests {
     #[test]
     fn without_a_leader_both_frontends_wait_or_move_on() {
         let moves = NextPartition;
-        for error in no_leader().into_iter().chain([GatewayError::PartitionInactive(1)]) {
+        let paused = broker(ErrorCode::PartitionUnavailable);
+        for error in no_leader().into_iter().chain([GatewayError::PartitionInactive(1), paused]) {
             let expected = [Hold, Hold, moves, moves, moves, moves, Hold, Fail];
             assert_eq!(decisions(Uniform, &error), expected, "{error:?}");
         }

@@ -116,7 +116,7 @@ mod tests {
              8.5.8, and only brokers from 8.6 support it"
         );
         assert!(adapted(CommandKind::CorrelateMessage, &[], "8.5.8").is_err());
-        assert!(adapted(CommandKind::PinClock, &[], "8.5.8").is_err());
+        assert!(adapted(CommandKind::PinClock, &["retries"], "8.5.8").is_err());
         assert_eq!(adapted(CommandKind::PinClock, &[], "8.6.0"), Ok(CommandKind::PinClock));
     }
 
@@ -140,6 +140,9 @@ mod tests {
             "Expected to send command 'CREATE' of GROUP to partition 2, but its leader has version \
              8.7.3, and only brokers from 8.8 support it"
         );
+        command.kind = CommandKind::CorrelateMessage;
+        mixed.brokers[1].version = "8.5.8".to_owned();
+        assert_eq!(adapt(&mut command, PartitionId(1), &mixed), Ok(()), "those of 8.6 do not");
     }
 
     #[test]

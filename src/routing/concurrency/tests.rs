@@ -191,6 +191,8 @@ fn commands_that_await_a_result_are_not_counted() {
     assert!(throttle.enter(CommandKind::CompleteJob).is_ok());
     drop(six);
     assert_eq!((throttle.in_flight(), throttle.counts()), (0, (1, 1)));
+    throttle.set(8);
+    assert_eq!(throttle.counts(), (1, 1), "the same limit is not a lower one");
 }
 
 #[test]

@@ -15,6 +15,7 @@ fn at(millis: i64) -> Millis {
 fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
     let mut detector = FailureDetector::new(at(0));
     assert_eq!(detector.next_check(), None, "an idle connection may be silent for ever");
+    assert!(!detector.take_ping(at(1_000)));
     detector.check(at(1_000));
     assert_eq!(detector.fault(), None);
     detector.sent(at(5_000));

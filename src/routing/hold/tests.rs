@@ -97,6 +97,8 @@ fn a_new_leader_gets_a_full_window_at_once() {
     places.into_iter().for_each(|place| queue.hold((), ONE, place, Millis(11)));
     assert!(queue.poll(Millis(12), |_| false).is_empty());
     assert_eq!(queue.poll(Millis(13), |_| true).len(), 2);
+    assert!(queue.poll(Millis(14), |_| false).is_empty());
+    assert_eq!(queue.next_due(), None, "released commands have no deadline");
 }
 
 #[test]
@@ -108,6 +110,8 @@ fn a_leader_that_is_lost_again_leaves_no_timer_and_delays_no_other_partition() {
     assert_eq!(queue.next_due(), Some(Millis(1_010)));
     drop(queue.poll(Millis(20), |_| false));
     assert_eq!(queue.next_due(), Some(Millis(5_000)));
+    queue.discard(|()| true);
+    assert_eq!(queue.next_due(), None, "abandoned commands have no deadline");
 }
 
 #[test]
