@@ -406,6 +406,9 @@ impl Drop for Permit {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+
+    use futures::FutureExt as _;
     use proptest::prelude::*;
 
     use super::*;
@@ -447,6 +450,30 @@ mod tests {
             }
         });
         assert_eq!(budgets[0].used(), 0);
+    }
+
+    #[test]
+    fn a_limit_is_reached_with_its_last_unit_and_reports_refusals() {
+        let (budget, failures) = (Budget::new(Limit::Sessions, 1), Arc::default());
+        let clock = Clock::system();
+        let began = clock.now();
+        budget.report_to(&failures, clock);
+        assert!(!budget.usage().is_reached);
+        let _last = budget.admit(1).unwrap();
+        assert!(budget.usage().is_reached);
+        let refusal = budget.admit(1).unwrap_err().to_string();
+        assert!(refusal.ends_with("1 of 1 sessions in use, 1 more requested"), "{refusal}");
+        assert_eq!(failures.recent(began)[0].subject, "limits.sessions");
+        assert!(!Budget::new(Limit::Reads, 0).usage().is_reached);
+    }
+
+    #[test]
+    fn a_higher_limit_wakes_a_waiter() {
+        let budget = Budget::new(Limit::InFlight, 1);
+        let mut waiting = pin!(budget.wait_until(|| budget.take(2, Purpose::Priority).is_ok()));
+        assert_eq!(waiting.as_mut().now_or_never(), None);
+        budget.set_limit(2);
+        assert_eq!(waiting.now_or_never(), Some(()));
     }
 
     #[test]

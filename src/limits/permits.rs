@@ -477,6 +477,26 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn only_budgets_are_listed_and_each_says_whether_it_is_shared() {
+        let listed = admission(|_| ()).limits();
+        let is_shared = |key| listed.iter().find(|it| it.key == key).map(|it| it.is_shared);
+        assert_eq!(is_shared("limits.in_flight"), Some(true));
+        assert_eq!(is_shared("limits.in_flight_per_session"), Some(false));
+        assert_eq!(is_shared("limits.max_queue_time"), None);
+    }
+
+    #[test]
+    fn the_adaptive_limit_needs_its_setting_and_no_exact_compatibility() {
+        for (adaptive_concurrency, exact, is_on) in
+            [(true, false, true), (false, false, false), (true, true, false)]
+        {
+            let limits = Limits { adaptive_concurrency, ..Config::defaults().limits };
+            let admission = Admission::new(&limits, Compatibility { exact });
+            assert_eq!(admission.adaptive_max().is_some(), is_on);
+        }
+    }
+
+    #[test]
     fn a_stopping_gateway_admits_nothing() {
         let admission = admission(|_| ());
         admission.stop();
@@ -498,5 +518,13 @@ pub(crate) mod tests {
         assert_eq!(send(&mut second), Ok(()));
         second.count_as_held(tight.admit_hold_always(1, ORDINARY));
         assert!(tight.admit(1, &session, ORDINARY).is_ok());
+
+        let (held, partition) =
+            (tight.budget(Limit::HeldCommands), tight.budget(Limit::PerPartition));
+        assert_eq!(held.used(), 1);
+        second.hold_partition(Some((partition.take_always(1), None)));
+        assert_eq!((held.used(), partition.used()), (0, 1), "it is sent to the next leader");
+        second.release_for_hold();
+        assert_eq!(partition.used(), 0);
     }
 }

@@ -53,3 +53,26 @@ impl QueueRefusals {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_are_counted_by_class() {
+        let (refusals, mut queue) = (QueueRefusals::default(), QueueTime::default());
+        let (waited, max) = (Duration::from_secs(1), Duration::from_millis(10));
+        for now in 0..103 {
+            let kind = CommandKind::CreateProcessInstance;
+            assert_eq!(
+                refusals.pass(&mut queue, kind, waited, max, Millis(now)).is_ok(),
+                now < 100
+            );
+        }
+        let mut out = Exposition::default();
+        refusals.expose(&mut out);
+        let text = out.finish();
+        assert!(text.contains("# TYPE beegate_queue_time_refused_total counter\n"), "{text}");
+        assert!(text.contains("_total{class=\"creation\"} 3\n"), "{text}");
+    }
+}

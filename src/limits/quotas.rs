@@ -384,11 +384,12 @@ impl MetricsSource for Quotas {
 mod tests {
     use super::*;
 
+    const INFO: SessionInfo =
+        SessionInfo { frontend: beegate_model::Frontend::Grpc, peer: None, principal: None };
+
     fn call(quotas: &Quotas, session: &AccountCache, client: &str, tenant: &str) -> Option<Held> {
-        let info =
-            SessionInfo { frontend: beegate_model::Frontend::Grpc, peer: None, principal: None };
         let caller = Some((Source::Token, client));
-        quotas.admit(session, &info, caller, [tenant].into_iter(), QuotaUse::Work(Use::Call)).ok()
+        quotas.admit(session, &INFO, caller, [tenant].into_iter(), QuotaUse::Work(Use::Call)).ok()
     }
 
     #[test]
@@ -417,14 +418,26 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn names_and_unlogged_refusals_are_counted() {
+    async fn names_refusals_and_exempt_calls_are_counted() {
         let mut config = Config::defaults();
         config.quotas.client.concurrency = 1;
-        let quotas = Quotas::new(&config);
+        let (quotas, session) = (Quotas::new(&config), AccountCache::default());
         let _calls = [(); 4].map(|()| call(&quotas, &AccountCache::default(), "zoe", "a"));
+        let zoe = Some((Source::Token, "zoe"));
+        quotas.admit(&session, &INFO, zoe, std::iter::empty(), QuotaUse::Completion).unwrap();
+        assert_eq!(quotas.snapshot()["clients"]["busiest"][0]["exempt"], 1);
+        assert!(session.client.load().is_some(), "its next call needs no lock");
         let mut out = Exposition::default();
         quotas.expose(&mut out);
-        assert!(out.finish().contains("beegate_quota_names{of=\"client\"} 1\n"));
+        let text = out.finish();
+        for expected in [
+            "# TYPE beegate_quota_exceeded_total counter",
+            r#"beegate_quota_exceeded_total{of="client",quota="concurrency",result="refused"} 3"#,
+            "# TYPE beegate_quota_names gauge",
+            r#"beegate_quota_names{of="client"} 1"#,
+        ] {
+            assert!(text.lines().any(|line| line == expected), "no {expected} in {text}");
+        }
         assert_eq!(quotas.suppressed.load(Relaxed), 2);
     }
 }

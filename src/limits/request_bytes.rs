@@ -273,7 +273,11 @@ mod tests {
         };
         let admitted = [result(1).await.0.unwrap(), result(1).await.0.unwrap()];
         let borrowed = result(1).await.0.unwrap();
-        assert!(matches!(result(1).await, (None, 2)));
+        let unrelated_request = async {
+            sleep(Duration::from_secs(1)).await;
+            drop(tight.request(Purpose::Ordinary, None, None));
+        };
+        assert!(matches!(tokio::join!(result(1), unrelated_request).0, (None, 2)));
         assert!(matches!(result(2).await, (None, 15)));
         let repay = async move {
             sleep(Duration::from_secs(3)).await;
@@ -358,6 +362,27 @@ mod tests {
     }
 
     #[test]
+    fn a_body_is_read_only_if_its_rest_would_fit() {
+        let tight = admission(|l| l.request_bytes = 80);
+        let is_read = |total| tight.request(Purpose::Ordinary, None, None).receive(5, total);
+        assert_eq!([70, 71].map(is_read), [true, false]);
+    }
+
+    #[test]
+    fn only_an_ordinary_request_that_will_wait_is_limited_to_half() {
+        let tight = admission(|l| l.request_bytes = 80);
+        for (purpose, bytes, may_wait) in [
+            (Purpose::Ordinary, 40, true),
+            (Purpose::Ordinary, 41, false),
+            (Purpose::Priority, 41, true),
+        ] {
+            let request = tight.request(purpose, None, None);
+            request.hold(bytes).unwrap();
+            assert_eq!(request.admit_waiting().is_ok(), may_wait, "{purpose:?}, {bytes}");
+        }
+    }
+
+    #[test]
     fn bodies_that_are_only_announced_take_at_most_half() {
         let admission = admission(|l| l.request_bytes = 64 << 20);
         let requests = [(); 100].map(|()| admission.request(Purpose::Ordinary, None, None));
@@ -369,12 +394,14 @@ mod tests {
     async fn a_body_does_not_time_out_behind_another_of_its_connection() {
         let admission = admission(|_| ());
         let sender = admission.sender(1);
-        let [queued, moving] =
-            [(); 2].map(|()| admission.request(Purpose::Ordinary, Some(sender.clone()), None));
+        let [queued, moving, small] =
+            [(); 3].map(|()| admission.request(Purpose::Ordinary, Some(sender.clone()), None));
         let began = Instant::now();
         tokio::join!(queued.paused(Duration::from_secs(60)), async {
             sleep(Duration::from_secs(55)).await;
             assert!(moving.receive(500, 1 << 20));
+            sleep(Duration::from_secs(30)).await;
+            assert!(small.receive(50, 100), "a small body does not extend the timeout");
         });
         assert_eq!((began.elapsed().as_secs(), admission.slow_bodies()), (120, 1));
 
@@ -392,7 +419,7 @@ mod tests {
         let request = |purpose| limits.request(purpose, Some(sender.clone()), None);
         let _full = request(Purpose::Ordinary).share().unwrap().take_always(share);
         let fits = |bytes| request(Purpose::Ordinary).hold(bytes).is_ok();
-        assert_eq!([100, share / 2, share + 1].map(fits), [true, false, true]);
+        assert_eq!([100, share / 2, share, share + 1].map(fits), [true, false, false, true]);
         assert_eq!(request(Purpose::JobResult).hold(share / 2), Ok(()));
     }
 
@@ -405,9 +432,16 @@ mod tests {
             limits.request(Purpose::JobResult, Some(limits.sender(session)), Some(GRACE))
         });
         borrower.hold(1 << 20).unwrap();
-        let mut waiting = pin!(next.reserve(1 << 20));
+        let mut waiting = Box::pin(next.reserve(1 << 20));
         assert_eq!(waiting.as_mut().now_or_never(), None);
         drop(full);
+        assert_eq!(waiting.now_or_never(), Some(Ok(())));
+
+        // The same holds for room in the share of its connection.
+        let last = limits.request(Purpose::JobResult, next.sender.clone(), Some(GRACE));
+        let mut waiting = pin!(last.reserve(limits.budget(Limit::SessionBytes).limit()));
+        assert_eq!(waiting.as_mut().now_or_never(), None);
+        drop(next);
         assert_eq!(waiting.now_or_never(), Some(Ok(())));
     }
 }

@@ -187,6 +187,8 @@ mod tests {
             assert_eq!([Some(MIB), Some(1_000), None].map(room), expected, "{used} MiB");
         }
         assert_eq!(memory.room(Some(99 * MIB), 0, &readers(&memory)), usize::MAX, "no job starves");
+        let small = ResponseBytes::new(8 * MIB);
+        assert_eq!(small.room(None, 0, &readers(&small)), any, "an unused budget limits no batch");
     }
 
     #[test]
@@ -210,6 +212,13 @@ mod tests {
     }
 
     #[test]
+    fn pushed_jobs_are_admitted_until_nothing_is_free() {
+        let memory = ResponseBytes::new(64 * MIB);
+        let admitted = Vec::from_iter((0..60).filter_map(|_| memory.admit_push(MIB)));
+        assert_eq!((admitted.len(), memory.total.usage().refused), (56, 4));
+    }
+
+    #[test]
     fn unread_responses_keep_their_memory_until_others_need_it() {
         let memory = ResponseBytes::new(64 * MIB);
         let unread = memory.admit_reply(48 * MIB).unwrap();
@@ -221,7 +230,7 @@ mod tests {
     #[test]
     fn far_beyond_the_budget_only_a_response_within_its_reservation_is_kept() {
         for (used, bytes, is_kept) in
-            [(100, MIB + 1, true), (128, MIB, true), (128, MIB + 1, false)]
+            [(126, MIB + 1, true), (128, MIB, true), (127, MIB + 1, false)]
         {
             let memory = ResponseBytes::new(64 * MIB);
             let _held = memory.total.take_always(used * MIB);
