@@ -245,8 +245,7 @@ impl Ledger {
         // A job that was returned or has failed may already be with the next worker.
         let unlocks = matches!(result.outcome, Outcome::Returned | Outcome::Failed);
         let is_later = |job: &Activation| unlocks && job.since > result.at;
-        let id =
-            self.jobs.range(running).next().filter(|(_, job)| !is_later(job)).map(|(id, _)| *id);
+        let id = self.jobs.range(running).find(|(_, job)| !is_later(job)).map(|(id, _)| *id);
         let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
         match result.outcome {
             Outcome::Extended(timeout) => {

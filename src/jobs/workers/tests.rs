@@ -305,6 +305,18 @@ fn a_late_return_or_failure_does_not_end_the_next_activation() {
 }
 
 #[test]
+fn a_failure_ends_its_own_activation_even_if_the_next_has_an_earlier_deadline() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("w", &[1], 0);
+    gateway.finish("w", 1, Outcome::Extended(Millis(5_000)), 5);
+    gateway.report(5);
+    gateway.finish("w", 1, Outcome::Failed, 10);
+    gateway.activate("w", &[1], 20);
+    let worker = &gateway.report(30).job_types[0].workers[0];
+    assert_eq!((worker.jobs.in_progress, worker.longest_held_ms), (1, 10));
+}
+
+#[test]
 fn results_apply_in_the_order_of_their_times() {
     let mut gateway = Gateway::new(false);
     gateway.activate("w", &[1], 0);
