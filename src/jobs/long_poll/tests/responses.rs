@@ -50,6 +50,7 @@ fn the_overload_of_a_partition_that_is_gone_does_not_narrow_the_fan_out() {
     let mut polls = scheduler(9);
     let (_, first) = arrive(&mut polls, 32, Wait::For(NEVER), 0);
     let narrow = respond(&mut polls, &first, OVERLOADED, 0);
+    notify(&mut polls, 1, 0);
     polls.set_partitions((2..=9).map(PartitionId).collect(), Millis(0), &mut Vec::new());
     let rest = respond(&mut polls, &narrow[..1], NO_JOBS, 0);
     assert_eq!((narrow.len(), rest.len()), (3, 5));
