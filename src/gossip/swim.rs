@@ -549,14 +549,13 @@ impl Swim {
             self.members.queue.insert(self.own.id.clone(), self.own.clone());
             self.members.events.push_back(Event::MetadataChanged(self.own.clone()));
         }
-        if self.members.queue.is_empty() || self.members.len() == 0 {
-            // By the time that there is somebody to tell, these updates may be wrong.
-            self.members.queue.clear();
+        if self.members.queue.is_empty() {
             return;
         }
         let fanout = self.config.gossip_fanout;
         let chosen = self.members.iter().sample(&mut self.rng, fanout);
         let peers: Vec<_> = chosen.into_iter().map(|known| known.member.address.clone()).collect();
+        // Without peers they are dropped, because they may be wrong by the time that one appears.
         let updates = std::mem::take(&mut self.members.queue).into_values();
         let updates = updates.filter(Member::is_relayable);
         for batch in batches(updates, self.config.limits.datagram_bytes_max) {

@@ -174,8 +174,8 @@ impl Account {
 
     /// Whether the account can be evicted without granting anyone extra quota.
     pub(super) fn is_idle(self: &Arc<Self>, now: Duration) -> bool {
-        let open = self.open_calls.load(Relaxed) > 0 || self.open_streams.load(Relaxed) > 0;
-        Arc::strong_count(self) == 1 && !open && self.bucket.is_full(now)
+        // Each open call and stream holds a reference.
+        Arc::strong_count(self) == 1 && self.bucket.is_full(now)
     }
 
     fn open(&self, usage: Use) -> &AtomicU32 {
