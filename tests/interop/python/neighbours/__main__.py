@@ -137,8 +137,8 @@ def silent_address(gateway, ports):
     yield "the second is used"
 
 
-def run_column(stage, column, names):
-    """Returns the failures of its cells."""
+def run_column(stage, column, names, failures):
+    """Adds the failures of its cells to `failures`."""
     command, internal = free_port(), free_port()
     keys = ("host=broker.test", f"command_port={command}", f"internal_port={internal}", "data=data", "partitions=1")
     broker = Node(stage, "broker", *(f"broker.{key}" for key in keys))
@@ -156,7 +156,7 @@ def run_column(stage, column, names):
     if column == 2:
         cells["FirstAddress", "hangs"] = silent_address(gateway("FirstAddress"), (command, internal))
     cells = {key: steps for key, steps in cells.items() if key[0] in names or not names}
-    printing, failures = threading.Lock(), []
+    printing = threading.Lock()
 
     def step(key):
         try:
@@ -175,7 +175,6 @@ def run_column(stage, column, names):
         broker.stop()
         broker.start()
         passing(remaining)
-    return failures
 
 
 def main(binary, *names):
@@ -185,13 +184,15 @@ def main(binary, *names):
     libraries = subprocess.run(["ldd", binary], capture_output=True, text=True).stdout
     assert "libc" in libraries, "system.c needs a dynamically linked binary"
     failures = []
-    for column in range(3):
-        with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
-            shim, source = Path(folder, "system.so"), Path(__file__).with_name("system.c")
-            subprocess.run(["cc", "-shared", "-fPIC", source, "-o", shim, "-ldl"], check=True)
-            failures += run_column(Stage(binary, shim, Path(folder), cleanup), column, names)
-    for failure in failures:
-        print(failure)
+    try:
+        for column in range(3):
+            with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
+                shim, source = Path(folder, "system.so"), Path(__file__).with_name("system.c")
+                subprocess.run(["cc", "-shared", "-fPIC", source, "-o", shim, "-ldl"], check=True)
+                run_column(Stage(binary, shim, Path(folder), cleanup), column, names, failures)
+    finally:
+        for failure in failures:
+            print(failure)
     return 1 if failures else 0
 
 
