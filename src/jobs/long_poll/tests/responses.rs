@@ -21,6 +21,16 @@ fn only_overload_fails_a_poll_and_one_that_waits_fails_at_its_timeout() {
 }
 
 #[test]
+fn a_poll_does_not_fail_for_an_overload_that_has_ended() {
+    let mut polls = scheduler(1);
+    let (poll, sent) = arrive(&mut polls, 1, Wait::For(Millis(150)), 0);
+    respond(&mut polls, &sent, OVERLOADED, 0);
+    let retry = advance(&mut polls, 100);
+    respond(&mut polls, &retry, NO_JOBS, 100);
+    assert_eq!(advance(&mut polls, 150), [Output::Complete { poll }]);
+}
+
+#[test]
 fn a_rejection_removes_the_poll() {
     let mut polls = scheduler(2);
     let (_, sent) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
