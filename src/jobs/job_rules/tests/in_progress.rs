@@ -1,6 +1,6 @@
 //! A fleet of three gateways under one limit on jobs in progress.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -283,15 +283,20 @@ fn a_changed_limit_gets_its_round_at_once_and_a_request_no_more_slots_than_it_as
 #[test]
 fn a_poll_asks_soon_for_the_slot_of_a_new_job_and_its_stream_finds_it_free_when_it_ends() {
     #[derive(Debug)]
-    struct Stream(JobRules);
+    struct Stream {
+        rules: JobRules,
+        free_slots: OnceLock<i32>,
+    }
     impl Observer for Stream {
         fn ended(&self, _: bool) {
-            assert_eq!(permit(admit(&self.0, &[], 1_000)).jobs, 1);
+            self.free_slots.set(permit(admit(&self.rules, &[], 1_000)).jobs).unwrap();
         }
     }
     let mut fleet = Fleet::new(1, [1, 0, 0]);
     fleet.run(1_000);
     let [rules, ..] = fleet.gateways;
     assert!(matches!(admit(&rules, &[], 1_000), Admission::Wait(Millis(1_005))));
-    drop(Watch::new(Some(Arc::new(Stream(rules))), fleet.jobs[0].remove(0)));
+    let stream = Arc::new(Stream { rules, free_slots: OnceLock::new() });
+    drop(Watch::new(Some(stream.clone()), fleet.jobs[0].remove(0)));
+    assert_eq!(stream.free_slots.get(), Some(&1));
 }
