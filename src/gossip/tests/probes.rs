@@ -53,7 +53,7 @@ fn every_second_probe_goes_to_a_suspect() {
     let suspect = in_state(&other(&port.to_string(), port, 10), MemberState::Suspect);
     fixture.input(Input::Gossip(vec![suspect]));
     let (probed, _) = visits(&mut fixture, 6);
-    assert_eq!(probed.iter().filter(|probed| **probed == port).count(), 3, "{probed:?}");
+    assert_eq!(probed.iter().filter(|target| **target == port).count(), 3, "{probed:?}");
 }
 
 #[test]
@@ -68,6 +68,7 @@ fn probes_for_others_are_limited_and_each_ends_at_its_own_timeout() {
             assert_eq!(fixture.receive(Request::ProbeFor(other("0", 2, 10).into())).0, expected);
         }
         assert_eq!(fixture.swim.counters().refused, refused);
+        // The two probes began 10 ms apart, and each times out after 100 ms.
         for wait in [80, 10] {
             assert_eq!(fixture.run_alone(Millis(wait)), std::slice::from_ref(&unreachable));
         }

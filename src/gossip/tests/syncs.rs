@@ -2,13 +2,14 @@
 
 use super::*;
 
-/// The seconds, out of 150, in which we synchronise with a peer that probes us every second. `peer`
-/// returns that peer and the other members it reports at a given second.
-fn synchronisations(peer: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
+/// The seconds, out of 150, in which we synchronise with a peer that probes us every second.
+/// `peer_at` returns that peer and the other members it reports at a given second.
+fn synchronisations(peer_at: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
     let (mut fixture, mut seconds) = (Fixture::new(vec![]), Vec::new());
     for second in 0..150 {
         fixture.now = START + Millis(second * 1_000);
-        let ((peer, others), own) = (peer(second), fixture.swim.own().clone());
+        let (peer, others) = peer_at(second);
+        let own = fixture.swim.own().clone();
         let (_, mut outputs) = fixture.receive(probe_of(peer.clone(), own.clone()));
         outputs.extend(fixture.input(Input::Tick));
         let all = [vec![peer, own], others].concat();

@@ -34,6 +34,7 @@ fn a_new_incarnation_means_new_data_and_a_new_version_or_a_first_cluster_id_does
     for (version, incarnation, id, replaced_at) in
         [(1, 0, "", None), (2, 0, "c-1", None), (3, 0, "c-1", None), (3, 1, "c-1", Some(NOW))]
     {
+        // Field 1 of the topology is its version, 7 its incarnation, and 6 its cluster id.
         let payload =
             field(1, &[&[0x08, version, 7 << 3, incarnation], &field(6, &[id.as_bytes()])]);
         assert_eq!(directory.learn_configuration(NOW, &payload), Ok(true));

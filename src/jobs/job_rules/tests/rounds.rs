@@ -19,13 +19,14 @@ fn activate(rules: &JobRules, now: i64) -> i32 {
 
 #[test]
 fn a_peer_is_contacted_once_a_second_unless_the_gateway_needs_its_claims_or_rules() {
-    for (rules, expected) in [
+    for (lone, expected) in [
         (alone(&[]), vec![0, 1_000, 2_000, 3_000, 4_000]),
         (alone(&[rule(None, Some(1.0))]), vec![0, 1_000]),
         (alone(&[concurrency(1)]), vec![0, 250, 500, 750, 1_000]),
         (JobRules::new(true, Millis(0)), vec![0, 250, 500, 750, 1_000]),
     ] {
-        let (mut rules, mut now, mut sent_at) = (with_peer(rules, "b"), Millis(0), Vec::new());
+        let mut rules = with_peer(lone, "b");
+        let (mut now, mut sent_at) = (Millis(0), Vec::new());
         for _ in 0..5 {
             sent_at.extend(rules.requests(now).iter().map(|_| now.0));
             assert!(rules.requests(now).is_empty());
@@ -46,7 +47,9 @@ fn suspects_and_releases_without_rules_get_no_share_of_a_rate() {
 
 #[test]
 fn a_busy_gateway_gets_the_whole_rate_and_an_idle_one_saves_its_share_and_one_job() {
-    let [mut a, mut b] = ["b", "a"].map(|peer| with_peer(alone(&[rule(None, Some(40.0))]), peer));
+    let rate = [rule(None, Some(40.0))];
+    let mut a = with_peer(alone(&rate), "b");
+    let mut b = with_peer(alone(&rate), "a");
     let mut jobs = 0;
     for now in (0..=10_000).step_by(250).map(Millis) {
         for (_, request) in a.requests(now) {
