@@ -1,6 +1,6 @@
 """Ports for the servers of a test, from the blocks that tests/harness/ports.rs also uses.
 
-Port 0 will not do. Gossip needs the same number for UDP, which any other process may get from the system.
+Binding port 0 would reserve a number only for TCP. Gossip also needs it for UDP, where another process may have it.
 """
 
 import socket
