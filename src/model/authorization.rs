@@ -105,19 +105,32 @@ pub struct Authorization {
     legacy: Bytes,
     /// For brokers from 8.8 on, which check the caller.
     claims: Bytes,
+    /// Whether one of beegate's commands or pages calls the embedded broker, which can do
+    /// everything in any release. It grants no permission, and is not sent.
+    is_own_tool: bool,
 }
 
 impl Authorization {
     /// Combines the encodings for brokers before 8.8 and from 8.8 on.
     #[must_use]
     pub fn new(legacy: Bytes, claims: Bytes) -> Self {
-        Self { legacy, claims }
+        Self { legacy, claims, is_own_tool: false }
     }
 
     /// Replaces the encoding for brokers before 8.8.
     #[must_use]
     pub fn with_legacy(self, legacy: Bytes) -> Self {
         Self { legacy, ..self }
+    }
+
+    /// Sets [`Self::is_own_tool`].
+    pub fn with_own_tool(self, is_own_tool: bool) -> Self {
+        Self { is_own_tool, ..self }
+    }
+
+    /// Whether the command may be newer than the release that the embedded broker announces.
+    pub fn is_own_tool(&self) -> bool {
+        self.is_own_tool
     }
 
     /// The encoding for a broker of this release.
@@ -136,6 +149,6 @@ impl Authorization {
 impl From<Bytes> for Authorization {
     /// Uses one encoding for all releases.
     fn from(bytes: Bytes) -> Self {
-        Self { legacy: bytes.clone(), claims: bytes }
+        Self::new(bytes.clone(), bytes)
     }
 }

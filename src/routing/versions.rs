@@ -27,6 +27,9 @@ pub fn adapt(
     view: &ClusterView,
 ) -> Result<(), GatewayError> {
     let Some(since) = command.kind.since() else { return Ok(()) };
+    if command.authorization.is_own_tool() {
+        return Ok(());
+    }
     let leader = view.partition(partition.0.into()).and_then(|seen| seen.leader);
     let leader = leader.and_then(|id| Some((partition, view.broker(id)?)));
     // Newer commands are distributed to other partitions, so all leaders must support them.

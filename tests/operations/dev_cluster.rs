@@ -165,6 +165,7 @@ async fn gateways_in_front_of_one_broker_have_its_searches_and_its_release() {
     let key = dev.instance("pay", "{}");
     assert_has(&dev.ok("instances list"), &key);
     assert_has(&dev.ok("status"), " 8.8.");
+    assert_eq!(dev.ok("evaluate 1+1"), "2\n", "commands are not limited to that release");
     let second = &fault(&dev, "status")["gateways"][1]["rest"];
     let _clients = [(); 3].map(|()| connected_client(second));
     eventually("their load is shown", || dev.ok("status --fleet").contains("0 gRPC, 3 REST")).await;

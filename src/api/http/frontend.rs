@@ -66,6 +66,8 @@ pub(super) struct Frontend {
     pub(super) emulate_8_6: bool,
     /// Whether the embedded broker serves the searches.
     pub(super) embedded: bool,
+    /// Whether the brokers are embedded ones, in this process or in those of `beegate dev`.
+    pub(super) has_own_brokers: bool,
     pub(super) id_pattern: IdPattern,
     pub(super) name_limit: NameLimit,
     pub(super) unknown_fields: UnknownFields,
@@ -149,6 +151,7 @@ impl Frontend {
             jobs_max: config.grpc.max_message_size,
             emulate_8_6,
             embedded: config.rest.reads_embedded,
+            has_own_brokers: config.has_own_brokers(),
             id_pattern: config.rest.id_pattern.clone(),
             name_limit: NameLimit::new(config),
             unknown_fields: UnknownFields::new(config),

@@ -264,6 +264,7 @@ mod tests {
             id_pattern: &Config::defaults().rest.id_pattern,
             emulate_8_6: false,
             embedded: false,
+            is_own_tool: false,
             unknown: Default::default(),
         })
     }

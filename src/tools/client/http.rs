@@ -108,6 +108,7 @@ impl HttpClient {
             .method(method)
             .uri(url)
             .header(ACCEPT, beegate_operations::ACCEPTED)
+            .header(beegate_operations::TOOL_HEADER, "cli")
             .header(CONTENT_TYPE, "application/json");
         if let Some(authorization) = authorization {
             request = request.header(AUTHORIZATION, authorization);

@@ -343,14 +343,14 @@ fn a_step_waits_for_work_that_the_engine_spreads_over_many_turns() {
 }
 
 #[test]
-fn a_step_that_the_release_lacks_fails_only_its_case() {
+fn assertions_evaluate_expressions_in_every_release() {
     let folder = Folder::new();
     folder.write("p.bpmn", &script("p", "1"));
     let newer = json!({"variableName": "result", "satisfiesExpression": "result = 1"});
     folder.write("a.json", &case("newer", &[create("p"), assertion("VARIABLE", newer)]));
     folder.write("b.json", &case("older", &[create("p"), has_result(1)]));
     let (_, out, _) = run(&mut test_in(folder.path(), &["--camunda", "8.8"]));
-    assert_has(&out, &["FAIL  newer", "ok    older"]);
+    assert_has(&out, &["ok    newer", "ok    older"]);
 }
 
 /// The Java library runs `recorded.json`.

@@ -134,6 +134,7 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         id_pattern: &config.rest.id_pattern,
         emulate_8_6: false,
         embedded: false,
+        is_own_tool: false,
         unknown: Default::default(),
     };
     check(found.endpoint.action, input);

@@ -1,7 +1,7 @@
 //! `/v2/topology` and the other reads that need no command.
 
 use super::super::json::Object;
-use crate::call::topology::{broker_id, gateway_version};
+use crate::call::topology::broker_id;
 use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
 use beegate_wire::DecodeError;
 
@@ -9,6 +9,7 @@ use beegate_wire::DecodeError;
 /// later clients require.
 pub(in crate::http) fn topology(
     view: &ClusterView,
+    gateway_version: &str,
     emulate_8_6: bool,
     out: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
@@ -20,7 +21,7 @@ pub(in crate::http) fn topology(
     out.int("clusterSize", view.cluster_size);
     out.int("partitionsCount", view.partitions_count);
     out.int("replicationFactor", view.replication_factor);
-    out.string("gatewayVersion", gateway_version(view, emulate_8_6));
+    out.string("gatewayVersion", gateway_version);
     if out.all() {
         out.string_or_null("clusterId", view.cluster_id.as_deref().unwrap_or_default());
         let change = view.configuration.map(|known| known.last_change).filter(|id| *id > 0);

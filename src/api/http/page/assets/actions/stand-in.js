@@ -1,6 +1,7 @@
 // Ending a job in place of its worker, connector or agent.
 
 import { OPERATIONS, get, search, send, withJson } from '../client/api.js';
+import { supports } from '../client/embedded.js';
 import { extension } from '../model/bpmn.js';
 import { literal } from '../ui/blocks.js';
 import { note, openDialog } from '../ui/dialog.js';
@@ -43,6 +44,15 @@ export async function complete(wait, node) {
   openDialog(`Complete the job of “${node.name}”`, 'Complete', [variables, remark], () =>
     answer(wait, 'variables', variables.read()),
   );
+}
+
+/**
+ * Whether the job is a connector's, and the brokers can evaluate the expressions that it has.
+ * @type {(wait: JobWait, node: TreeNode) => boolean}
+ */
+export function canRespond(wait, node) {
+  const { resultExpression, errorExpression } = jobIn(wait, node)?.customHeaders ?? {};
+  return Boolean(wait.isConnector) && (supports('expressions') || !(resultExpression || errorExpression));
 }
 
 /** @type {(wait: JobWait, node: TreeNode) => void} */

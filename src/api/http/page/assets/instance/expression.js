@@ -2,6 +2,7 @@
 
 import { $, make, text } from '../dom.js';
 import { get, send, tenantOf, withJson } from '../client/api.js';
+import { supports } from '../client/embedded.js';
 import { literal } from '../ui/blocks.js';
 import { isProcess } from './nodes.js';
 
@@ -12,7 +13,8 @@ export function offerScope({ node, explains }) {
   const scope = node.key ? node : node.process;
   if (scope.key !== current?.key) $('expression-result').replaceChildren();
   current = scope;
-  $('expression').hidden = Boolean(scope.endDate) && !explains;
+  const isOffered = scope.endDate ? explains && supports('expressions') : supports('expressionsInScope');
+  $('expression').hidden = !isOffered;
 }
 
 /** The request for a scope, and a sentence on the variables that it uses. */

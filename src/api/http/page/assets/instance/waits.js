@@ -3,7 +3,7 @@
 import { $, buttons, make, rows, text } from '../dom.js';
 import { send } from '../client/api.js';
 import { advanceClock, broadcast, fail, publish, setVariables } from '../actions/changes.js';
-import { callTools, complete, jobIn, respond } from '../actions/stand-in.js';
+import { callTools, canRespond, complete, jobIn, respond } from '../actions/stand-in.js';
 import { count } from '../format.js';
 import { statusOf } from '../client/job-types.js';
 import { isProcess, itemOf, lineage, pathOf } from './nodes.js';
@@ -20,7 +20,7 @@ function openTask({ userTaskKey, jobKey }) {
 
 const jobActions = (wait, node) => [
   jobIn(wait, node)?.kind === 'AD_HOC_SUB_PROCESS' && ['Call tools…', buttonAction(() => callTools(wait, node))],
-  wait.isConnector && ['Respond…', () => respond(wait, node)],
+  canRespond(wait, node) && ['Respond…', () => respond(wait, node)],
   ['Complete…', buttonAction(() => complete(wait, node))],
   ['Fail…', buttonAction(() => fail(wait, node))],
 ];
