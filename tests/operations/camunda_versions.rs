@@ -112,3 +112,58 @@ fn stored_definitions_run_under_a_release_that_would_reject_them() {
     start("").ok(&format!("deploy {extended}"));
     assert!(start("8.6").ok("start extended --wait").contains("1234"));
 }
+
+#[tokio::test]
+async fn dev_check_and_test_follow_the_release_of_the_project() {
+    let folder = Folder::new();
+    let command = |line: &str| {
+        let mut command = beegate();
+        command.current_dir(folder.path()).args(line.split(' '));
+        command
+    };
+    // Tests would fail with this mode, so they must take only the release.
+    let config = "authentication.mode = 'basic'\n[broker]\ncamunda_version = '8.8'";
+    folder.write("config.toml", config);
+    for (line, expected) in [
+        ("example .", "wrote order.bpmn and order.test.json;"),
+        ("check order.bpmn", "checked for Camunda 8.8\n"),
+        ("check order.bpmn --json", r#""8.8""#),
+        ("test", " s, for Camunda 8.8\n"),
+        ("test --camunda 8.7 --json", r#""8.7""#),
+        ("example new", "and config.toml;"),
+        ("check order.bpmn --config new/config.toml", "checked for Camunda 8.10\n"),
+    ] {
+        let (code, out, err) = run(&mut command(line));
+        assert!(code == 0 && out.contains(expected), "{line}: {out}{err}");
+    }
+    assert_eq!(announced(&Dev::of(&mut command("dev --ephemeral"))).await, "8.8.0");
+
+    for mistake in ["8.8", "'8.88'", "'8.8"] {
+        folder.write("config.toml", &format!("[broker]\ncamunda_version = {mistake}"));
+        let (code, _, err) = run(&mut command("test"));
+        assert!(code == 2 && err.contains("config.toml:2"), "{mistake}: {err}");
+    }
+}
+
+#[tokio::test]
+async fn only_our_own_commands_may_exceed_the_release() {
+    let folder = Folder::new();
+    folder.write("work.bpmn", &service("work"));
+    let dev = Dev::start(&["--camunda", "8.6", "--seed", folder.path()]);
+    let key = dev.instance("work", r#"{"a":1}"#);
+    assert_eq!(dev.ok(&format!("evaluate a+1 --instance {key}")), "2\n");
+    assert_eq!(dev.ok("evaluate partition([1],1)"), "null\n", "the function came with 8.7");
+    dev.ok(&format!("instances suspend {key}"));
+    dev.ok(&format!("instances resume {key}"));
+    dev.ok("clock advance 1h");
+
+    assert_eq!(dev.get("topology").await["gatewayVersion"], "8.6.0");
+    for (path, body, status) in [
+        ("expression/evaluation", json!({"expression": "=1"}), 501),
+        ("expression/evaluation", json!({"expression": "=1", "scopeKey": key}), 400),
+        (&format!("process-instances/{key}/suspension"), json!({}), 501),
+    ] {
+        let request = dev.request("rest", &format!("POST /v2/{path}"), body);
+        assert_eq!(response(request).await.0, status, "{path}");
+    }
+}

@@ -150,7 +150,7 @@ fn deploy_and_check_take_the_same_folders_and_locate_errors() {
         folder.write(name, &service(id));
     }
     let (code, out, err) = run(beegate().args(["check", folder.path()]));
-    assert_eq!((code, out.as_str()), (0, "2 files can be deployed\n"));
+    assert_eq!((code, out.lines().next()), (0, Some("2 files can be deployed")));
     assert!(err.contains("/target is skipped"), "{err}");
     let deploy = format!("deploy {}", folder.path());
     assert_eq!(fields(&dev.json(&deploy)["deployments"], "id"), ["a", "b"]);

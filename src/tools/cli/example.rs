@@ -1,4 +1,4 @@
-//! `beegate example`: prints a small process, or writes it with its test cases.
+//! `beegate example`: prints a small process, or writes it with its test cases and its release.
 
 use std::fs;
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use crate::error::CallError;
 use crate::output::{print, printable};
+use beegate_model::Release;
 
 const MODEL: &str = include_str!("order.bpmn");
 const PROJECT: [(&str, &str); 2] =
@@ -28,6 +29,18 @@ fn write_project(folder: &Path) -> Result<String, CallError> {
     for (path, content) in &files {
         fs::write(path, content).map_err(|error| CallError::file(path, error))?;
     }
+    let mut written = "order.bpmn and order.test.json";
+    let config = folder.join("config.toml");
+    if config.symlink_metadata().is_err() {
+        let text = format!(
+            "[broker]\n\
+             # Your cluster's release. `beegate dev`, `check` and `test` follow it in this folder.\n\
+             camunda_version = \"{}\"\n",
+            Release::SUPPORTED
+        );
+        fs::write(&config, text).map_err(|error| CallError::file(&config, error))?;
+        written = "order.bpmn, order.test.json and config.toml";
+    }
     let folder = printable(&folder.display().to_string());
-    Ok(format!("wrote order.bpmn and order.test.json; `beegate test {folder}` runs the cases"))
+    Ok(format!("wrote {written}; `cd {folder} && beegate test` runs the cases"))
 }

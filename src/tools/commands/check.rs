@@ -97,11 +97,19 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let has_warnings = !warnings.is_empty() || models.iter().any(Model::is_plain);
     let ok = rejection.is_none() && !(arguments.strict && has_warnings);
     let files: Vec<String> = models.iter().map(Model::file).collect();
+    let release = version.release().unwrap_or(Release::SUPPORTED).to_string();
     match (&rejection, &files[..]) {
-        _ if arguments.json => print_json(&json!({"ok": ok, "files": files, "error": rejection})),
+        _ if arguments.json => print_json(&json!({
+            "ok": ok, "files": files, "error": rejection, "camundaVersion": release,
+        })),
         (Some(rejection), _) => print(rejection),
         (None, [file]) => print(format!("{} can be deployed", printable(file))),
         (None, _) => print(format!("{} files can be deployed", files.len())),
+    }
+    if !arguments.json {
+        let extensions =
+            if version.release().is_none() { ", with beegate's extensions" } else { "" };
+        print(format!("checked for Camunda {release}{extensions}"));
     }
     // It may be deployed separately, so this does not fail `--strict`.
     if rejection.is_none() {

@@ -42,6 +42,7 @@ use crate::error::{CallError, execute, optional};
 use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
 use beegate_config::Loader;
+use beegate_model::Release;
 use broker::Broker;
 use cases::Case;
 use coverage::Coverage;
@@ -162,6 +163,7 @@ async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitC
     }
     let coverage = observer.hits.coverage();
     print(coverage.text());
+    print(format!("tested for Camunda {}", release(broker).await?));
     if project.models.is_empty() {
         warn(format!(
             "no coverage: no model is in {}; name their folder before `--`",
@@ -257,9 +259,10 @@ async fn run_cases(
     let failed = report::failed(&outcomes);
     let passed = outcomes.len() - failed;
     let count = warnings.len() + outcomes.iter().flat_map(|outcome| &outcome.warnings).count();
+    let release = release(broker).await?;
     if arguments.json {
         print_json(&json!({
-            "passed": passed, "failed": failed, "warnings": count,
+            "passed": passed, "failed": failed, "warnings": count, "camundaVersion": release,
             "cases": outcomes, "projectWarnings": warnings, "coverage": coverage,
         }));
     } else {
@@ -270,13 +273,19 @@ async fn run_cases(
         };
         let seconds = started.elapsed().as_secs_f64();
         print(report::warning_lines(&warnings) + &coverage.text());
-        print(format!("\n{passed} passed, {failed} failed{count} in {seconds:.2} s"));
+        print(format!(
+            "\n{passed} passed, {failed} failed{count} in {seconds:.2} s, for Camunda {release}"
+        ));
     }
     if let Some(file) = &arguments.junit {
         write(file, &report::junit(&outcomes, &warnings))?;
     }
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;
     Ok(if failed == 0 && is_covered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+async fn release(broker: &Broker) -> Result<String, CallError> {
+    Ok(broker.release().await?.unwrap_or(Release::SUPPORTED).to_string())
 }
 
 impl TestArguments {
