@@ -97,6 +97,9 @@ def fits(page: Page) -> None:
         page.browser.size(width, 700)
         check(max(hidden := page.browser.run(HIDDEN)) <= 0, f"the whole map fits {width} by 700 pixels", hidden)
         legible(page, f"faults-{width}")
+    page.browser.size(390, 1100)
+    check((hidden := page.browser.run(HIDDEN))[0] <= 0, "the brokers are in sight on a phone", hidden)
+    legible(page, "faults-390")
     page.browser.size(1280, 900)
 
 

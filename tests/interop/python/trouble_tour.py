@@ -19,10 +19,8 @@ from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 JOB = "one-task-job"
 PARTITIONS = 12
 PROCESS = (Path(__file__).resolve().parent.parent / "resources" / "one_task.bpmn").read_bytes()
-HEADING_ABOVE_BUTTON = """window.scrollTo({ top: 0, behavior: 'instant' });
-const button = document.querySelector('#type-rows button');
-const [{ left }, { top }] = [button, button.closest('table').tHead].map((one) => one.getBoundingClientRect());
-return document.elementFromPoint(left, top + 5).innerText"""
+HIDDEN_WIDTHS = """return [...document.querySelectorAll('#workers .scroll')]
+  .map((one) => one.scrollWidth - one.clientWidth)"""
 
 
 def create(stub: GatewayStub, stop: threading.Event) -> None:
@@ -62,7 +60,7 @@ def rules(page: Page, other: Gateway) -> None:
     right = page.browser.run("return document.querySelector('#worker-rows button').getBoundingClientRect().right")
     check(right < 1366, "Disconnect fits a laptop's screen", right)
     page.browser.size(700, 900)
-    check((heading := page.browser.run(HEADING_ABOVE_BUTTON)) == "Action", "a button keeps its heading", heading)
+    check(max(hidden := page.browser.run(HIDDEN_WIDTHS)) == 0, "no column is cut off at 700 px", hidden)
     page.browser.screenshot(ARTIFACTS / "trouble-narrow.png", whole=False)
     page.browser.size(1366, 900)
     shows(page, "rule-state", "is paused.")
