@@ -2,7 +2,9 @@
 
 use serde::Serialize;
 
-use beegate_model::{BrokerId, BrokerView, ClusterView, MemberView, Millis, PartitionView};
+use beegate_model::{
+    BrokerId, BrokerView, ClusterView, MemberState, MemberView, Millis, PartitionView,
+};
 
 /// The cluster view, with ages instead of timestamps.
 #[derive(Debug, Serialize)]
@@ -55,7 +57,13 @@ pub(crate) fn missing_brokers(view: &ClusterView) -> Vec<String> {
         let ids = (0..view.cluster_size.min(BrokerId::NODES)).map(BrokerId);
         return ids.filter(|id| view.broker(*id).is_none()).map(|id| id.to_string()).collect();
     }
-    let known: Vec<_> = view.brokers.iter().map(|broker| broker_name(view, broker)).collect();
+    let mut known: Vec<_> = view.brokers.iter().map(|broker| broker_name(view, broker)).collect();
+    // A broker that is up need not announce a physical tenant of which it has no replica.
+    for member in &view.members {
+        if member.is_broker && member.state == MemberState::Alive {
+            known.push(member.id.to_string());
+        }
+    }
     let configured = view.configured_members.iter().map(ToString::to_string);
     configured.filter(|name| !known.contains(name)).collect()
 }

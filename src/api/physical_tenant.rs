@@ -17,7 +17,7 @@ const PATH: &str = "/physical-tenants/";
 pub enum Unknown {
     /// It does not exist. This is the message for the caller.
     Absent(String),
-    /// No broker is known that could announce it, so the caller should retry.
+    /// No broker has said yet which ones exist, so the caller should retry.
     NoBrokers,
 }
 
@@ -30,7 +30,10 @@ pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, 
     if found.is_some() {
         return Ok(found);
     }
-    if gateway.view().brokers.is_empty() && !gateway.config().compatibility.exact {
+    let view = gateway.view();
+    if (view.brokers.is_empty() || view.awaits_configuration)
+        && !gateway.config().compatibility.exact
+    {
         return Err(Unknown::NoBrokers);
     }
     let message = format!("physical tenant '{}' does not exist", String::from_utf8_lossy(name));

@@ -1,8 +1,9 @@
 //! The non-default partition groups, which Zeebe 8.10 calls physical tenants. Each has a
 //! [`BrokerDirectory`], and all are fed the same events.
 //!
-//! Invariant: a group exists while a broker has a replica in it, and for [`GRACE_PERIOD`] longer.
-//! No group is removed while the cluster has no brokers at all.
+//! Invariant: a group in the cluster configuration exists unless it is disabled there, whether or
+//! not its brokers are up. Any other exists while a broker has a replica in it, and for
+//! [`GRACE_PERIOD`] longer, or until the cluster has brokers again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,10 +23,23 @@ const GROUPS_MAX: usize = 64;
 #[derive(Debug)]
 struct Group {
     directory: BrokerDirectory,
+    /// Whether the configuration enables it; `None` if that does not list it.
+    is_enabled: Option<bool>,
     /// Whether it was ever seen with a replica.
     found: bool,
     /// Since when the cluster has had brokers, but no replica of this group.
     missing_since: Option<Millis>,
+}
+
+impl Group {
+    fn configure(&mut self, now: Millis, name: &str, all: &Configuration) {
+        self.is_enabled = all.groups.get(name).map(|group| !group.availability.is_disabled);
+        self.directory.configure(now, all.of_group(name).map(Arc::new));
+    }
+
+    fn exists(&self) -> bool {
+        self.is_enabled.unwrap_or(self.found)
+    }
 }
 
 /// A group's name and the changes that an event caused in it.
@@ -68,25 +82,32 @@ impl Groups {
         }
         let mut group = Group {
             directory: BrokerDirectory::for_group(name),
+            is_enabled: None,
             found: false,
             missing_since: None,
         };
-        let configuration = self.configuration.as_ref().and_then(|all| all.of_group(name));
-        group.directory.configure(now, configuration.map(Arc::new));
+        if let Some(configuration) = &self.configuration {
+            group.configure(now, name, configuration);
+        }
         self.by_name.insert(name.into(), group);
     }
 
-    /// Gives each group its part of the cluster configuration.
+    /// Adds the groups of the cluster configuration, and gives each group its part of it.
     pub fn configure(&mut self, now: Millis, configuration: &Arc<Configuration>) {
         for (name, group) in &mut self.by_name {
-            group.directory.configure(now, configuration.of_group(name).map(Arc::new));
+            group.configure(now, name, configuration);
         }
         self.configuration = Some(Arc::clone(configuration));
+        for (name, group) in &configuration.groups {
+            if !group.availability.is_disabled {
+                self.add(now, name);
+            }
+        }
     }
 
     /// The groups to be served, by name.
     pub fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &BrokerDirectory)> {
-        let found = self.by_name.iter().filter(|(_, group)| group.found);
+        let found = self.by_name.iter().filter(|(_, group)| group.exists());
         found.map(|(name, group)| (name, &group.directory))
     }
 
@@ -115,12 +136,12 @@ impl Groups {
     pub fn prune(&mut self, now: Millis, any_broker: bool) -> Vec<Arc<str>> {
         let mut gone = Vec::new();
         self.by_name.retain(|name, group| {
-            if !any_broker || group.directory.has_replicas() {
+            if group.is_enabled == Some(true) || !any_broker || group.directory.has_replicas() {
                 group.missing_since = None;
                 return true;
             }
             let stays = now - *group.missing_since.get_or_insert(now) < GRACE_PERIOD;
-            if !stays && group.found {
+            if !stays && group.exists() {
                 gone.push(Arc::clone(name));
             }
             stays

@@ -31,7 +31,7 @@ pub use behaviour::Behaviour;
 pub use class::Class;
 pub use cluster::{
     BrokerView, ChangeStatus, ClusterView, ConfigurationView, MemberState, MemberView,
-    PartitionView, ReplicaView, ViewIndex,
+    PartitionView, ReplicaTransition, ReplicaView, ViewIndex,
 };
 pub use command::{Command, CommandKind, DispatchInfo, Reply, Route};
 pub use ids::{BrokerId, Key, MemberId, PartitionId};

@@ -23,6 +23,11 @@ pub const SYNC_SUBJECT: &str = "cluster-topology-sync";
 /// Subject of the one-way message with which a member publishes a changed configuration.
 pub const GOSSIP_SUBJECT: &str = "cluster-topology-gossip";
 
+/// The [`GroupMember::mode`] of a broker in the recovery mode.
+const MODE_RECOVERING: i32 = 2;
+/// Maximum number of decoded groups, each of which gets a copy of the members.
+const GROUPS_MAX: usize = 256;
+
 /// Subjects of management requests (cluster-protocol §5.4).
 pub mod subject {
     /// Requests the configuration; no payload.
@@ -142,42 +147,56 @@ pub fn decode(payload: &[u8]) -> Result<Option<ClusterTopology>, ConfigurationEr
     }
 }
 
-/// The configurations of the non-default partition groups by name, without members and versions.
-pub type GroupTopologies = BTreeMap<String, ClusterTopology>;
+/// The configuration of a non-default partition group.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct GroupTopology {
+    /// Its brokers, partitions and routing.
+    pub topology: ClusterTopology,
+    /// Whether it is in service.
+    pub availability: Availability,
+}
+
+/// The non-default partition groups by name.
+pub type GroupTopologies = BTreeMap<String, GroupTopology>;
 
 /// Decodes the non-default partition groups. Brokers before 8.10 have none.
 pub fn decode_groups(payload: &[u8]) -> Result<GroupTopologies, ConfigurationError> {
     let grouped = GroupedConfiguration::decode(&*GossipState::decode(payload)?.grouped)?;
-    let cluster_id = grouped.global.unwrap_or_default().cluster_id;
-    let topology = |group: GroupConfiguration| ClusterTopology {
-        routing_state: group.routing_state,
-        cluster_id: cluster_id.clone(),
-        incarnation: group.incarnation,
-        ..ClusterTopology::default()
+    let global = grouped.global.unwrap_or_default();
+    let topology = |group: GroupConfiguration| GroupTopology {
+        availability: group.availability.unwrap_or_default(),
+        topology: topology_of(global.clone(), group),
     };
     let others = grouped.groups.into_iter().filter(|(name, _)| name != DEFAULT_GROUP);
-    Ok(others.map(|(name, group)| (name, topology(group))).collect())
+    Ok(others.take(GROUPS_MAX).map(|(name, group)| (name, topology(group))).collect())
 }
 
-/// The default group in the format of 8.9, for brokers that no longer write that format. Versions
-/// are added up, so that they increase when either part changes.
+/// The default group, for brokers that no longer write the format of 8.9.
 fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
-    let (global, group) = (grouped.global?, grouped.groups.remove(DEFAULT_GROUP)?);
+    Some(topology_of(grouped.global?, grouped.groups.remove(DEFAULT_GROUP)?))
+}
+
+/// A group in the format of 8.9. Versions are added up, so that they increase when either part
+/// changes.
+fn topology_of(global: GlobalConfiguration, group: GroupConfiguration) -> ClusterTopology {
     let mut members = global.members;
     for (id, replicas) in group.members {
         if let Some(member) = members.get_mut(&id) {
             member.version = member.version.saturating_add(replicas.version);
             member.partitions = replicas.partitions;
+            if replicas.mode == MODE_RECOVERING && member.state() == State::Active {
+                member.set_state(State::Recovering);
+            }
         }
     }
-    Some(ClusterTopology {
+    ClusterTopology {
         version: global.version.saturating_add(group.version),
         members,
         routing_state: group.routing_state,
         cluster_id: global.cluster_id,
         incarnation: group.incarnation,
         ..ClusterTopology::default()
-    })
+    }
 }
 
 impl ClusterTopology {

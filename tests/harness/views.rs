@@ -49,6 +49,7 @@ fn broker(id: BrokerId, partitions: &[PartitionView]) -> BrokerView {
         partition: partition.id,
         role: PartitionRole::Leader,
         health: PartitionHealth::Healthy,
+        transition: None,
     };
     BrokerView {
         id,

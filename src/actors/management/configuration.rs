@@ -311,6 +311,8 @@ fn state(state: State) -> &'static str {
         State::Leaving => "LEAVING",
         State::Left => "LEFT",
         State::Bootstrapping => "BOOTSTRAPPING",
+        State::Recovering => "RECOVERING",
+        State::Learner => "LEARNER",
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
+use prost::Message as _;
+
 use super::broker::{Arrived, FakeBroker, StreamChange, info, on_streams, push};
 use super::panics::poll;
 use super::polls::activate_one;
@@ -10,6 +12,9 @@ use beegate_metrics as metrics;
 use beegate_model::{ActivateJobs, CommandKind, StreamJobs};
 use beegate_net::Handlers;
 use beegate_wire::broker_info::property_of;
+use beegate_wire::configuration::{
+    Availability, GossipState, GroupConfiguration, GroupedConfiguration, SYNC_SUBJECT,
+};
 use beegate_wire::events::encode_jobs_available;
 use beegate_wire::record::{JobPush, JobRecord};
 use beegate_wire::sbe::stream::PushStreamResponse;
@@ -35,6 +40,18 @@ impl Fixture {
         self.member.membership.set_property(&property_of(GROUP), Some(info));
     }
 
+    /// Sends a cluster configuration that lists the group.
+    async fn configure_group(&self, availability: Availability) {
+        let group = GroupConfiguration { availability: Some(availability), ..Default::default() };
+        let grouped = GroupedConfiguration { global: None, groups: [(GROUP.into(), group)].into() };
+        let state = GossipState {
+            cluster_topology: Some(Default::default()),
+            grouped: grouped.encode_to_vec(),
+        };
+        let (gateway, payload) = (self.gateway_address(), Bytes::from(state.encode_to_vec()));
+        self.member.messenger.request(&gateway, SYNC_SUBJECT, payload, TEST_TIMEOUT).await.unwrap();
+    }
+
     /// Announces that it leads both partitions, and returns the group's handle.
     async fn open_group(&self, billing: &FakeBroker) -> Gateway {
         self.announce_role(billing, &[1, 2]);
@@ -52,6 +69,18 @@ fn note(broker: &FakeBroker) -> Arc<Mutex<Vec<(u16, ExecuteCommandRequest)>>> {
         arrived.complete();
     });
     seen
+}
+
+fn wanted() -> StreamJobs {
+    StreamJobs {
+        extra_properties: Vec::new(),
+        job_type: "t".to_owned(),
+        worker: "w".to_owned(),
+        timeout_ms: 1000,
+        fetch_variables: vec![],
+        tenant_ids: vec!["<default>".to_owned()],
+        authorization: Default::default(),
+    }
 }
 
 fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
@@ -165,18 +194,9 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
     billing.on_command(Arrived::complete);
 
     // Streams are registered per group, but all jobs are pushed under one subject.
-    let wanted = StreamJobs {
-        extra_properties: Vec::new(),
-        job_type: "t".to_owned(),
-        worker: "w".to_owned(),
-        timeout_ms: 1000,
-        fetch_variables: vec![],
-        tenant_ids: vec!["<default>".to_owned()],
-        authorization: Default::default(),
-    };
     let mut streams = [
-        ("", session(&fixture.gateway).stream_jobs(wanted.clone())),
-        ("billing-", there.stream_jobs(wanted)),
+        ("", session(&fixture.gateway).stream_jobs(wanted())),
+        ("billing-", there.stream_jobs(wanted())),
     ];
     eventually("both added", || added.lock().unwrap().len() == 2).await;
     let added = added.lock().unwrap().clone();
@@ -217,4 +237,29 @@ async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
     let command = Command { kind: CommandKind::FailJob, ..keyed(2, 1) };
     assert!(execute(&there, command).await.is_ok());
     assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
+}
+
+#[tokio::test]
+async fn a_group_that_is_enabled_again_streams_from_a_broker_that_joined_meanwhile() {
+    let (added, mut streams) = tokio::sync::mpsc::unbounded_channel();
+    let register = |handlers: &mut Handlers| {
+        on_streams(handlers, "billing-", move |change| {
+            if let StreamChange::Added(..) = change {
+                added.send(()).unwrap();
+            }
+        });
+    };
+    let (fixture, billing) = fixture(register).await;
+    fixture.configure_group(Availability { version: 0, is_disabled: false }).await;
+    assert!(fixture.gateway.for_group(GROUP).is_some(), "no broker needs to announce it");
+    fixture.configure_group(Availability { version: 1, is_disabled: true }).await;
+    assert!(fixture.gateway.for_group(GROUP).is_none());
+
+    let version = fixture.gateway.view().version;
+    fixture.announce_role(&billing, &[1, 2]);
+    eventually("the announcement", || fixture.gateway.view().version > version).await;
+    fixture.configure_group(Availability { version: 2, is_disabled: false }).await;
+    let group = fixture.gateway.for_group(GROUP).unwrap();
+    let _stream = session(&fixture.gateway).via(&group).stream_jobs(wanted());
+    assert_eq!(harness::soon(streams.recv()).await, Some(()));
 }

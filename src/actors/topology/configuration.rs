@@ -63,6 +63,7 @@ impl Topology {
         }
         // The groups come first: the gateway is ready as soon as the default group is published.
         self.publish_groups();
+        self.retain_groups();
         self.publish(context);
     }
 

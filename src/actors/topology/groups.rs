@@ -39,7 +39,7 @@ impl Topology {
         }
     }
 
-    /// Publishes a group's view, if the group has replicas.
+    /// Publishes a group's view, if the group exists.
     pub(super) fn publish_group(&mut self, name: &str) {
         let found = self.groups.iter().find(|(group, _)| &***group == name);
         let Some((group, view)) = found.map(|(group, one)| (group, self.view_of(one))) else {

@@ -100,7 +100,12 @@ mod tests {
 
     #[test]
     fn partitions_come_in_cluster_order_with_the_numbers_of_the_rpc() {
-        let replica = |id, role, health| ReplicaView { partition: PartitionId(id), role, health };
+        let replica = |id, role, health| ReplicaView {
+            partition: PartitionId(id),
+            role,
+            health,
+            transition: None,
+        };
         let mut view = harness::views::one_broker(2, "::1:26501");
         view.partitions.reverse();
         view.brokers[0].replicas = vec![

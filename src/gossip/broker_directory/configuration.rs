@@ -2,10 +2,13 @@
 //!
 //! Unknown fields are dropped when decoding, so this value is never sent to another member.
 
-use beegate_model::{ChangeStatus, ConfigurationView, PartitionId};
+use beegate_model::{
+    ChangeStatus, ConfigurationView, MemberId, PartitionHealth, PartitionId, PartitionRole,
+    ReplicaTransition, ReplicaView,
+};
 use beegate_wire::configuration::{
     self, ChangeStatus as Status, ClusterTopology, ConfigurationError, GroupTopologies,
-    RequestPartitions, RoutingState,
+    RequestPartitions, RoutingState, State,
 };
 
 /// The cluster configuration of one partition group.
@@ -16,7 +19,7 @@ pub struct Configuration {
     /// The partitions that accept commands without a key.
     requests: Option<RequestPartitions>,
     /// In the default group's configuration, those of the other groups.
-    groups: GroupTopologies,
+    pub(crate) groups: GroupTopologies,
 }
 
 impl Configuration {
@@ -36,9 +39,12 @@ impl Configuration {
         configuration::decode(payload)?.map(|topology| Self::new(topology, groups)).transpose()
     }
 
-    /// The configuration of a non-default partition group, if it has a valid routing state.
+    /// The configuration of a non-default partition group, if it is valid and names partitions.
     pub(crate) fn of_group(&self, name: &str) -> Option<Self> {
-        let topology = self.groups.get(name).filter(|group| group.routing_state.is_some())?;
+        let topology = &self.groups.get(name)?.topology;
+        if topology.routing_state.is_none() && topology.partitions_count() == 0 {
+            return None;
+        }
         Self::new(topology.clone(), GroupTopologies::new()).ok()
     }
 
@@ -54,7 +60,10 @@ impl Configuration {
         let mut groups = self.groups.clone();
         for (name, theirs) in &received.groups {
             let ours = groups.entry(name.clone()).or_default();
-            *ours = ours.merge(theirs);
+            ours.topology = ours.topology.merge(&theirs.topology);
+            if theirs.availability.version >= ours.availability.version {
+                ours.availability = theirs.availability;
+            }
         }
         Self::new(self.topology.merge(&received.topology), groups)
     }
@@ -76,6 +85,28 @@ impl Configuration {
         let mut members = self.topology.members.values();
         members.any(|member| member.partitions.contains_key(&id.0.into()))
             || self.requests.as_ref().is_some_and(|requests| requests.accepts(id))
+    }
+
+    /// The value of [`ReplicaView::transition`] for a replica that this member announces.
+    pub(super) fn transition(
+        &self,
+        member: &MemberId,
+        replica: ReplicaView,
+    ) -> Option<ReplicaTransition> {
+        let member = self.topology.members.get(member.as_str())?;
+        // A replica that has failed to enter the recovery mode is reported as dead.
+        let has_stopped =
+            replica.role == PartitionRole::Inactive && replica.health != PartitionHealth::Dead;
+        if member.state() == State::Recovering && has_stopped {
+            return Some(ReplicaTransition::Recovering);
+        }
+        match member.partitions.get(&replica.partition.0.into())?.state() {
+            State::Joining | State::Bootstrapping => Some(ReplicaTransition::Joining),
+            State::Learner => Some(ReplicaTransition::Learner),
+            State::Leaving => Some(ReplicaTransition::Leaving),
+            State::Recovering => Some(ReplicaTransition::Recovering),
+            State::Active | State::Left | State::Unknown => None,
+        }
     }
 
     /// The announced partitions that accept commands without a key, or `None` if the configuration

@@ -5,10 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use beegate::model::{BrokerId, PartitionHealth, PartitionId, PartitionRole};
 use beegate::wire::broker_info::{BrokerInfo, COMMAND_API};
 use beegate::wire::configuration::{
-    AllPartitions, ClusterTopology, HashMod, MemberState, MessageCorrelation, PartitionState,
+    AllPartitions, ClusterTopology, GlobalConfiguration, GossipState, GroupConfiguration,
+    GroupMember, GroupedConfiguration, HashMod, MemberState, MessageCorrelation, PartitionState,
     RequestHandling, RoutingState, State, message_correlation, request_handling,
 };
 use beegate::wire::swim::Address;
+use prost::Message as _;
+
+/// A physical tenant with the same brokers and partitions as the default one.
+pub const TENANT: &str = "billing";
 
 /// The true state. Every member replicates every partition.
 #[derive(Clone, Debug, Default)]
@@ -55,7 +60,25 @@ impl Cluster {
         info.to_property().unwrap()
     }
 
-    pub fn configuration(&self) -> ClusterTopology {
+    /// The configuration of both physical tenants, as a broker sends it.
+    pub fn payload(&self) -> Vec<u8> {
+        let default = self.configuration();
+        let ClusterTopology {
+            version, mut members, routing_state, cluster_id, incarnation, ..
+        } = default.clone();
+        let mut group =
+            GroupConfiguration { version, incarnation, routing_state, ..Default::default() };
+        for (id, member) in &mut members {
+            let partitions = std::mem::take(&mut member.partitions);
+            group.members.insert(id.clone(), GroupMember { partitions, ..Default::default() });
+        }
+        let global = Some(GlobalConfiguration { version: 0, cluster_id, members });
+        let grouped = GroupedConfiguration { global, groups: [(TENANT.to_owned(), group)].into() };
+        GossipState { cluster_topology: Some(default), grouped: grouped.encode_to_vec() }
+            .encode_to_vec()
+    }
+
+    fn configuration(&self) -> ClusterTopology {
         let replicas = self.partition_ids().map(|id| (id.0.into(), PartitionState::default()));
         let member = MemberState {
             state: State::Active.into(),

@@ -1,6 +1,7 @@
 //! Applies random sequences of operators' procedures to a cluster. Once it has settled, a gateway
 //! that saw them all has the topology and routes of a new one. At no time does a leader get a
-//! message that its cluster hashes to another partition.
+//! message that its cluster hashes to another partition, or a second physical tenant differ from
+//! the default one.
 
 mod cluster;
 mod gateway;
@@ -8,13 +9,13 @@ mod gateway;
 use std::ops::Range;
 
 use beegate::model::{Millis, PartitionId};
-use beegate::wire::broker_info::PROPERTY;
+use beegate::wire::broker_info::{PROPERTY, property_of};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 use crate::gossip::world::World;
 use crate::{pinned_seeds, setting};
-use cluster::Cluster;
+use cluster::{Cluster, TENANT};
 use gateway::Gateway;
 
 const SEEDS: u64 = 20;
@@ -81,6 +82,7 @@ impl Run {
 
     fn announce(&mut self, node: usize) {
         let announcement = self.cluster.announcement(node, &self.world.nodes[node].address);
+        self.world.set_property(node, &property_of(TENANT), announcement.clone());
         self.world.set_property(node, PROPERTY, announcement);
     }
 

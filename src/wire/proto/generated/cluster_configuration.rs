@@ -57,6 +57,19 @@ pub struct GroupConfiguration {
     /// How commands are distributed over the group's partitions.
     #[prost(message, optional, tag = "4")]
     pub routing_state: ::core::option::Option<RoutingState>,
+    /// Whether the group is in service.
+    #[prost(message, optional, tag = "7")]
+    pub availability: ::core::option::Option<Availability>,
+}
+/// A group that is taken out of service stays in the configuration.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Availability {
+    /// Increases with each change, independently of the group's version.
+    #[prost(int64, tag = "1")]
+    pub version: i64,
+    /// Brokers write an enum, in which only 0 stands for a group in service.
+    #[prost(bool, tag = "2")]
+    pub is_disabled: bool,
 }
 /// A broker's replicas in one partition group.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -67,6 +80,9 @@ pub struct GroupMember {
     /// Its replicas by partition id.
     #[prost(btree_map = "int32, message", tag = "3")]
     pub partitions: ::prost::alloc::collections::BTreeMap<i32, PartitionState>,
+    /// 1 while it processes commands, and 2 in the recovery mode.
+    #[prost(int32, tag = "4")]
+    pub mode: i32,
 }
 /// The configuration.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -575,6 +591,8 @@ pub enum State {
     Leaving = 3,
     Left = 4,
     Bootstrapping = 5,
+    Recovering = 6,
+    Learner = 7,
 }
 impl State {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -589,6 +607,8 @@ impl State {
             Self::Leaving => "STATE_LEAVING",
             Self::Left => "STATE_LEFT",
             Self::Bootstrapping => "STATE_BOOTSTRAPPING",
+            Self::Recovering => "STATE_RECOVERING",
+            Self::Learner => "STATE_LEARNER",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -600,6 +620,8 @@ impl State {
             "STATE_LEAVING" => Some(Self::Leaving),
             "STATE_LEFT" => Some(Self::Left),
             "STATE_BOOTSTRAPPING" => Some(Self::Bootstrapping),
+            "STATE_RECOVERING" => Some(Self::Recovering),
+            "STATE_LEARNER" => Some(Self::Learner),
             _ => None,
         }
     }

@@ -1,0 +1,66 @@
+//! The grouped configuration of 8.10, written with the numbers of Camunda's `topology.proto`.
+
+use super::*;
+use crate::Groups;
+use beegate_model::ReplicaTransition;
+
+const ACTIVE: u8 = 2;
+const PROCESSING: u8 = 1;
+const RECOVERING: u8 = 2;
+
+fn entry(name: &str, value: &[&[u8]]) -> Vec<u8> {
+    field(3, &[&field(1, &[name.as_bytes()]), &field(2, value)])
+}
+
+/// Broker 0 has partition 1 in `default` and in `billing`. `rest` has more fields of the latter.
+fn configuration(mode: u8, replica_state: u8, rest: &[u8]) -> Arc<Configuration> {
+    let global = field(2, &[&entry("0", &[&[0x18, ACTIVE]])]);
+    let replica = field(3, &[&[0x08, 1], &field(2, &[&[0x08, replica_state]])]);
+    let member = entry("0", &[&replica, &[0x20, mode]]);
+    let (default, billing) = (entry("default", &[&member]), entry("billing", &[&member, rest]));
+    Arc::new(Configuration::read(&field(2, &[&global, &default, &billing])).unwrap().unwrap())
+}
+
+#[test]
+fn a_group_without_brokers_exists_while_its_newest_availability_enables_it() {
+    let (enabled, disabled, removed) = (0, 1, 2);
+    let (mut groups, mut known) = (Groups::default(), configuration(PROCESSING, ACTIVE, &[]));
+    for (version, state, exists) in [
+        (0, enabled, true),
+        (1, disabled, false),
+        // From a broker that lags.
+        (0, enabled, false),
+        (2, enabled, true),
+        (4, removed, false),
+    ] {
+        let availability = field(7, &[&[0x08, version, 0x10, state]]);
+        known = Arc::new(known.merge(&configuration(PROCESSING, ACTIVE, &availability)).unwrap());
+        groups.configure(NOW, &known);
+        for now in [NOW, NOW + Millis(60_000)] {
+            groups.prune(now, true);
+            assert_eq!(groups.iter().count(), usize::from(exists), "version {version}");
+        }
+    }
+}
+
+#[test]
+fn the_configuration_gives_the_transition_of_a_replica() {
+    use PartitionHealth::{Dead, Healthy};
+    use PartitionRole::{Inactive, Leader};
+    use ReplicaTransition::{Joining, Learner, Leaving, Recovering};
+
+    let transition = |mode, replica_state, role, health| {
+        let (roles, health) = (vec![(PartitionId(1), role)], vec![(PartitionId(1), health)]);
+        let mut directory = BrokerDirectory::new();
+        directory.apply(NOW, &added(&BrokerInfo { roles, health, ..three_partitions() })).unwrap();
+        directory.configure(NOW, Some(configuration(mode, replica_state, &[])));
+        view(&directory).brokers[0].replicas[0].transition
+    };
+    assert_eq!(transition(PROCESSING, ACTIVE, Inactive, Healthy), None);
+    assert_eq!(transition(RECOVERING, ACTIVE, Inactive, Healthy), Some(Recovering));
+    assert_eq!(transition(RECOVERING, ACTIVE, Leader, Healthy), None, "it has not stopped yet");
+    assert_eq!(transition(RECOVERING, ACTIVE, Inactive, Dead), None, "it has failed");
+    for (state, expected) in [(1, Joining), (3, Leaving), (6, Recovering), (7, Learner)] {
+        assert_eq!(transition(PROCESSING, state, Inactive, Healthy), Some(expected));
+    }
+}
