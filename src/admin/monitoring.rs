@@ -33,7 +33,7 @@ use beegate_api::operator_port;
 use beegate_api::proxies::Proxies;
 use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
 use beegate_metrics::{Created, Exposition, text};
-use beegate_model::{Millis, event};
+use beegate_model::{ClusterView, Millis, event};
 
 /// Reading the command path visits every actor, so not every change of the view does that.
 const PATH_INTERVAL: Duration = Duration::from_secs(1);
@@ -150,7 +150,7 @@ pub fn serve_with(
     Ok(listening)
 }
 
-/// Follows the command path, even if nobody calls a probe. While it is closed, asks the other
+/// Follows readiness, even if nobody calls a probe. While the command path is closed, asks the other
 /// gateways about theirs, and moves the clients if one of those is open.
 async fn watch_path(monitoring: Weak<Monitoring>, recheck: Arc<Notify>) {
     let mut move_at = None;
@@ -239,15 +239,12 @@ async fn loggers(
 }
 
 impl Monitoring {
-    /// Records the view and the command path, and tells the gateway whether it is cut off. Returns
-    /// whether the path is open.
+    /// Records the view and the command path, and tells the gateway whether it is cut off and
+    /// whether it has joined. Returns whether the path is open.
     fn observe(&self) -> bool {
         let (view, now) = (self.gateway.view(), self.gateway.now());
         let path = CommandPath::of(&self.gateway);
         let is_open = path.is_open;
-        if !is_open {
-            self.recheck.notify_one();
-        }
         let mut health = self.health.lock();
         health.observe(now, &view);
         health.observe_path(now, &view, path);
@@ -258,7 +255,25 @@ impl Monitoring {
                 false => event!(Info, "gateway_reconnected"),
             }
         }
+        let has_joined = health.joined(&self.facts(&view)).status.is_ok();
+        self.gateway.fleet().set_ready(has_joined);
+        if !is_open || !has_joined {
+            self.recheck.notify_one();
+        }
         is_open
+    }
+
+    /// The facts that decide on readiness.
+    fn facts<'a>(&self, view: &'a ClusterView) -> Facts<'a> {
+        Facts {
+            now: self.gateway.now(),
+            phase: self.lifecycle.phase(),
+            view,
+            memory_free: None,
+            authentication_obstacle: self.lifecycle.authentication_obstacle(view),
+            has_job_rules: self.gateway.workers().has_rules(),
+            unreachable: Vec::new(),
+        }
     }
 
     /// The response, or `None` for an unknown path.
@@ -310,18 +325,10 @@ impl Monitoring {
         let view = self.gateway.view();
         let memory_free = process::resident_bytes().zip(process::memory_limit_bytes());
         let memory_free = memory_free.map(|(used, limit)| 1.0 - used as f64 / limit.max(1) as f64);
-        let facts = Facts {
-            now: self.gateway.now(),
-            phase: self.lifecycle.phase(),
-            view: &view,
-            memory_free,
-            authentication_obstacle: self.lifecycle.authentication_obstacle(&view),
-            has_job_rules: self.gateway.workers().has_rules(),
-            unreachable: match view.brokers.is_empty() {
-                true => self.gateway.unreachable_contact_points(),
-                false => Vec::new(),
-            },
-        };
+        let mut facts = Facts { memory_free, ..self.facts(&view) };
+        if view.brokers.is_empty() {
+            facts.unreachable = self.gateway.unreachable_contact_points();
+        }
         let health = self.health.lock();
         Some(match check(&health, &facts) {
             Some((status, body)) => actuator(request, status, body),

@@ -96,7 +96,7 @@ pub struct Announcement {
     pub started: i64,
     /// Incremented with each announcement, so that receivers recognise a new one.
     pub sequence: u32,
-    /// Whether it is shutting down.
+    /// Whether it is shutting down or not ready.
     pub draining: bool,
     /// Its load.
     pub load: Load,

@@ -25,6 +25,8 @@ pub(super) struct FleetState {
     pub(super) view: watch::Sender<Arc<FleetView>>,
     pub(super) listeners: ArcSwapOption<Listeners>,
     pub(super) leaving: AtomicBool,
+    /// Stays true in a gateway without a monitoring port, where nothing judges its readiness.
+    pub(super) ready: AtomicBool,
     /// Whether the actor is idle and must be woken by the next client.
     pub(super) idle: AtomicBool,
     pub(super) announced: AtomicU64,
@@ -38,6 +40,7 @@ impl FleetState {
             view: watch::Sender::new(Arc::new(view)),
             listeners: ArcSwapOption::empty(),
             leaving: AtomicBool::new(false),
+            ready: AtomicBool::new(true),
             idle: AtomicBool::new(false),
             announced: AtomicU64::new(0),
             refused: AtomicU64::new(0),

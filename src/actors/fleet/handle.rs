@@ -104,6 +104,13 @@ impl FleetHandle {
         }
     }
 
+    /// Announces whether this gateway is ready. One that is not shows as draining.
+    pub fn set_ready(&self, is_ready: bool) {
+        if self.board.ready.swap(is_ready, Relaxed) != is_ready {
+            (self.refresh)();
+        }
+    }
+
     /// Announces that this gateway is shutting down.
     pub fn leave(&self) {
         self.board.leaving.store(true, Relaxed);

@@ -219,7 +219,7 @@ impl FleetParts {
             version: beegate_runtime::build_id::get().to_owned(),
             started: (self.started + wall_offset).0,
             sequence: 0,
-            draining: self.board.leaving.load(Relaxed) || *self.shared.cut_off().borrow(),
+            draining: self.board.leaving.load(Relaxed) || !self.board.ready.load(Relaxed),
             load: Load {
                 connections: usage.staying(),
                 streams: total(usage.streams.load(Relaxed)),
