@@ -278,7 +278,28 @@ async fn a_poll_over_rest_gets_no_jobs_of_foreign_tenants() {
     assert_eq!(me["username"], "good");
     assert_eq!(me["tenants"], json!([{"tenantId": "t1", "name": "t1", "description": null}]));
     let body = json!({"processDefinitionId": "p", "tenantId": "<default>"});
-    assert_eq!(fixture.post("/v2/process-instances", &token, &body).await.status, 401);
+    assert_eq!(fixture.post("/v2/process-instances", &token, &body).await.status, 403);
+}
+
+/// After a 401, the Java client fetches a new token and repeats the call.
+#[tokio::test]
+async fn a_refused_tenant_gets_403_unless_8_6_is_imitated() {
+    for (is_exact, status, title) in [(false, 403, "FORBIDDEN"), (true, 401, "UNAUTHORIZED")] {
+        let (fixture, provider) = guarded(|config: &mut Config, provider: &Provider| {
+            identity(config, provider);
+            config.compatibility.exact = is_exact;
+        })
+        .await;
+        let token = signer().token(&claims("good"));
+        provider.grant(&token, &["t1"]);
+        let signal = json!({"signalName": "s", "tenantId": "t2"});
+        for refused in [
+            fixture.post("/v2/signals/broadcast", &token, &signal).await,
+            fixture.get("/v2/documents/d?tenantId=t2", &token).await,
+        ] {
+            assert_eq!((refused.status, &refused.json()["title"]), (status, &json!(title)));
+        }
+    }
 }
 
 #[tokio::test]

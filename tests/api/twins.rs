@@ -96,7 +96,7 @@ async fn compare(authentication: fn(&mut Config)) {
         }
     }
     assert_eq!(succeeded.len(), ROWS.len(), "{succeeded:?}");
-    assert_eq!(Vec::from_iter(statuses), [200, 400, 401, 404, 429, 503]);
+    assert_eq!(Vec::from_iter(statuses), [200, 400, 401, 403, 404, 429, 503]);
 }
 
 fn remove_differences(rpc: &str, grpc: &mut Value, rest: &mut Value) {
@@ -122,7 +122,7 @@ fn check(row: &Row, pair: &Pair, effects: &Effects, context: &str) {
     {
         assert_eq!(logged[field], pair.name, "{context}");
     }
-    if matches!(status, 400 | 401) {
+    if matches!(status, 400 | 401 | 403) {
         return;
     }
     assert_eq!(logged["principal"], "demo", "{context}");

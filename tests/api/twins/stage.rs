@@ -92,14 +92,16 @@ impl Stage {
         }
         let path = format!("/gateway_protocol.Gateway/{}", pair.rpc).parse().expect("a path");
         let mut client = tonic::client::Grpc::new(self.channel.clone());
-        let (frontend, rest) = (self.frontend, self.cluster.fixture.rest);
+        let (frontend, rest, rpc) = (self.frontend, self.cluster.fixture.rest, pair.rpc);
         async move {
             if frontend == Frontend::Rest {
                 let status = request.send(rest).await.status;
                 return if status == 204 { 200 } else { status };
             }
             client.ready().await.expect("connected");
-            soon(client.unary(call, path, Raw)).await.map_or_else(|it| http_status(&it), |_| 200)
+            soon(client.unary(call, path, Raw))
+                .await
+                .map_or_else(|it| http_status(&it, rpc), |_| 200)
         }
     }
 
@@ -137,9 +139,10 @@ impl Stage {
     }
 }
 
-fn http_status(status: &Status) -> u16 {
+fn http_status(status: &Status, rpc: &str) -> u16 {
     match status.code() {
         Code::Unauthenticated => 401,
+        Code::PermissionDenied if rpc != "ActivateJobs" => 403,
         Code::ResourceExhausted if !status.message().starts_with("quota") => 503,
         code => ErrorClass::TABLE.iter().find(|row| row.1 == code).expect("a known code").2,
     }

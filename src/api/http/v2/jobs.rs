@@ -146,7 +146,9 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         (named, caller.default_tenant_authorization())
     } else {
         let with_lease = request.with_lease == Some(true);
-        let tenants = fields.activation("Activate Jobs", caller, named, assigned, with_lease)?;
+        let tenants = fields.activation("Activate Jobs", caller, named, assigned, with_lease);
+        // Camunda's engine also rejects an activation in a foreign tenant with 401.
+        let tenants = tenants.map_err(|error| Problem::from(error).with_401_for_tenant())?;
         (tenants, caller.job_authorization())
     };
     Ok(ActivateJobs {
