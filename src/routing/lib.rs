@@ -12,6 +12,7 @@ pub mod hold;
 pub mod idempotency;
 pub mod management;
 pub mod partition;
+mod process_turns;
 pub mod queue_time;
 pub mod retry;
 pub mod round_robin;

@@ -2,6 +2,7 @@
 
 use super::correlation::correlation_partition;
 use super::creation::Candidates;
+use super::process_turns::ProcessTurns;
 use super::round_robin::RoundRobin;
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, PartitionId, PartitionView, RejectionType, Route};
@@ -23,6 +24,8 @@ pub struct Choice {
 pub struct Router {
     shared: RoundRobin,
     creation: RoundRobin,
+    /// `None` if all processes share `creation`, as in 8.6.
+    processes: Option<ProcessTurns>,
 }
 
 impl Router {
@@ -30,7 +33,12 @@ impl Router {
     #[must_use]
     pub fn starting_at(turn: u64) -> Self {
         let ring = || RoundRobin::starting_at(turn);
-        Self { shared: ring(), creation: ring() }
+        Self { shared: ring(), creation: ring(), processes: None }
+    }
+
+    /// Gives each process its own turns.
+    pub fn spread_each_process(&mut self) {
+        self.processes = Some(ProcessTurns::default());
     }
 
     /// Chooses the partition for a command's first attempt. If several could execute it, those that
@@ -58,18 +66,20 @@ impl Router {
                 }
                 None => strategy(view, FALLBACK).map(only),
             },
-            Route::Creation => self.creation(view, admits),
+            Route::Creation => self.creation(command, view, admits),
         }
     }
 
-    /// The number of picks made with the shared counter and with the creation counter.
+    /// The number of picks made with the shared counter and for creations.
     #[must_use]
     pub fn picks(&self) -> (u64, u64) {
-        (self.shared.picks(), self.creation.picks())
+        let of_processes = self.processes.as_ref().map_or(0, ProcessTurns::picks);
+        (self.shared.picks(), self.creation.picks() + of_processes)
     }
 
     fn creation(
         &self,
+        command: &Command,
         view: &ClusterView,
         admits: impl Fn(PartitionId) -> bool,
     ) -> Result<Choice, GatewayError> {
@@ -77,7 +87,11 @@ impl Router {
             return Err(GatewayError::NoTopology);
         }
         let exhausted = || GatewayError::AllPartitionsFailed { attempts: Vec::new() };
-        let (partition, turn) = self.creation.pick(view, admits).ok_or_else(exhausted)?;
+        let picked = match &self.processes {
+            Some(processes) => processes.pick(command, &self.creation, view, admits),
+            None => self.creation.pick(view, admits),
+        };
+        let (partition, turn) = picked.ok_or_else(exhausted)?;
         Ok(Choice { partition, candidates: Some(Candidates::after(turn, view)) })
     }
 }
@@ -130,14 +144,14 @@ fn check_active(partition: &PartitionView) -> Result<(), GatewayError> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use bytes::Bytes;
     use harness::views::led_by;
 
     use super::*;
     use beegate_model::{BrokerId, CommandKind, Key};
 
-    fn command(route: Route) -> Command {
+    pub(crate) fn command(route: Route) -> Command {
         Command {
             kind: CommandKind::CompleteJob,
             key: Key::NONE,

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use beegate_model::{ClusterView, PartitionId};
 
-/// A counter shared between threads. The gateway has one for instance creation, and one for all
-/// other commands without a fixed partition.
+/// A counter shared between threads. Creations have their own, and all other commands without a
+/// fixed partition share one.
 #[derive(Debug, Default)]
 pub struct RoundRobin {
     begin: u64,

@@ -110,3 +110,19 @@ async fn creation_moves_on_only_when_nothing_was_executed() {
     );
     shutdown.stop(TEST_TIMEOUT).await;
 }
+
+#[tokio::test]
+async fn each_process_has_its_own_turns_unless_8_6_is_imitated() {
+    use beegate_wire::record::{ProcessInstanceCreationRecord as Creation, Record as _};
+
+    for (config, expected) in [(config(), [1, 2, 2, 1]), (exact(), [1, 2, 1, 2])] {
+        let broker = FakeBroker::start(&[1, 2]).await;
+        let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address); 2]));
+        let session = session(&gateway);
+        for (process, partition) in ["order", "invoice"].into_iter().cycle().zip(expected) {
+            let record = Creation { bpmn_process_id: process.into(), ..Creation::default() };
+            let reply = execute(&session, Command { value: record.to_bytes(), ..creation() }).await;
+            assert_eq!(reply.unwrap().partition, PartitionId(partition), "{expected:?}");
+        }
+    }
+}
