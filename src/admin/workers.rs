@@ -138,7 +138,8 @@ pub(super) async fn handle(request: &HttpRequest, gateway: &Gateway) -> Option<H
     let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
     let headers = Headers { user_agent, ..Headers::default() };
     let client = Client::new(0, request.peer_addr(), None);
-    let entry = gateway.request_log().begin(&client, Frontend::Rest, DISCONNECT, headers);
+    let mut entry = gateway.request_log().begin(&client, Frontend::Rest, DISCONNECT, headers);
+    entry.note().name("worker", &name);
     let response = match Query::from_query(request.query_string()) {
         Ok(Query(parameters)) => disconnect(request, gateway, name, parameters).await,
         Err(error) => bad_request(request, &error),

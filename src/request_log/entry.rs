@@ -12,6 +12,8 @@ use beegate_model::{DispatchInfo, Frontend, Key, Millis, PartitionId, Principal}
 
 /// Maximum stored length of a user agent, in bytes.
 const AGENT_MAX: usize = 200;
+/// Maximum stored length of a name, in bytes. Camunda's ids have at most 256 characters.
+const NAME_MAX: usize = 512;
 
 /// An API operation. The set is fixed, so that it can serve as a label and in filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -207,6 +209,8 @@ pub struct Note {
     pub key: Option<Key>,
     /// The named entity that it is about.
     pub about: Option<About>,
+    /// The names of what it changes, by their field in the entry.
+    pub names: Vec<(String, String)>,
     /// The physical tenant, unless it is the default one.
     pub physical_tenant: Option<Arc<str>>,
     /// The first tenant, with multi-tenancy.
@@ -240,6 +244,23 @@ pub struct Note {
 }
 
 impl Note {
+    /// Names something that the call changes. A `field` such as `roleId` is logged as `role_id`.
+    pub fn name(&mut self, field: &str, name: &str) {
+        let mut snake_case = String::new();
+        for letter in field.chars() {
+            if letter.is_ascii_uppercase() {
+                snake_case.push('_');
+            }
+            snake_case.push(letter.to_ascii_lowercase());
+        }
+        let mut stored = name[..name.floor_char_boundary(NAME_MAX)].to_owned();
+        if stored.len() < name.len() {
+            stored.push('…');
+        }
+        self.names.retain(|(other, _)| *other != snake_case);
+        self.names.push((snake_case, stored));
+    }
+
     /// Keeps the first error, which is the most specific.
     pub fn fail(&mut self, message: &dyn std::fmt::Display) {
         if self.blame != Blame::Counted {
@@ -382,5 +403,14 @@ pub(super) mod tests {
             entry.note.key = Some(key);
             assert!(entry.partition().is_none_or(|p| p.0 > 3), "{key}");
         }
+    }
+
+    #[test]
+    fn a_field_has_one_name_of_limited_length() {
+        let mut note = Note::default();
+        note.name("mappingRuleId", "first");
+        note.name("mappingRuleId", &"€".repeat(NAME_MAX));
+        let kept = "€".repeat(NAME_MAX / "€".len());
+        assert_eq!(note.names, [("mapping_rule_id".to_owned(), kept + "…")]);
     }
 }

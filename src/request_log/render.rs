@@ -102,7 +102,7 @@ pub(super) fn event_line(log: &str, fields: &[(&str, String)], json: bool) -> St
 
 impl Entry {
     /// Visits every field that has a value, in order.
-    pub fn for_each_field(&self, mut visit: impl FnMut(&'static str, Value<'_>)) {
+    pub fn for_each_field<'e>(&'e self, mut visit: impl FnMut(&'e str, Value<'_>)) {
         let Self { note, client, .. } = self;
         let micros = |duration: std::time::Duration| {
             Value::Number(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))
@@ -145,6 +145,9 @@ impl Entry {
             } else {
                 visit(name, Value::String(text.as_str()));
             }
+        }
+        for (field, name) in &note.names {
+            visit(field, Value::String(name));
         }
         if let Some(name) = &note.physical_tenant {
             visit("physical_tenant", Value::String(name));

@@ -39,17 +39,18 @@ pub(crate) fn command(
     Ok(Some(Short::new(tenant)))
 }
 
-/// Logs what only a reply has: the new instance, and the name of a definition chosen by its key.
+/// Logs what only a reply has: a new key, and the name of a definition chosen by its key.
 pub(super) fn reply(reply: &Reply) -> Result<(), DecodeError> {
     match reply.value_type {
         ValueType::ProcessInstanceCreation | ValueType::ProcessInstanceResult => {
-            if let Some(mut value) = property(Reader::new(&reply.value), "processInstanceKey")? {
-                let key = Key(value.int()?);
-                note(|note| note.key = Some(key));
-            }
+            log_key(&reply.value, "processInstanceKey")?;
             log_name(ValueType::ProcessInstanceCreation, &reply.value)
         }
         ValueType::DecisionEvaluation => log_name(reply.value_type, &reply.value),
+        ValueType::Authorization => {
+            note(|note| note.key = note.key.or(Some(reply.key)));
+            Ok(())
+        }
         _ => Ok(()),
     }
 }
@@ -88,8 +89,10 @@ fn log_name(value_type: ValueType, record: &Bytes) -> Result<(), DecodeError> {
         ValueType::DecisionEvaluation => about(About::Decision, name("decisionId")?),
         ValueType::Message | ValueType::MessageCorrelation => about(About::Message, name("name")?),
         ValueType::Signal => about(About::Signal, name("signalName")?),
+        ValueType::Authorization => log_key(record, "authorizationKey")?,
+        ValueType::BatchOperationLifecycleManagement => log_key(record, "batchOperationKey")?,
         ValueType::Deployment => {
-            if let Some(mut resources) = property(Reader::new(record), "resources")?
+            if let Some(mut resources) = Reader::new(record).property("resources")?
                 && resources.array()? > 0
             {
                 about(About::Resource, text(resources, "resourceName")?);
@@ -100,20 +103,17 @@ fn log_name(value_type: ValueType, record: &Bytes) -> Result<(), DecodeError> {
     Ok(())
 }
 
-/// A string property of a record; empty if it is absent.
-fn text<'a>(record: Reader<'a>, name: &str) -> Result<&'a str, DecodeError> {
-    property(record, name)?.map_or(Ok(""), |mut value| value.str())
+fn log_key(record: &Bytes, property: &str) -> Result<(), DecodeError> {
+    if let Some(mut value) = Reader::new(record).property(property)? {
+        let key = Key(value.int()?);
+        note(|note| note.key = Some(key));
+    }
+    Ok(())
 }
 
-/// Advances to the value of a property, without decoding the others.
-fn property<'a>(mut record: Reader<'a>, name: &str) -> Result<Option<Reader<'a>>, DecodeError> {
-    for _ in 0..record.map()? {
-        if record.str_bytes()? == name.as_bytes() {
-            return Ok(Some(record));
-        }
-        record.skip()?;
-    }
-    Ok(None)
+/// A string property of a record; empty if it is absent.
+fn text<'a>(record: Reader<'a>, name: &str) -> Result<&'a str, DecodeError> {
+    record.property(name)?.map_or(Ok(""), |mut value| value.str())
 }
 
 #[cfg(test)]
