@@ -28,7 +28,7 @@ pub use base_path::BasePath;
 pub use beegate_model::CamundaVersion;
 pub use claim_path::ClaimPath;
 pub use config::{Config, DEFAULTS};
-pub use convert::{Converted, convert};
+pub use convert::{Converted, convert, convert_with};
 pub use encoding::decode;
 pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
@@ -72,6 +72,8 @@ pub use url::{HttpUrl, UrlError};
 pub use value::duration::parse as parse_duration;
 pub use value::lacks_unit;
 
+#[cfg(test)]
+mod convert_tests;
 #[cfg(test)]
 mod manual_tests;
 #[cfg(test)]

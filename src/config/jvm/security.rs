@@ -12,6 +12,8 @@ pub(crate) struct SecuritySettings {
     pub(crate) of_gateway: Option<Setting>,
     /// `unprotected-api = true`, which cancels the others.
     pub(crate) unprotected: Option<Setting>,
+    /// `unprotected-api` with any other value.
+    pub(crate) protected: Option<Setting>,
 }
 
 impl SecuritySettings {
@@ -23,6 +25,7 @@ impl SecuritySettings {
             "camundasecurityauthenticationunprotectedapi" => {
                 let is_true = matches!(value.as_str(), "true" | "on" | "yes" | "1");
                 self.unprotected = is_true.then(|| setting.clone());
+                self.protected = (!is_true).then(|| setting.clone());
                 self.of_gateway.get_or_insert(setting.clone());
             }
             // Every member needs it to join, so it does not show that a JVM gateway is replaced.
