@@ -197,7 +197,7 @@ const INDEX: &[(&str, &str)] = &[
     ("/sessions/{id}", "DELETE ends this session and closes its connection"),
     ("/workers", "job types and their workers in the whole fleet: ?job_type=, ?scope=local"),
     ("/workers/{name}", "DELETE closes the connections of this worker: ?job_type=, ?scope=local"),
-    ("/job-types", "the pauses and limits of job types"),
+    ("/job-types", "the pauses, limits and circuit breakers of job types"),
     ("/job-types/{type}", "the open jobs of a type, and its state: ?physical_tenant="),
     (
         "/job-types/{type}/…",

@@ -59,14 +59,13 @@ pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], backlog: &Backl
     let is_paused =
         rules.iter().any(|rule| rule.kind() == RuleKind::Pause && rule.scope.tenant.is_none());
     let count = backlog.count(&report.name);
-    let is_failing =
-        !is_paused && report.workers.iter().any(|worker| worker.last_minute.is_failing());
-    JobType {
-        state: if is_failing { State::Failing } else { state_of(&report, &count, is_paused) },
-        rules: rules.into_iter().map(rule_report).collect(),
-        backlog: count,
-        report,
-    }
+    let state = match state_of(&report, &count, is_paused) {
+        State::Paused => State::Paused,
+        _ if report.held_ms().is_some() => State::Held,
+        _ if report.workers.iter().any(|worker| worker.last_minute.is_failing()) => State::Failing,
+        state => state,
+    };
+    JobType { state, rules: rules.into_iter().map(rule_report).collect(), backlog: count, report }
 }
 
 /// Exposes which types have the state `no_worker`, judging by this gateway's own `report`.
@@ -102,6 +101,8 @@ pub(super) fn rule_report(rule: &Rule) -> RuleReport {
         kind: word(serde_json::json!(rule.kind())),
         jobs_per_second: rule.jobs_per_second,
         concurrent: rule.concurrent,
+        after: rule.breaker.map(|breaker| breaker.after),
+        rate: rule.breaker.map(|breaker| breaker.rate),
         expires_at: rule.expires_at.map(iso_time),
         expires_in_ms: rule.expires_at.map(|at| (at - wall()).0.max(0)),
         source: word(serde_json::json!(rule.source)),

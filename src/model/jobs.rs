@@ -1,6 +1,7 @@
-//! Client requests for jobs: polls and streams.
+//! Client requests for jobs, and the settings of their circuit breakers.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::authorization::Authorization;
 
@@ -11,6 +12,21 @@ pub enum Frontend {
     Grpc,
     /// REST.
     Rest,
+}
+
+/// The settings of a job type's circuit breaker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct BreakerSettings {
+    /// It opens when this many different jobs have failed since one was completed.
+    pub after: u32,
+    /// The most jobs per second that come back from the holds of one gateway.
+    pub rate: u32,
+}
+
+impl Default for BreakerSettings {
+    fn default() -> Self {
+        Self { after: 3, rate: 50 }
+    }
 }
 
 /// A poll for jobs.

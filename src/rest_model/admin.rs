@@ -33,6 +33,11 @@ impl JobType {
             && beegate_model::text::similar(&other.report.name.job_type, name).is_some()
     }
 
+    /// Whether a pause or a limit makes jobs wait on purpose.
+    pub fn is_restricted(&self) -> bool {
+        self.rules.iter().any(|rule| rule.kind != "breaker")
+    }
+
     fn has_had_jobs(&self) -> bool {
         let Self { report, backlog, .. } = self;
         report.announced_ms_ago.is_some() || report.jobs.activated > 0 || backlog.open > Some(0)
@@ -44,6 +49,8 @@ impl JobType {
 #[serde(rename_all = "snake_case")]
 pub enum State {
     Paused,
+    /// A circuit breaker is open.
+    Held,
     /// A worker fails its jobs.
     Failing,
     NoWorker,
@@ -88,7 +95,7 @@ impl Count {
     }
 }
 
-/// A pause or a limit.
+/// A pause, a limit or a circuit breaker.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct RuleReport {
     #[serde(flatten)]
@@ -97,6 +104,9 @@ pub struct RuleReport {
     pub kind: String,
     pub jobs_per_second: Option<f64>,
     pub concurrent: Option<u32>,
+    /// The settings of a circuit breaker.
+    pub after: Option<u32>,
+    pub rate: Option<u32>,
     pub expires_at: Option<String>,
     pub expires_in_ms: Option<i64>,
     pub source: String,

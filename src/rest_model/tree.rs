@@ -213,6 +213,7 @@ pub struct JobTypeStatus {
 pub enum Supply {
     Paused,
     NoWorker,
+    Held,
     Limited,
     Busy,
     Ready,

@@ -162,6 +162,8 @@ pub struct JobTypeReport {
     pub asked_ms_ago: Option<i64>,
     /// The time since a worker last completed a job or threw an error for one.
     pub finished_ms_ago: Option<i64>,
+    /// The tenants whose circuit breaker holds jobs, each with for how long it has.
+    pub breaker_open_ms: BTreeMap<String, i64>,
     /// The jobs of the listed workers.
     pub jobs: JobCounts,
     /// The workers, by name.
@@ -204,6 +206,10 @@ impl Report {
                 all.announced_ms_ago = latest(all.announced_ms_ago, one.announced_ms_ago);
                 all.asked_ms_ago = latest(all.asked_ms_ago, one.asked_ms_ago);
                 all.finished_ms_ago = latest(all.finished_ms_ago, one.finished_ms_ago);
+                for (tenant, open_ms) in one.breaker_open_ms {
+                    let longest = all.breaker_open_ms.entry(tenant).or_default();
+                    *longest = open_ms.max(*longest);
+                }
                 all.workers.extend(one.workers);
             }
         }
@@ -219,6 +225,11 @@ impl JobTypeReport {
             Some(age) => age >= POLL_GAP_MS && self.jobs.in_progress == 0,
             None => !self.name.is_user_task(),
         }
+    }
+
+    /// For how long a circuit breaker has been holding jobs, of any tenant.
+    pub fn held_ms(&self) -> Option<i64> {
+        self.breaker_open_ms.values().copied().max()
     }
 
     fn summed(mut self) -> Self {

@@ -77,6 +77,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         jobs_per_second,
         concurrent: None,
+        breaker: None,
         expires_at: None,
         source: Source::Admin,
         gateway: None,

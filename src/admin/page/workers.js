@@ -1,4 +1,4 @@
-// Job types and their workers, and the controls that pause and throttle them.
+// Job types and their workers, and the controls that pause, throttle and protect them.
 
 import { $, buttons, code, free, num, rows, state, text, tone } from './dom.js';
 import { NONE, count, span } from './format.js';
@@ -10,6 +10,7 @@ const VALUES_MAX = 3;
 /** The tone of each state of a job type. */
 const TONES = {
   failing: 'bad',
+  held: 'bad',
   no_worker: 'bad',
   stalled: 'bad',
   paused: 'warn',
@@ -27,9 +28,13 @@ const nameOf = (type) => type.job_type + (type.physical_tenant === 'default' ? '
 const ago = (ms) => (typeof ms === 'number' ? `${span(ms)} ago` : NONE);
 const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
 const effect = (rule) =>
-  ({ limit: `limited to ${rule.jobs_per_second}/s`, concurrency: `limited to ${rule.concurrent} at once` })[
-    rule.kind
-  ] ?? 'paused';
+  ({
+    limit: `limited to ${rule.jobs_per_second}/s`,
+    concurrency: `limited to ${rule.concurrent} at once`,
+    breaker: `protected (after=${rule.after} rate=${rule.rate})`,
+  })[rule.kind] ?? 'paused';
+/** Whether a rule makes jobs wait. A closed circuit breaker does not. */
+const restricts = (rule) => rule.kind !== 'breaker';
 
 /** Shows the outcome of a change to the fleet. */
 async function report(subject, done, response) {
@@ -59,6 +64,7 @@ function pause(type) {
 
 function remove({ kind, job_type: jobType, tenant, physical_tenant }) {
   if (kind === 'pause') send('POST', jobType, 'resume', { tenant, physical_tenant }, 'is resumed');
+  else if (kind === 'breaker') send('POST', jobType, 'unprotect', { tenant, physical_tenant }, 'is not protected');
   else {
     const only = kind === 'limit' ? 'jobs_per_second' : 'concurrent';
     send('DELETE', jobType, 'limit', { tenant, physical_tenant, only }, 'no longer has this limit');
@@ -71,10 +77,11 @@ function disconnect(type, { name }) {
   report(name, 'is disconnected', change('DELETE', path));
 }
 
-function typeState({ rules, state: name }) {
+function typeState({ rules, state: name, breaker_open_ms: open }) {
   const words = rules.map((rule) => effect(rule) + (rule.tenant ? ` for ${rule.tenant}` : ''));
-  if (name !== 'paused') words.push(name.replace('_', ' '));
-  return state(rules.length > 0 && TONES[name] !== 'bad' ? 'warn' : TONES[name], words.join(', '));
+  if (name === 'held') words.push(`held for ${span(Math.max(...Object.values(open)))}`);
+  else if (name !== 'paused') words.push(name.replace('_', ' '));
+  return state(rules.some(restricts) && TONES[name] !== 'bad' ? 'warn' : TONES[name], words.join(', '));
 }
 
 function openJobs({ open, capped, stale, error }) {
@@ -152,7 +159,7 @@ function draw() {
   if (!latest) return;
   const wanted = $('workers-filter').value.trim().toLowerCase();
   const matches = (name) => name.toLowerCase().includes(wanted);
-  const urgency = (type) => Number(TONES[type.state] === 'bad') * 2 + Number(type.rules.length > 0);
+  const urgency = (type) => Number(TONES[type.state] === 'bad') * 2 + Number(type.rules.some(restricts));
   const types = latest.job_types
     .map((type, index) => ({ ...type, unlisted: latest.unlisted[index] }))
     .filter((type) => matches(type.job_type) || type.workers.some((one) => matches(one.name)))
@@ -180,7 +187,7 @@ function draw() {
     workers.map((pair) => workerRow(...pair)),
     'no worker has asked for jobs',
   );
-  rows($('rule-rows'), latest.job_types.flatMap((type) => type.rules).map(ruleRow), 'no job type is paused or limited');
+  rows($('rule-rows'), latest.job_types.flatMap((type) => type.rules).map(ruleRow), 'no job type has a rule');
 }
 
 $('rule-kind').addEventListener('change', () => {
@@ -197,6 +204,7 @@ $('rule-form').addEventListener('submit', (event) => {
     concurrency: { concurrent: Number(value('rule-concurrent')) },
   }[value('rule-kind')];
   if (limit) send('PUT', jobType, 'limit', { ...options, ...limit }, 'is limited');
+  else if (value('rule-kind') === 'breaker') send('POST', jobType, 'protect', options, 'is protected');
   else send('POST', jobType, 'pause', options, 'is paused');
 });
 $('workers-filter').addEventListener('input', draw);

@@ -180,6 +180,12 @@ impl Stage<'_> {
         self.backlog(state, 50);
     }
 
+    fn open_breaker(&mut self) {
+        self.rule(State::Held, "breaker", None);
+        self.facts.job_types[0].report.breaker_open_ms.insert("acme".into(), 5_000);
+        self.worker().last_minute.failed = 30_000;
+    }
+
     fn hold_slots(&mut self, state: State) {
         self.rule(state, "concurrency", Some(2));
         (self.worker().jobs.in_progress, self.worker().longest_held_ms) = (2, 60_000);
@@ -318,6 +324,13 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         stage.log(Level::Warn, Significance::Fault, "fleet_name_taken_twice")
     }),
     ("jobs_failing", "'billing'", |stage| stage.worker().last_minute.incidents = 300),
+    ("breaker_open", "tenant acme", |stage| stage.open_breaker()),
+    // A breaker hides neither the incidents that it cannot prevent, nor a backlog while it is closed.
+    ("jobs_failing", "300 incidents", |stage| {
+        stage.open_breaker();
+        stage.worker().last_minute.incidents = 300;
+    }),
+    ("jobs_stalled", "Waiting jobs: 50", |stage| stage.rule(State::Stalled, "breaker", None)),
     ("incidents_raised", "check: CONDITION", |stage| {
         stage.incidents(3, "CONDITION_ERROR", Millis(0))
     }),

@@ -128,6 +128,7 @@ mod tests {
         "workers.limits",
         "workers.may_wait",
         "workers.paused",
+        "workers.protected",
     ];
 
     /// Whether the key's type (number, duration, size or boolean) already rejects an empty value.

@@ -14,6 +14,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         jobs_per_second,
         concurrent: None,
+        breaker: None,
         expires_at: None,
         source: Source::Admin,
         gateway: None,
@@ -65,6 +66,22 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     assert_eq!(coverage(&["a".to_owned(), "b".to_owned()]), Coverage::SomeTenants);
     let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
     assert!(matches!(admit(&default, &[], 0), Admission::Wait(_)));
+}
+
+#[test]
+fn a_breaker_restricts_no_activation_and_is_no_pause_for_an_older_release() {
+    let mut rules = alone(&[Rule { breaker: Some(Default::default()), ..rule(None, None) }]);
+    assert!(matches!(admit(&rules, &[], 0), Admission::Free));
+    let request = serde_json::json!(rules.update_for("older", Millis(0)));
+    assert_eq!(request["rules"], serde_json::json!([[], []]));
+    let mut response = serde_json::json!(alone(&[]).update_for("own", Millis(0)));
+    response.as_object_mut().unwrap().retain(|name, _| name != "breakers" && name != "evidence");
+    rules.responded("older", serde_json::from_value(response).unwrap(), Millis(0));
+    assert!(!rules.applies("older", RuleKind::Breaker));
+
+    let mut peer = alone(&[]);
+    exchange(("own", &mut rules), ("peer", &mut peer), 0);
+    assert!(rules.applies("peer", RuleKind::Breaker) && peer.breakers().protects("t"));
 }
 
 #[test]

@@ -3,9 +3,11 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use crate::jobs::breaker::admit_or_hold;
 use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::lock::JobLock;
+use crate::shared::Shared;
 use beegate_jobs::job_rules::{Permit, Slots};
 use beegate_limits::response_bytes::Charge;
 use beegate_model::Millis;
@@ -48,6 +50,16 @@ pub(super) fn split_front<T>(items: &mut Vec<T>, count: usize) -> Vec<T> {
 }
 
 impl Activated {
+    /// Removes the jobs that a circuit breaker holds, and returns their number.
+    pub(super) fn hold_retries(&mut self, shared: &Shared, now: Millis) -> usize {
+        let (activated, breakers) = (self.jobs.len(), &shared.job_rules().breakers);
+        // They all have one type.
+        if self.jobs.first().is_some_and(|job| breakers.protects(&job.record.job_type)) {
+            self.jobs.retain_mut(|job| admit_or_hold(job, self.lock, shared, &self.returner, now));
+        }
+        activated - self.jobs.len()
+    }
+
     /// Counts the jobs against the rules that apply to them.
     pub(super) fn charge(&mut self, permit: &mut Permit, now: Millis) {
         self.slots =

@@ -33,7 +33,7 @@ pub(super) fn read(
     let batch = JobBatchRecord::from_bytes(&reply.value)
         .map_err(|e| GatewayError::Internal(format!("unreadable job batch: {e}")))?;
     let jobs = batch.job_keys.into_iter().zip(batch.jobs);
-    let jobs: Vec<_> = jobs.map(|(key, record)| ActivatedJob { key: Key(key), record }).collect();
+    let jobs: Vec<_> = jobs.map(|(key, record)| ActivatedJob::new(Key(key), record)).collect();
     let bytes = reply.value.len() + size_of_val(&jobs[..]);
     let job_bytes = bytes.checked_div(jobs.len());
     let memory = job_bytes.and(reservation).and_then(|it| it.settle(bytes)).map(Arc::new);

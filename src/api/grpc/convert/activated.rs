@@ -69,7 +69,7 @@ pub fn write_element(
 /// [`GatewayError::Internal`] when its documents cannot be written as JSON. Part of the job then
 /// remains in `out`.
 pub fn write(
-    ActivatedJob { key, record: job }: &ActivatedJob,
+    ActivatedJob { key, record: job, .. }: &ActivatedJob,
     compatibility: Compatibility,
     physical_tenant: &str,
     out: &mut Vec<u8>,
@@ -269,7 +269,7 @@ mod tests {
                 job_lease_token: Some("token".to_owned()),
                 physical_tenant_id: "east".to_owned(),
             };
-            let (job, mut out) = (ActivatedJob { key: Key(1), record }, Vec::new());
+            let (job, mut out) = (ActivatedJob::new(Key(1), record), Vec::new());
             write(&job, Compatibility { exact: false }, "east", &mut out).unwrap();
             assert_eq!(out, expected.encode_to_vec());
         }
@@ -283,7 +283,7 @@ mod tests {
         let mut out = Vec::new();
         for json in &documents {
             let record = JobRecord { variables: variables(json).unwrap(), ..Default::default() };
-            let job = ActivatedJob { key: Key(7), record };
+            let job = ActivatedJob::new(Key(7), record);
             let written =
                 write_element(&job, Compatibility { exact: false }, "east", &mut out).unwrap();
             assert_eq!(written, json.len());

@@ -201,7 +201,7 @@ fn response(rpc: &str, reply: &Reply) -> Option<Value> {
             let jobs = batch.job_keys.into_iter().zip(batch.jobs);
             let exact = Compatibility { exact: true };
             let job = |(key, record)| {
-                let job = beegate_actors::gateway::ActivatedJob { key: Key(key), record };
+                let job = beegate_actors::gateway::ActivatedJob::new(Key(key), record);
                 let mut out = Vec::new();
                 super::activated::write(&job, exact, "default", &mut out).unwrap();
                 crate::grpc::proto::ActivatedJob::decode(&*out).unwrap()

@@ -48,10 +48,8 @@ pub(in crate::http) async fn status(
 
 fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String) {
     let JobTypeName { job_type, physical_tenant } = &report.name;
-    let mut rules = rules.iter().filter(|Rule { scope, .. }| {
-        (&scope.job_type, &scope.physical_tenant) == (job_type, physical_tenant)
-            && scope.tenant.as_deref().is_none_or(|only| only == tenant)
-    });
+    let mut rules =
+        rules.iter().filter(|rule| rule.scope.covers(physical_tenant, job_type, tenant));
     if rules.clone().any(|rule| rule.kind() == RuleKind::Pause) {
         let reason = format!(
             "The job type '{job_type}' is paused, so no worker gets its jobs. \
@@ -73,6 +71,14 @@ fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String
             false => format!("No worker is asking beegate for {jobs}. Start one."),
         };
         return (State::NoWorker, reason);
+    }
+    if let Some(open_ms) = report.breaker_open_ms.get(tenant) {
+        let reason = format!(
+            "All {jobs} have failed for {} s, so a circuit breaker holds their retries. \
+             They continue when one is completed.",
+            open_ms / 1_000
+        );
+        return (State::Held, reason);
     }
     let in_progress = report.jobs.in_progress;
     let limit = rules.find_map(|rule| match (rule.jobs_per_second, rule.concurrent) {

@@ -12,6 +12,7 @@ fn restricted(partitions: u16, tenant: Option<&str>, jobs_per_second: Option<f64
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         jobs_per_second,
         concurrent: None,
+        breaker: None,
         expires_at: None,
         source: Source::Admin,
         gateway: None,
@@ -47,6 +48,34 @@ fn the_only_token_passes_at_once_from_an_empty_or_stuck_partition_to_the_next() 
     notify(&mut polls, 3, 14_900);
     assert_eq!(arrive(&mut polls, 1, Wait::For(NEVER), 14_900).1, []);
     assert_eq!(only_request(&advance(&mut polls, 15_000)).1, 3);
+}
+
+/// Answers the only request with all the jobs that it asks for. A breaker holds all but `left`.
+fn respond_held(polls: &mut LongPolls, sent: &[Output], left: usize, now: i64) -> Vec<Output> {
+    let held = requested(&sent[0]) as usize - left;
+    let truncated = polls.jobs_held(only_request(sent).0, held, left, false, Millis(now));
+    respond(polls, sent, PartitionResponse::Jobs { count: left, truncated }, now)
+}
+
+#[test]
+fn a_poll_gets_past_held_jobs_and_ends_with_the_first_other_one() {
+    let mut polls = scheduler(1);
+    let (poll, mut sent) = arrive(&mut polls, 8, Wait::For(NEVER), 0);
+    for now in 0..100 {
+        sent = respond_held(&mut polls, &sent, 0, now);
+    }
+    assert_eq!(respond_held(&mut polls, &sent, 1, 100), [Output::Complete { poll }]);
+}
+
+#[test]
+fn a_poll_ends_in_time_although_held_jobs_keep_coming() {
+    // A poll without a timeout gives its partitions 5 s.
+    for (wait, end) in [(Wait::For(Millis(9_000)), 9_000), (Wait::Never, 5_000)] {
+        let mut polls = scheduler(1);
+        let (poll, sent) = arrive(&mut polls, 8, wait, 0);
+        let sent = respond_held(&mut polls, &sent, 0, end - 1);
+        assert_eq!(respond_held(&mut polls, &sent, 0, end), [Output::Complete { poll }]);
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ export const USER_TASK_TYPE = 'io.camunda.zeebe:userTask';
 
 /** Maximum number of job types in one request. */
 const TYPES_MAX = 200;
-const TONES = { PAUSED: 'warn', LIMITED: 'warn', NO_WORKER: 'bad', BUSY: 'warn', READY: 'good' };
+const TONES = { PAUSED: 'warn', HELD: 'warn', LIMITED: 'warn', NO_WORKER: 'bad', BUSY: 'warn', READY: 'good' };
 
 /** Whether a job is currently activated by a worker. */
 export const isActivated = ({ deadline }) => Boolean(deadline) && new Date(deadline) > new Date();
