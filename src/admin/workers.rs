@@ -69,7 +69,8 @@ fn keep_workers(job_types: &mut [JobType], limit: usize, prefer: &str) -> Vec<Un
     let matches = |name: &str| name.to_lowercase().contains(&prefer);
     let mut ranked = Vec::new();
     for (index, JobType { report, state, .. }) in job_types.iter_mut().enumerate() {
-        let is_fine = !matches!(state, State::Failing | State::NoWorker | State::Stalled);
+        let is_fine =
+            !matches!(state, State::Held | State::Failing | State::NoWorker | State::Stalled);
         for worker in report.workers.drain(..) {
             let is_other = !matches(&report.name.job_type) && !matches(&worker.name);
             ranked.push(((is_other, is_fine), index, worker));

@@ -71,7 +71,14 @@ def rules(page: Page, other: Gateway) -> None:
     shows(page, "rule-rows", "limited to 2.5/s")
     page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
     shows(page, "rule-state", "is limited.")
-    for left, done in (([("limit", 2.5)], "is resumed."), ([], "no longer has this limit.")):
+    page.focus("#rule-kind")
+    page.browser.press("END", "TAB", "ENTER")
+    shows(page, "rule-rows", "protected (after=3 rate=50)")
+    for left, done in (
+        ([("limit", 2.5), ("breaker", None)], "is resumed."),
+        ([("breaker", None)], "no longer has this limit."),
+        ([], "is not protected."),
+    ):
         page.focus("#rule-rows button")
         page.browser.press("ENTER")
         shows(page, "rule-state", done)
