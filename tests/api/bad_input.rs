@@ -5,6 +5,7 @@
 mod broker_gone;
 mod client_gone;
 mod definitions;
+mod leaving;
 mod overload;
 mod replies;
 mod requests;

@@ -1,6 +1,7 @@
 //! Client connections below actix-web: from the accepted socket to the state of its requests.
 
 pub(super) mod accept;
+pub(super) mod cancellation;
 pub(super) mod connection;
 pub(super) mod framing;
 pub(super) mod socket;
