@@ -90,16 +90,18 @@ fn subtract(left: &Value, right: &Value) -> Option<Value> {
     }
 }
 
+/// Camunda has later years than 9999. A sum stops at the last moment, so that "never" plus a
+/// duration is still in the future.
 fn shift(point: &Value, duration: SignedDuration) -> Option<Value> {
     match point {
         // A date counts as midnight, and the time of the sum is dropped.
         Value::Date(date) => {
-            let sum = date.to_datetime(civil::Time::midnight()).checked_add(duration).ok()?;
+            let sum = date.to_datetime(civil::Time::midnight()).saturating_add(duration);
             Some(Value::Date(sum.date()))
         }
-        Value::DateTime(at, None) => Some(Value::DateTime(at.checked_add(duration).ok()?, None)),
+        Value::DateTime(at, None) => Some(Value::DateTime(at.saturating_add(duration), None)),
         Value::DateTime(at, Some(zone)) => {
-            let (at, zone) = zone.after(*at, duration)?;
+            let (at, zone) = zone.after(*at, duration);
             Some(Value::DateTime(at, Some(zone)))
         }
         Value::Time(time, zone) => Some(Value::Time(time.wrapping_add(duration), zone.clone())),
@@ -108,11 +110,13 @@ fn shift(point: &Value, duration: SignedDuration) -> Option<Value> {
 }
 
 fn shift_months(point: &Value, months: i64) -> Option<Value> {
-    let span = Span::new().try_months(months).ok()?;
+    // From the first year to the last, which is the most that a span can hold.
+    const MONTHS_MAX: i64 = 2 * 9999 * 12;
+    let span = Span::new().try_months(months.clamp(-MONTHS_MAX, MONTHS_MAX)).ok()?;
     match point {
-        Value::Date(date) => Some(Value::Date(date.checked_add(span).ok()?)),
+        Value::Date(date) => Some(Value::Date(date.saturating_add(span))),
         Value::DateTime(at, zone) => {
-            let at = at.checked_add(span).ok()?;
+            let at = at.saturating_add(span);
             let Some(zone) = zone else { return Some(Value::DateTime(at, None)) };
             let (at, zone) = zone.at(at)?;
             Some(Value::DateTime(at, Some(zone)))

@@ -113,20 +113,16 @@ impl Zone {
     /// The same instant in the zone called `name`.
     pub(crate) fn moved(&self, at: civil::DateTime, name: &str) -> Option<(civil::DateTime, Zone)> {
         let of_region = || Some(Zone { region: Some(region(name)?), ..Zone::UTC });
-        self.convert(at, Zone::of_offset(name).or_else(of_region)?)
+        Some(self.convert(at, Zone::of_offset(name).or_else(of_region)?))
     }
 
-    /// The same instant in another zone.
-    pub(crate) fn convert(
-        &self,
-        at: civil::DateTime,
-        mut to: Zone,
-    ) -> Option<(civil::DateTime, Zone)> {
+    /// The same instant in another zone, or the last moment of 9999 if it is later there.
+    pub(crate) fn convert(&self, at: civil::DateTime, mut to: Zone) -> (civil::DateTime, Zone) {
         if let Some(region) = &to.region {
             // Timestamps end on 9999-12-30, and no region changes its offset on the day after.
             to.offset = region.to_offset(self.offset.to_timestamp(at).unwrap_or(Timestamp::MAX));
         }
-        Some((at.checked_add(to.offset.duration_since(self.offset)).ok()?, to))
+        (at.saturating_add(to.offset.duration_since(self.offset)), to)
     }
 
     /// The local date and time `duration` after `at`.
@@ -134,8 +130,11 @@ impl Zone {
         &self,
         at: civil::DateTime,
         duration: SignedDuration,
-    ) -> Option<(civil::DateTime, Zone)> {
-        self.convert(at.checked_add(duration).ok()?, self.clone())
+    ) -> (civil::DateTime, Zone) {
+        let sum = at.saturating_add(duration);
+        let (local, zone) = self.convert(sum, self.clone());
+        // The end of summer time must not move the last moment back.
+        (if sum == civil::DateTime::MAX { sum } else { local }, zone)
     }
 
     /// Resolves this zone for another local date and time.

@@ -137,7 +137,10 @@ impl Cycle {
     #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
         let start_zone = self.zone.clone().unwrap_or(Zone::UTC);
-        let (mut at, mut zone) = Zone::UTC.convert(UtcTime::from_millis(last)?.0, start_zone)?;
+        let (mut at, mut zone) = Zone::UTC.convert(UtcTime::from_millis(last)?.0, start_zone);
+        if at == jiff::civil::DateTime::MAX {
+            return None;
+        }
         let months = Span::new().try_months(self.interval.months).ok()?;
         let days = Span::new().try_days(self.days).ok()?;
         let time = self.interval.exact.checked_sub(SignedDuration::from_hours(self.days * 24))?;
