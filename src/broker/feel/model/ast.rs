@@ -1,5 +1,6 @@
 //! The syntax tree.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::types::Type;
@@ -75,6 +76,29 @@ pub(crate) struct Lambda {
     /// The types of the parameters that declare one.
     pub types: Vec<Option<Type>>,
     pub body: Expr,
+    /// The names that the body may look up outside the function.
+    pub outer_names: BTreeSet<Arc<str>>,
+}
+
+impl Lambda {
+    pub fn new(parameters: Vec<String>, types: Vec<Option<Type>>, body: Expr) -> Lambda {
+        let own = BTreeSet::from_iter(&parameters);
+        let mut outer_names = BTreeSet::new();
+        let mut pending = vec![&body];
+        while let Some(expr) = pending.pop() {
+            pending.extend(expr.children());
+            let name = match expr {
+                Expr::Name(name) if !own.contains(name) => name,
+                // A call passes over a parameter that is no matching function.
+                Expr::Call(call) => &call.name,
+                // These can read the value under test without naming it.
+                Expr::Compare(..) | Expr::Range(_) | Expr::And(_) | Expr::Or(_) => "?",
+                _ => continue,
+            };
+            outer_names.insert(Arc::from(name));
+        }
+        Lambda { parameters, types, body, outer_names }
+    }
 }
 
 /// A name bound to each item of a list in turn.

@@ -170,7 +170,7 @@ impl Parser<'_> {
             return Err(FeelError::Unsupported { what: "an external function".to_owned() });
         }
         let body = self.expression()?;
-        Ok(Expr::Function(Arc::new(Lambda { parameters, types, body })))
+        Ok(Expr::Function(Arc::new(Lambda::new(parameters, types, body))))
     }
 
     fn parenthesis(&mut self) -> Result<Expr, FeelError> {
