@@ -9,7 +9,7 @@ use std::path::Path;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
-use super::{columns, like, phrases, records, tables, values};
+use super::{columns, like, phrases, records, tables, value_index, values};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
@@ -87,6 +87,7 @@ fn create(database: &Connection) -> rusqlite::Result<()> {
         database.execute_batch(&schema)?;
     }
     database.execute_batch(values::SCHEMA)?;
+    database.execute_batch(&value_index::schema())?;
     database.execute_batch(EXTRA)
 }
 

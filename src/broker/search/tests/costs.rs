@@ -302,3 +302,29 @@ async fn the_open_jobs_of_a_type_are_found_without_reading_the_others() {
     let many = cost(&filled(40).await, "jobs/search", &body).await;
     assert!(many <= few + 1, "{few} and {many}");
 }
+
+#[tokio::test]
+async fn a_value_is_found_without_reading_other_instances() {
+    let value = "\"o-1\"";
+    let order = |value: Json| json!([{"name": "order", "value": value}]);
+    let searches = [
+        ("variables", json!({"value": value})),
+        ("variables", json!({"name": "order", "value": {"$in": [value, "7"]}})),
+        ("process-instances", json!({"variables": order(json!({"$eq": value, "$in": []}))})),
+        (
+            "process-instances",
+            json!({"processDefinitionId": "order", "variables": order(json!(value))}),
+        ),
+        ("user-tasks", json!({"processInstanceVariables": order(json!(value))})),
+        ("user-tasks", json!({"localVariables": order(json!(value))})),
+    ];
+    let (mut small, mut large) = (filled(3).await, filled(9).await);
+    for tenants in [None, Some(vec![DEFAULT_TENANT.to_owned()])] {
+        (small.tenants, large.tenants) = (tenants.clone(), tenants);
+        for (table, filter) in &searches {
+            let (path, body) = (format!("{table}/search"), json!({"filter": filter}));
+            let (few, many) = (cost(&small, &path, &body).await, cost(&large, &path, &body).await);
+            assert!(many <= few + 1, "{path} {body}: {few} and {many}");
+        }
+    }
+}

@@ -63,6 +63,28 @@ fn an_integer_also_finds_its_form_with_a_fraction() {
     }
 }
 
+#[test]
+fn values_from_before_their_index_are_found_and_told_apart() {
+    let database = Connection::open_in_memory().unwrap();
+    prepare(&database).unwrap().unwrap();
+    let drop_index = "DROP INDEX \"variables by value\"";
+    database.execute(drop_index, []).unwrap();
+    // Each pair has the same entry in the index.
+    let long = |end| format!("\"{}{end}\"", "é'\\n".repeat(30));
+    let values = [long("a"), long("b"), "1".to_owned(), "100".to_owned()];
+    for value in &values {
+        database.execute("INSERT INTO variables (value) VALUES (?)", [value]).unwrap();
+    }
+    prepare(&database).unwrap().unwrap();
+    for value in values {
+        let filter = serde_json::Map::from_iter([("value".to_owned(), json!(value))]);
+        let condition = filter::condition(&tables::VARIABLES, &filter).unwrap();
+        let items = paging::items(&database, &tables::VARIABLES, condition).unwrap();
+        assert_eq!(Json::from_iter(items.iter().map(|item| item["value"].clone())), json!([value]));
+    }
+    database.execute(drop_index, []).expect("opening the database has added the index");
+}
+
 #[tokio::test]
 async fn a_job_keeps_its_retry_flag_and_its_instance_loses_it_with_the_recovery() {
     let mut fixture = Fixture::new(10);
