@@ -1,16 +1,17 @@
 //! Generates the JSON Schema of `config.toml` from `defaults.toml`, and fails when it is outdated.
 //! `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
 //!
-//! The schema has the keys and their types. Only `beegate check` knows which values are valid.
+//! The schema has the keys, their types and fixed sets of values. `beegate check` knows the rest.
 
 use std::collections::HashMap;
 use std::path::Path;
 
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use crate::sources::key_aliases::KEY_ALIASES;
 use crate::value::{duration, size};
-use crate::{CertificateSource, DEFAULTS, TenantRule, User};
+use crate::{CertificateSource, Config, DEFAULTS, TenantRule, User};
 
 /// The comment above each section and key, by its path.
 fn comments() -> HashMap<String, String> {
@@ -48,6 +49,28 @@ fn types(default: &Value) -> Value {
     }
 }
 
+/// The variants and aliases that serde lists when it refuses one in this input.
+fn variants<T: DeserializeOwned>(input: Value) -> Option<Vec<String>> {
+    let error = serde_json::from_value::<T>(input).err()?.to_string();
+    let (_, expected) = error.strip_prefix("unknown variant")?.split_once("expected")?;
+    Some(expected.split('`').skip(1).step_by(2).map(str::to_owned).collect())
+}
+
+/// The values of a key that has a fixed set.
+fn choices(path: &str) -> Option<Vec<String>> {
+    // These two are read as text, in any case.
+    let names: &[&str] = match path {
+        "log.level" => &["off", "fatal", "error", "warn", "info", "debug", "trace"],
+        "cluster.compression" => &["none", "gzip", "snappy"],
+        _ => {
+            let only_this_key =
+                path.rsplit('.').fold(json!("?"), |inner, name| json!({ name: inner }));
+            return variants::<Config>(only_this_key);
+        }
+    };
+    Some(names.iter().flat_map(|name| [name.to_lowercase(), name.to_uppercase()]).collect())
+}
+
 /// The schema of a list's items. Lists of tables are empty by default, so a sample gives their keys.
 fn items(path: &str) -> Value {
     let sample = match path {
@@ -66,6 +89,9 @@ fn items(path: &str) -> Value {
     for (name, value) in sample.as_object().expect("a table") {
         let kind = if value.is_array() { "array" } else { "string" };
         properties.insert(name.clone(), json!({ "type": kind }));
+    }
+    if let Some(source) = properties.get_mut("certificate_source") {
+        source["enum"] = json!(variants::<CertificateSource>(json!("?")).expect("an enum"));
     }
     closed_table(properties)
 }
@@ -88,6 +114,9 @@ fn section(
         };
         if default.is_array() {
             schema["items"] = items(&path);
+        }
+        if let Some(choices) = choices(&path) {
+            schema["enum"] = json!(choices);
         }
         if !comments[&path].is_empty() {
             schema["description"] = json!(comments[&path]);

@@ -19,6 +19,8 @@ VALID = [
     "grpc.max_message_size = 4194304",
     "cluster.request_timeout = 15000",
     'cluster.initial_contact_points = "zeebe-0:26502"',
+    'authentication.mode = "OIDC"',
+    'log.level = "DEBUG"',
     "tracing.sampling = 1",
     "fleet.admit_unauthenticated = true",
 ]
@@ -29,6 +31,8 @@ INVALID = [
     ("[grpc.tls]\nenable = true", "'enable' was unexpected"),
     ('[[authentication.users]]\npassword = "demo"', "'password' was unexpected"),
     ('[grpc]\nport = "26500"', "integer"),
+    ('[authentication]\nmode = "oicd"', "is not one of"),
+    ('[broker]\ncamunda_version = "8.8.0"', "is not one of"),
 ]
 
 
@@ -42,6 +46,8 @@ def shipped() -> Iterator[tuple[str, str]]:
         yield manifest.name, textwrap.dedent(indented)
     for page in sorted(ROOT.glob("docs/**/*.md")):
         for block in re.findall(r"(?s)```toml\n(.*?)```", page.read_text()):
+            if "[tool." in block:  # pyproject.toml
+                continue
             if re.search(r"(?m)^\s*\[", block):  # Without a section, it is a part of another example.
                 yield f"an example in {page.relative_to(ROOT)}", block
 
