@@ -76,4 +76,13 @@ mod tests {
         assert!((0..100).all(|key| owner(&fleet, key).as_deref() == Some("b")));
         assert_eq!(owner(&view(&[]), 1), None);
     }
+
+    /// Gateways of different releases must agree during an upgrade. The order is from Python's
+    /// hashlib: descending SHA-256 of the id's length (8 bytes, little-endian), the id and the key.
+    #[test]
+    fn the_order_of_owners_never_changes() {
+        let view = view(&["a", "b", "c", "d", "e", "f"]);
+        let order = owners(&view, b"order-1");
+        assert_eq!(String::from_iter(order.iter().map(|it| &*it.gossip_id.0)), "bacefd");
+    }
 }

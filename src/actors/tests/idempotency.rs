@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use super::broker::{FakeBroker, Member, info, messenger, view};
 use super::fixture::{announce, join};
 use super::*;
+use crate::idempotency::Peers;
 use beegate_model::ErrorCode;
 use beegate_net::RequestError;
 use beegate_wire::broker_info::property_of;
@@ -241,6 +242,14 @@ async fn gateways_of_a_fleet_create_once_together() {
     let (one, one_stop) = joined("one", &contact).await;
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
+
+    // A healthy gateway gets a whole second for a lookup. With the 100 ms of a suspect, a short
+    // pause there would make its keys look new, and create them again.
+    let peers =
+        Peers::new(one.shared().clone(), messenger(broker.address.clone()), one.fleet().clone());
+    eventually("authenticated", || !peers.others().is_empty()).await;
+    let (_, timeout) = peers.others().remove(0);
+    assert_eq!(timeout, Duration::from_secs(1));
 
     // Through both gateways concurrently, then again.
     let (through_one, through_two) = tokio::join!(responses(&one, KEYS), responses(&two, KEYS));
