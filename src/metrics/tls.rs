@@ -72,6 +72,11 @@ impl fmt::Debug for Surface {
 }
 
 impl Surface {
+    /// The port's name, such as `grpc`.
+    pub fn name(&self) -> &'static str {
+        self.name
+    }
+
     /// Records a failed handshake; `cause` is for the log.
     pub fn refused(&self, refusal: Refusal, peer: Option<SocketAddr>, cause: &str) {
         let index = Refusal::ALL.iter().position(|one| *one == refusal);

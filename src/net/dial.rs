@@ -121,7 +121,7 @@ impl Endpoint {
             match TcpStream::connect(candidate).await {
                 Ok(tcp) => {
                     sockets::tune(&tcp);
-                    let stream = Stream::open(tcp, self.tls(), address)
+                    let stream = Stream::open(tcp, self.tls(), address, candidate.ip())
                         .await
                         .map_err(|source| DialError::Tls { address: address.clone(), source })?;
                     return self.initiate(stream, address).await.inspect(|_| attempt.succeed());

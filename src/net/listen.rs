@@ -29,6 +29,7 @@ use super::transport::Transport;
 use beegate_model::event;
 use beegate_runtime::clock::instant;
 use beegate_runtime::random::select;
+use beegate_tls::{Peer, Refused, explain, refused};
 use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameError, Handshake, HandshakeError, Status};
 use beegate_wire::heartbeat::Role;
@@ -164,7 +165,7 @@ async fn serve_peer(
     options: ServeOptions,
     draining: Arc<AtomicBool>,
 ) {
-    let securing = Stream::accept(stream, endpoint.tls());
+    let securing = Stream::accept(stream, endpoint.tls(), peer.ip());
     let ended = match tokio::time::timeout(options.handshake_timeout, securing).await {
         Ok(Ok(stream)) => serve_stream(stream, &endpoint, &handlers, options, &draining).await,
         Ok(Err(error)) => Err(ServeError::Tls(error)),
@@ -174,6 +175,12 @@ async fn serve_peer(
         Ok(()) => event!(Debug, "connection_closed", peer),
         Err(ServeError::Connection(error @ ConnectionError::Compression(_))) => {
             endpoint.warn_incompatible(&format_args!("{peer}: {error}"));
+        }
+        Err(ServeError::Tls(error))
+            if refused(&error) == Some(Refused::Alert)
+                && let Some(cause) = explain(&error, Peer::Member) =>
+        {
+            endpoint.warn_incompatible(&format_args!("{peer}: {cause}"));
         }
         Err(error) => event!(Debug, "connection_ended", peer, reason = quoted(error)),
     }

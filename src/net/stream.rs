@@ -2,6 +2,7 @@
 //! (cluster-protocol §1.8).
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -11,7 +12,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::sockets::TcpStream;
 use super::transport::Transport;
-use beegate_tls::ClusterTls;
+use beegate_tls::{ClusterTls, Peer, explain};
 use beegate_wire::address::Address;
 
 /// The server name used for hosts that are not valid TLS names. It is never verified.
@@ -27,7 +28,7 @@ pub enum Stream {
 }
 
 impl Stream {
-    /// Wraps an outbound connection to `address`.
+    /// Wraps an outbound connection to `address`, which is at `host`.
     ///
     /// # Errors
     /// The TLS handshake or the socket fails.
@@ -35,22 +36,31 @@ impl Stream {
         tcp: TcpStream,
         tls: Option<&ClusterTls>,
         address: &Address,
+        host: IpAddr,
     ) -> io::Result<Self> {
         let Some(tls) = tls else { return Ok(Self::Plain(tcp)) };
         let name = ServerName::try_from(address.host.to_string())
             .or_else(|_| ServerName::try_from(ANY_NAME))
             .map_err(io::Error::other)?;
-        let stream = TlsConnector::from(tls.client_config()).connect(name, tcp).await?;
+        let stream = TlsConnector::from(tls.client_config()).connect(name, tcp).await;
+        let stream = stream
+            .map_err(|error| explain(&error, Peer::Member).map_or(error, io::Error::other))?;
+        tls.connected(address.to_string(), host, stream.get_ref().1);
         Ok(Self::Secure(Box::new(stream.into())))
     }
 
-    /// Wraps an accepted connection.
+    /// Wraps a connection accepted from `host`.
     ///
     /// # Errors
     /// The TLS handshake or the socket fails.
-    pub(super) async fn accept(tcp: TcpStream, tls: Option<&ClusterTls>) -> io::Result<Self> {
+    pub(super) async fn accept(
+        tcp: TcpStream,
+        tls: Option<&ClusterTls>,
+        host: IpAddr,
+    ) -> io::Result<Self> {
         let Some(tls) = tls else { return Ok(Self::Plain(tcp)) };
-        let stream = TlsAcceptor::from(tls.server_config()).accept(tcp).await?;
+        let config = tls.server_config(host).map_err(io::Error::other)?;
+        let stream = TlsAcceptor::from(config).accept(tcp).await?;
         Ok(Self::Secure(Box::new(stream.into())))
     }
 }

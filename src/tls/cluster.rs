@@ -1,39 +1,34 @@
 //! TLS between cluster members, compatible with JVM members (cluster-protocol §1.8).
 //!
-//! A peer is trusted if its certificate is in our own chain file, or was issued by one that is. Its
-//! name is not checked, because members are addressed by what they advertise.
+//! A peer is trusted if its certificate is in our own chain file, or was issued by an authority
+//! there. Its name is not checked, because members are addressed by what they advertise.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::{NoServerSessionStorage, ParsedCertificate};
+use parking_lot::Mutex;
+use rustls::client::Resumption;
+use rustls::pki_types::UnixTime;
+use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
 use rustls::version::TLS13;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, ServerConfig,
-    SignatureScheme,
-};
+use rustls::{ClientConfig, ClientConnection, Error, ServerConfig};
 
+use super::client::ServerVerifier;
 use super::crypto::provider;
-use super::material::{self, Material, Part, Problem};
-use super::server::CertResolver;
+use super::material::{Material, Part};
+use super::pem::Role;
+use super::renewal::{Renewal, Version};
+use super::trust::Trust;
 use super::watch::{Contents, Files, Loaded, Reloading, TlsError};
 use beegate_config as config;
 
 /// The TLS settings of a member. Cheap to clone; clones share the loaded certificates.
 #[derive(Clone, Debug)]
 pub struct ClusterTls {
-    reloading: Arc<Reloading<Current>>,
+    reloading: Arc<Reloading<Arc<Version>>>,
+    renewal: Arc<Mutex<Renewal>>,
     client: Arc<ClientConfig>,
-    server: Arc<ServerConfig>,
-}
-
-/// The certificates in effect.
-#[derive(Debug)]
-struct Current {
-    material: Material,
-    trusted: RootCertStore,
 }
 
 impl ClusterTls {
@@ -46,20 +41,20 @@ impl ClusterTls {
             return Ok(None);
         }
         let table = "cluster.tls";
-        let files = Files {
-            table,
-            chain: tls.certificate_chain_file.clone(),
-            key: tls.private_key_file.clone(),
-            authorities: None,
-            lists: None,
+        let files = Files::pair(table, &tls.certificate_chain_file, &tls.private_key_file);
+        let renewal = Arc::new(Mutex::new(Renewal::default()));
+        let renewed = Arc::clone(&renewal);
+        let build = move |contents: &Contents, now| {
+            let chain = &contents[&Part::Chain];
+            let material = Material::new(chain, &contents[&Part::Key], now)?;
+            let trust = Trust::read(chain, Role::Server).map_err(|e| (Part::Chain, e))?;
+            let version = Arc::new(Version { material, trust });
+            renewed.lock().add(Arc::clone(&version), now);
+            Ok(version)
         };
-        let reloading = Reloading::start(files, tls.reload_interval, Current::new)?;
-        let setup = |cause| TlsError::Setup { table, cause };
-        Ok(Some(Self {
-            client: Arc::new(client(&reloading).map_err(setup)?),
-            server: Arc::new(server(&reloading).map_err(setup)?),
-            reloading,
-        }))
+        let reloading = Reloading::start(files, tls.reload_interval, build)?;
+        let client = client(&renewal).map_err(|cause| TlsError::Setup { table, cause })?;
+        Ok(Some(Self { reloading, renewal, client: Arc::new(client) }))
     }
 
     /// The settings for outgoing connections. They reflect reloads.
@@ -68,17 +63,35 @@ impl ClusterTls {
         Arc::clone(&self.client)
     }
 
-    /// The settings for incoming connections. They reflect reloads.
-    #[must_use]
-    pub fn server_config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.server)
+    /// Learns from a finished handshake which certificate the member at `address` accepts.
+    pub fn connected(&self, address: String, host: IpAddr, connection: &ClientConnection) {
+        if let Some(chain) = connection.peer_certificates() {
+            self.renewal.lock().met(address, host.to_canonical(), chain, UnixTime::now());
+        }
     }
 
-    /// When the current certificate is valid, in seconds since the epoch.
+    /// The settings for a connection from `host`.
+    ///
+    /// # Errors
+    /// rustls rejects them, which does not depend on the files.
+    pub fn server_config(&self, host: IpAddr) -> Result<Arc<ServerConfig>, Error> {
+        let resolver =
+            CertResolver { renewal: Arc::clone(&self.renewal), host: host.to_canonical() };
+        let mut config = ServerConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])?
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(resolver));
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        Ok(Arc::new(config))
+    }
+
+    /// When the certificate that most members get is valid, in seconds since the epoch.
     #[must_use]
     pub fn validity(&self) -> std::ops::Range<i64> {
-        let current = self.reloading.current();
-        current.material.not_before..current.material.not_after
+        let (newest, renewal) = (self.reloading.current(), self.renewal.lock());
+        let material = &renewal.version_for(None, UnixTime::now()).unwrap_or(&newest).material;
+        material.not_before..material.not_after
     }
 
     /// Checks the files for changes immediately.
@@ -87,25 +100,17 @@ impl ClusterTls {
     }
 }
 
-impl Current {
-    fn new(contents: &Contents, now: UnixTime) -> Result<Self, (Part, Problem)> {
-        let material = Material::new(&contents.chain, &contents.key, now)?;
-        let trusted = material::anchors(&material.certified.cert).map_err(|e| (Part::Chain, e))?;
-        Ok(Self { material, trusted })
+impl Loaded for Arc<Version> {
+    fn material(&self) -> Option<&Material> {
+        Some(&self.material)
     }
 }
 
-impl Loaded for Current {
-    fn material(&self) -> &Material {
-        &self.material
-    }
-}
-
-fn client(current: &Arc<Reloading<Current>>) -> Result<ClientConfig, Error> {
+fn client(renewal: &Arc<Mutex<Renewal>>) -> Result<ClientConfig, Error> {
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(PeerVerifier(Arc::clone(current))))
+        .with_custom_certificate_verifier(Arc::new(ServerVerifier::Members(Arc::clone(renewal))))
         .with_no_client_auth();
     // Every connection is verified against the current certificates. Names are not checked.
     config.resumption = Resumption::disabled();
@@ -113,64 +118,15 @@ fn client(current: &Arc<Reloading<Current>>) -> Result<ClientConfig, Error> {
     Ok(config)
 }
 
-fn server(current: &Arc<Reloading<Current>>) -> Result<ServerConfig, Error> {
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])?
-        .with_no_client_auth()
-        .with_cert_resolver(Arc::new(CertResolver(Arc::clone(current))));
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    Ok(config)
+/// Presents the certificate that the members on a host accept.
+#[derive(Debug)]
+struct CertResolver {
+    renewal: Arc<Mutex<Renewal>>,
+    host: IpAddr,
 }
 
-/// Verifies peers against the current chain file.
-#[derive(Debug)]
-struct PeerVerifier(Arc<Reloading<Current>>);
-
-impl ServerCertVerifier for PeerVerifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let current = self.0.current();
-        if current.material.certified.cert.contains(end_entity) {
-            return Ok(ServerCertVerified::assertion());
-        }
-        verify_server_cert_signed_by_trust_anchor(
-            &ParsedCertificate::try_from(end_entity)?,
-            &current.trusted,
-            intermediates,
-            now,
-            provider().signature_verification_algorithms.all,
-        )?;
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        // TLS 1.2 is not offered.
-        Err(Error::InvalidCertificate(CertificateError::BadSignature))
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &provider().signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        provider().signature_verification_algorithms.supported_schemes()
+impl ResolvesServerCert for CertResolver {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.renewal.lock().certificate_for(self.host, UnixTime::now()).map(Arc::new)
     }
 }

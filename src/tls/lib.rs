@@ -6,18 +6,25 @@
 //! between members, and [`HttpClient`] requests to servers outside the cluster. [`principal()`] names a
 //! client by its certificate. `api`, `net` and `broker` wrap their sockets with these.
 //!
+//! `trust` says what a file of authorities means. `callers` applies it to clients, `client` to
+//! servers and `renewal` to members. [`explain()`] words a refusal.
+//!
 //! Invariants: beegate does not start with a certificate that is invalid or does not match its key.
 //! Files that become unusable later leave the previous certificate in effect. A reload never
 //! affects open connections. Private keys are never logged.
 
+mod callers;
+mod client;
 mod cluster;
 mod crypto;
+mod explain;
 mod http_client;
 mod material;
 mod pem;
 mod principal;
 mod proxy;
 mod refused;
+mod renewal;
 mod server;
 mod tcp;
 mod trust;
@@ -26,7 +33,9 @@ mod watch;
 #[cfg(test)]
 mod tests;
 
+pub use client::client;
 pub use cluster::ClusterTls;
+pub use explain::{Peer, explain, fix_in};
 pub use http_client::HttpClient;
 pub use material::Problem;
 pub use pem::{PemError, certificates, private_key};
@@ -35,10 +44,9 @@ pub use proxy::{Egress, connect};
 pub use refused::{Refused, refused};
 pub use server::{HANDSHAKE_TIMEOUT, ServerTls};
 pub use tcp::{TcpConnector, tcp_connector};
-pub use trust::client;
 pub use watch::TlsError;
 
-use beegate_config::Config;
+use beegate_config::{AuthenticationMode, Config};
 
 /// Validates all configured files as a start would, without keeping them.
 ///
@@ -50,8 +58,20 @@ pub fn check(config: &Config) -> Result<(), Vec<TlsError>> {
         errors.extend(ServerTls::load(table, tls).err());
     }
     errors.extend(ClusterTls::load(&config.cluster.tls).err());
-    if !config.rest.reads_from.is_empty() {
-        errors.extend(client("rest.reads_ca_file", &config.rest.reads_ca_file).err());
+    let Config { rest, authentication, tracing, workers, .. } = config;
+    let has_api = !rest.reads_from.is_empty();
+    let has_embedded_api = config.embedded_broker() && !config.compatibility.exact;
+    let has_provider =
+        matches!(authentication.mode, AuthenticationMode::Oidc | AuthenticationMode::Identity);
+    let fetches_token = has_api && !workers.backlog.client_id.is_empty();
+    for (key, file, is_read) in [
+        ("rest.reads_ca_file", &rest.reads_ca_file, has_api || has_embedded_api),
+        ("authentication.ca_file", &authentication.ca_file, has_provider || fetches_token),
+        ("tracing.otlp_ca_file", &tracing.otlp_ca_file, tracing.uses_tls()),
+    ] {
+        if is_read && !file.is_empty() {
+            errors.extend(client(key, file).err());
+        }
     }
     if errors.is_empty() { Ok(()) } else { Err(errors) }
 }

@@ -4,6 +4,7 @@
 //! coarse, and mounted secrets are swapped by symlink. Files that do not match may be in the middle
 //! of a replacement, so a problem is logged, once, only if the next check still finds it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::Read as _;
@@ -14,11 +15,11 @@ use arc_swap::{ArcSwap, Guard};
 use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
 
-use super::material::{Material, Part, Problem, date};
+use super::material::{Material, Part, Problem, date, seconds};
 use beegate_model::event;
 
 /// Size limits of files, in bytes. Revocation lists can be large.
-pub(super) const FILE_MAX: u64 = 1 << 20;
+const FILE_MAX: u64 = 1 << 20;
 const LISTS_MAX: u64 = 16 << 20;
 const DAY: i64 = 24 * 3600;
 /// When to warn before a certificate expires, in seconds. The last entry is the expiry itself.
@@ -58,47 +59,43 @@ pub enum TlsError {
 /// The paths of the files.
 #[derive(Clone, Debug)]
 pub(super) struct Files {
+    /// The table of the configuration, or the whole key of [`Part::Servers`].
     pub table: &'static str,
-    pub chain: String,
-    pub key: String,
-    pub authorities: Option<String>,
-    pub lists: Option<String>,
+    pub paths: BTreeMap<Part, String>,
 }
 
-/// The content of the files.
-#[derive(PartialEq, Eq)]
-pub(super) struct Contents {
-    pub chain: Vec<u8>,
-    pub key: Vec<u8>,
-    pub authorities: Option<Vec<u8>>,
-    pub lists: Option<Vec<u8>>,
-}
+/// The content of each file that has a path.
+pub(super) type Contents = BTreeMap<Part, Vec<u8>>;
 
 impl Files {
+    /// A certificate chain and its key.
+    pub fn pair(table: &'static str, chain: &str, key: &str) -> Self {
+        Self { table, paths: [(Part::Chain, chain.to_owned()), (Part::Key, key.to_owned())].into() }
+    }
+
     fn read(&self) -> Result<Contents, (Part, Problem)> {
-        let part = |part, file: &str| read(file, FILE_MAX).map_err(|problem| (part, problem));
-        let authorities = self.authorities.as_deref();
-        let lists = |file| read(file, LISTS_MAX).map_err(|problem| (Part::Lists, problem));
-        Ok(Contents {
-            chain: part(Part::Chain, &self.chain)?,
-            key: part(Part::Key, &self.key)?,
-            authorities: authorities.map(|file| part(Part::Authorities, file)).transpose()?,
-            lists: self.lists.as_deref().map(lists).transpose()?,
-        })
+        let mut contents = Contents::new();
+        for (&part, file) in &self.paths {
+            let max = if part == Part::Lists { LISTS_MAX } else { FILE_MAX };
+            contents.insert(part, read(file, max).map_err(|problem| (part, problem))?);
+        }
+        Ok(contents)
     }
 
     fn error(&self, part: Part, problem: Problem) -> TlsError {
-        let (name, file) = match part {
-            Part::Chain => ("certificate_chain_file", self.chain.clone()),
-            Part::Key => ("private_key_file", self.key.clone()),
-            Part::Authorities => ("client_ca_file", self.authorities.clone().unwrap_or_default()),
-            Part::Lists => ("client_crl_file", self.lists.clone().unwrap_or_default()),
+        let name = match part {
+            Part::Chain => ".certificate_chain_file",
+            Part::Key => ".private_key_file",
+            Part::Authorities => ".client_ca_file",
+            Part::Lists => ".client_crl_file",
+            Part::Servers => "",
         };
-        TlsError::File { key: format!("{}.{name}", self.table), file, problem }
+        let file = self.paths[&part].clone();
+        TlsError::File { key: format!("{}{name}", self.table), file, problem }
     }
 }
 
-pub(super) fn read(file: &str, max: u64) -> Result<Vec<u8>, Problem> {
+fn read(file: &str, max: u64) -> Result<Vec<u8>, Problem> {
     let unreadable = |error: std::io::Error| Problem::Unreadable(error.to_string());
     let mut text = Vec::new();
     let opened = File::open(file).map_err(unreadable)?;
@@ -111,7 +108,10 @@ pub(super) fn read(file: &str, max: u64) -> Result<Vec<u8>, Problem> {
 
 /// The state that is built from the files and used for new connections.
 pub(super) trait Loaded: fmt::Debug + Send + Sync + 'static {
-    fn material(&self) -> &Material;
+    /// The certificate that it presents.
+    fn material(&self) -> Option<&Material> {
+        None
+    }
 
     /// The earliest `nextUpdate` of its revocation lists, in seconds since the Unix epoch.
     fn lists_until(&self) -> Option<i64> {
@@ -136,15 +136,15 @@ struct Seen {
     loaded: Contents,
     /// The latest problem. It is logged from its second occurrence on.
     refused: Option<String>,
-    /// How many warnings of [`WARN_BEFORE`] were logged.
-    warned: usize,
+    /// How many warnings of [`WARN_BEFORE`] were logged, by position in the chain.
+    warned: BTreeMap<usize, usize>,
     /// Whether outdated revocation lists were logged.
     logged_outdated: bool,
 }
 
 impl Seen {
     fn new(loaded: Contents) -> Self {
-        Self { loaded, refused: None, warned: 0, logged_outdated: false }
+        Self { loaded, refused: None, warned: BTreeMap::new(), logged_outdated: false }
     }
 }
 
@@ -216,9 +216,12 @@ impl<T: Loaded> Reloading<T> {
         match found {
             Ok(None) => seen.refused = None,
             Ok(Some((contents, next))) => {
-                let Material { subject, not_after, .. } = next.material();
-                let until = date(*not_after);
-                event!(Info, "tls_reloaded", table, subject = quoted(subject), until);
+                if let Some(Material { subject, not_after, .. }) = next.material() {
+                    let until = date(*not_after);
+                    event!(Info, "tls_reloaded", table, subject = quoted(subject), until);
+                } else {
+                    event!(Info, "tls_reloaded", table);
+                }
                 self.current.store(Arc::new(next));
                 *seen = Seen::new(contents);
             }
@@ -240,16 +243,20 @@ impl<T: Loaded> Reloading<T> {
     }
 
     fn warn(&self, seen: &mut Seen) {
-        let now = i64::try_from(UnixTime::now().as_secs()).unwrap_or(i64::MAX);
-        let current = self.current();
-        let (table, Material { subject, not_after, .. }) = (self.files.table, current.material());
-        let (reached, until) = (reached(not_after.saturating_sub(now)), date(*not_after));
-        if reached == WARN_BEFORE.len() && reached > seen.warned {
-            event!(Error, "tls_expired", table, subject = quoted(subject), until);
-        } else if reached > seen.warned {
-            event!(Warn, "tls_expires", table, subject = quoted(subject), until);
+        let (table, current, now) = (self.files.table, self.current(), seconds(UnixTime::now()));
+        let Some(material) = current.material() else { return };
+        for (position, (subject, end)) in material.expiries.iter().enumerate() {
+            let (reached, until) = (reached(end.saturating_sub(now)), date(*end));
+            if reached <= seen.warned.insert(position, reached).unwrap_or(0) {
+                continue;
+            }
+            // Clients may not need the other certificates of the chain.
+            if reached == WARN_BEFORE.len() && *end == material.not_after {
+                event!(Error, "tls_expired", table, subject = quoted(subject), until);
+            } else {
+                event!(Warn, "tls_expires", table, subject = quoted(subject), until);
+            }
         }
-        seen.warned = reached;
         let old = current.lists_until().filter(|until| *until < now);
         if let Some(until) = old.filter(|_| !seen.logged_outdated) {
             seen.logged_outdated = true;

@@ -19,8 +19,7 @@ pub(super) fn client(
     ca_file: &str,
     egress: Egress,
 ) -> Result<HttpClient, String> {
-    let tls = beegate_tls::client(key, ca_file).map_err(|error| error.to_string())?;
-    Ok(HttpClient::with_egress(tls, CONNECT_TIMEOUT, egress))
+    HttpClient::trusting(key, ca_file, CONNECT_TIMEOUT, egress).map_err(|error| error.to_string())
 }
 
 /// The errors do not contain the URL, because that of the embedded broker is a secret.

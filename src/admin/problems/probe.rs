@@ -79,10 +79,11 @@ impl Probe {
             return;
         }
         tokio::time::sleep(INTERVAL).await;
-        let client = match beegate_tls::client(self.ca_file.0, &self.ca_file.1) {
-            Ok(tls) => HttpClient::with_egress(tls, TIMEOUT, self.egress),
-            Err(error) => return event!(Warn, "probe_not_started", cause = quoted(error)),
-        };
+        let client =
+            match HttpClient::trusting(self.ca_file.0, &self.ca_file.1, TIMEOUT, self.egress) {
+                Ok(client) => client,
+                Err(error) => return event!(Warn, "probe_not_started", cause = quoted(error)),
+            };
         let mut has_failed = false;
         loop {
             let error = self.round(&client).await;
@@ -159,8 +160,8 @@ mod tests {
                 stream.write_all(head.as_bytes()).await.unwrap();
             });
         }
-        let tls = beegate_tls::client("rest.reads_ca_file", "").unwrap();
-        Probe::rest_api(&config).round(&HttpClient::with_egress(tls, TIMEOUT, Egress::Direct)).await
+        let client = HttpClient::trusting("rest.reads_ca_file", "", TIMEOUT, Egress::Direct);
+        Probe::rest_api(&config).round(&client.unwrap()).await
     }
 
     #[tokio::test]

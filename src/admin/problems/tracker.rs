@@ -88,6 +88,19 @@ impl Tracker {
 }
 
 impl Tracked {
+    /// After a refused handshake, the usual step would blame a server that works. The evidence of
+    /// other kinds may quote callers.
+    fn handshake_fix(&self) -> Option<String> {
+        match self.finding.kind {
+            Kind::NoBroker
+            | Kind::RestApiDown
+            | Kind::IdentityProviderDown
+            | Kind::Handshakes
+            | Kind::BacklogNotCounted => beegate_tls::fix_in(&self.finding.evidence),
+            _ => None,
+        }
+    }
+
     fn problem(&self, facts: &Facts) -> Problem {
         let Definition { name, next_step, .. } = self.finding.kind.definition();
         Problem {
@@ -98,7 +111,7 @@ impl Tracked {
             summary: self.finding.summary.clone(),
             evidence: self.finding.evidence.clone(),
             job_error: self.finding.job_error.clone(),
-            next_step: next_step.to_owned(),
+            next_step: self.handshake_fix().unwrap_or_else(|| next_step.to_owned()),
             since: iso_time(self.since_wall),
             age_ms: (facts.now - self.since).0,
             gateways: facts.gateways.iter().take(1).map(|own| own.member_id.clone()).collect(),

@@ -11,7 +11,7 @@ use super::opensearch;
 use super::progress::Exported;
 use beegate_config::{HttpUrl, SecretUrl};
 use beegate_model::event;
-use beegate_tls::{self as tls, HttpClient};
+use beegate_tls::{Egress, HttpClient};
 
 /// The timeout of a request.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,8 +44,8 @@ impl Server {
             return Err("it must start with file:, http:, https: or opensearch:".to_owned());
         }
         url.parse::<HttpUrl>().map_err(|error| format!("it {error}"))?;
-        let tls = tls::client("broker.export_to", "").map_err(|error| error.to_string())?;
-        let client = HttpClient::new(tls, TIMEOUT);
+        let client = HttpClient::trusting("SSL_CERT_FILE", "", TIMEOUT, Egress::Environment)
+            .map_err(|error| error.to_string())?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
         Ok(Self {

@@ -19,6 +19,7 @@ pub(crate) const OPENS: &[(&str, &str)] = &[
     ("rest.reads_ca_file", "all of the system's CAs are trusted"),
     ("rest.tls.client_certificates", "no client certificate is required"),
     ("rest.tls.client_crl_file", "revoked certificates are accepted"),
+    ("tracing.otlp_ca_file", "all of the system's CAs are trusted"),
 ];
 
 /// The consequence of leaving a key empty; `None` if that is harmless.

@@ -19,7 +19,7 @@ use super::environment::{CA_FILE, CERT_FILE, Environment, KEY_FILE};
 use super::options::TlsOptions;
 use super::probe;
 use crate::error::{CallError, Protocol, root_cause};
-use beegate_tls::{self as tls, TlsError};
+use beegate_tls::{self as tls, Egress, Peer, TlsError};
 
 /// The largest response body, in bytes.
 const BODY_MAX: usize = 64 << 20;
@@ -33,12 +33,17 @@ pub(crate) struct HttpClient {
 
 impl HttpClient {
     pub(super) fn new(tls: ClientConfig, timeout: Duration) -> Self {
-        Self { client: tls::HttpClient::new(tls, timeout), timeout }
+        Self {
+            client: tls::HttpClient::new(tls, Peer::Gateway, timeout, Egress::Environment),
+            timeout,
+        }
     }
 
     /// A client without a certificate, which trusts the authorities in `ca_file` or the system's.
     pub(crate) fn trusting(ca_file: Option<&Path>, timeout: Duration) -> Result<Self, CallError> {
-        Ok(Self::new(trusting(ca_file)?, timeout))
+        let peer = Peer::Server("--token-ca-file");
+        let client = tls::HttpClient::new(trusting(ca_file)?, peer, timeout, Egress::Environment);
+        Ok(Self { client, timeout })
     }
 
     /// Sends a request and returns as soon as the response's headers have arrived.
@@ -61,7 +66,8 @@ impl HttpClient {
                 {
                     return Err(CallError::Protocol { address, found });
                 }
-                Err(CallError::Unreachable { address, cause: root_cause(&error) })
+                let cause = self.client.explain(&error).unwrap_or_else(|| root_cause(&error));
+                Err(CallError::Unreachable { address, cause })
             }
             Err(_) => Err(CallError::Timeout { address, timeout: self.timeout }),
         }
@@ -164,7 +170,8 @@ pub(super) fn tls_config(
     let certificates = certificates.map_err(|error| CallError::file(&chain, error))?;
     let key = tls::private_key(&read(&key)?).map_err(|error| CallError::file(&key, error))?;
     let certified = CertifiedKey::from_der(certificates, key, config.crypto_provider());
-    let certified = certified.map_err(|error| CallError::file(&chain, error))?;
+    let certified =
+        certified.map_err(|error| CallError::file(&chain, tls::Problem::from(error)))?;
     config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
     Ok(config)
 }

@@ -1,0 +1,155 @@
+//! Keeps earlier versions of the cluster's certificate for as long as members need them.
+//!
+//! A broker reads its chain file only at startup. It trusts what is in that file, and presents all
+//! of it. So each handshake that we begin tells us which of our certificates that member accepts.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, Error};
+
+use super::material::Material;
+use super::trust::Trust;
+use beegate_model::event;
+
+/// After this many seconds without a handshake, a member counts as gone. Each probe makes one.
+const MEMBER_MEMORY: u64 = 600;
+const EARLIER_MAX: usize = 3;
+
+/// What the files of `[cluster.tls]` held at one time.
+#[derive(Debug)]
+pub(super) struct Version {
+    pub material: Material,
+    pub trust: Trust,
+}
+
+impl Version {
+    fn chain(&self) -> &[CertificateDer<'static>] {
+        &self.material.certified.cert
+    }
+
+    /// Whether a member that still has `earlier` works with this version. If only authorities have
+    /// changed, the operator means that to take effect.
+    fn replaces(&self, earlier: &Self, now: UnixTime) -> bool {
+        accepts(&self.trust, earlier.chain(), now) && accepts(&earlier.trust, self.chain(), now)
+    }
+}
+
+/// A member, as of our latest handshake with it.
+#[derive(Debug)]
+struct Member {
+    host: IpAddr,
+    chain: Vec<CertificateDer<'static>>,
+    trust: Trust,
+    met_at: UnixTime,
+}
+
+impl Member {
+    /// Whether connections succeed in both directions with this version alone.
+    fn works_with(&self, version: &Version, now: UnixTime) -> bool {
+        accepts(&self.trust, version.chain(), now) && accepts(&version.trust, &self.chain, now)
+    }
+}
+
+/// The versions in use, and the members that use them.
+#[derive(Debug, Default)]
+pub(super) struct Renewal {
+    /// Oldest first. The last is what the files hold now.
+    versions: Vec<Arc<Version>>,
+    /// By advertised address.
+    members: HashMap<String, Member>,
+}
+
+impl Renewal {
+    /// Adds what the files hold now.
+    pub fn add(&mut self, version: Arc<Version>, now: UnixTime) {
+        self.versions.retain(|earlier| !version.replaces(earlier, now));
+        if self.versions.len() > EARLIER_MAX {
+            // The oldest stays, for brokers that have never restarted.
+            self.versions.remove(1);
+        }
+        if !self.versions.is_empty() {
+            let hint = "the previous certificate stays in use until the brokers have restarted";
+            event!(Warn, "tls_renewal_pending", table = "cluster.tls", hint = quoted(hint));
+        }
+        self.versions.push(version);
+    }
+
+    /// Verifies a member against each version, and returns the error of the newest.
+    pub fn verify(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let mut result = Err(CertificateError::UnknownIssuer.into());
+        for version in &self.versions {
+            // Brokers ask no more of each other, so a cluster outlives its shared certificate.
+            if version.trust.lists_key_of(certificate) {
+                return Ok(());
+            }
+            result =
+                result.or_else(|_| version.trust.verify_issued(certificate, intermediates, now));
+        }
+        result
+    }
+
+    /// Records the chain of a verified member. An earlier version ends when this member has given
+    /// it up, and none depends on it.
+    pub fn met(
+        &mut self,
+        address: String,
+        host: IpAddr,
+        chain: &[CertificateDer<'static>],
+        now: UnixTime,
+    ) {
+        let trust = Trust::new(chain.to_vec());
+        self.members.retain(|_, other| now.as_secs() < other.met_at.as_secs() + MEMBER_MEMORY);
+        self.members
+            .insert(address.clone(), Member { host, chain: chain.to_vec(), trust, met_at: now });
+        let Some(newest) = self.versions.pop() else { return };
+        self.versions.retain(|earlier| {
+            let depends = |member: &Member| {
+                accepts(&earlier.trust, &member.chain, now) && !member.works_with(&newest, now)
+            };
+            accepts(&self.members[&address].trust, earlier.chain(), now)
+                || self.members.values().any(depends)
+        });
+        self.versions.push(newest);
+    }
+
+    /// The newest version that most members on `host` accept. For an unknown host, all count.
+    pub fn version_for(&self, host: Option<IpAddr>, now: UnixTime) -> Option<&Arc<Version>> {
+        if let [only] = self.versions.as_slice() {
+            return Some(only);
+        }
+        let mut members = Vec::from_iter(self.members.values().filter(|it| Some(it.host) == host));
+        if members.is_empty() {
+            members.extend(self.members.values());
+        }
+        self.versions.iter().max_by_key(|version| {
+            members.iter().filter(|member| accepts(&member.trust, version.chain(), now)).count()
+        })
+    }
+
+    /// What to present to `host`. Like a broker's chain, it has all that we trust. Otherwise
+    /// gateways would keep each other on the old certificate.
+    pub fn certificate_for(&self, host: IpAddr, now: UnixTime) -> Option<CertifiedKey> {
+        let mut certified = (*self.version_for(Some(host), now)?.material.certified).clone();
+        for certificate in self.versions.iter().flat_map(|version| version.chain()) {
+            if !certified.cert.contains(certificate) {
+                certified.cert.push(certificate.clone());
+            }
+        }
+        Some(certified)
+    }
+}
+
+/// Whether a member with this trust accepts this chain.
+fn accepts(trust: &Trust, chain: &[CertificateDer<'_>], now: UnixTime) -> bool {
+    let Some((first, issuers)) = chain.split_first() else { return false };
+    trust.lists(first) || trust.verify_issued(first, issuers, now).is_ok()
+}

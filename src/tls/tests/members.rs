@@ -1,0 +1,131 @@
+//! Renewals between members. A broker here is a member that never reloads; `cargo xtask peers` has
+//! those of Camunda's library.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use rustls::pki_types::UnixTime;
+
+use super::files::logged;
+use super::makers::*;
+use super::*;
+use crate::material::Material;
+use crate::renewal::{Renewal, Version};
+use crate::trust::Trust;
+use crate::{ClusterTls, Peer};
+
+struct Member {
+    folder: Folder,
+    tls: ClusterTls,
+    host: IpAddr,
+}
+
+impl Member {
+    fn start(host: u8, files: &[&Cert]) -> Self {
+        let folder = Folder::new(&chain(files));
+        Self { tls: folder.member(), folder, host: [127, 0, 0, host].into() }
+    }
+
+    fn renew(&self, files: &[&Cert]) {
+        self.folder.put(&chain(files));
+        self.tls.reload();
+    }
+
+    /// The certificate that `other` presents, if this member accepts it.
+    fn calls(&self, other: &Self) -> Option<CertificateDer<'static>> {
+        let server = other.tls.server_config(self.host).unwrap();
+        let connection = shake(self.tls.client_config(), server, Peer::Member).ok()?;
+        self.tls.connected(other.host.to_string(), other.host, &connection);
+        Some(connection.peer_certificates()?[0].clone())
+    }
+
+    fn works_with(&self, other: &Self) -> bool {
+        self.calls(other).is_some() && other.calls(self).is_some()
+    }
+}
+
+#[test]
+fn gateways_work_with_each_broker_throughout_a_rolling_restart() {
+    let (root, next_root) = (Cert::self_signed("root", ca), Cert::self_signed("next", ca));
+    let (first, second) = (root.issue("member", plain), root.issue("member", plain));
+    let foreign = next_root.issue("member", plain);
+    for (what, old, new, old_stays_trusted) in [
+        ("no authority", vec![&first], vec![&second], false),
+        ("self-signed", vec![&root], vec![&next_root], false),
+        ("the same authority", vec![&first, &root], vec![&second, &root], true),
+        ("an authority is added", vec![&first], vec![&second, &root], true),
+        ("an authority is left out", vec![&first, &root], vec![&second], false),
+        ("another authority", vec![&first, &root], vec![&foreign, &next_root], false),
+    ] {
+        let gateways = [1, 2].map(|host| Member::start(host, &old));
+        let mut brokers = [3, 4].map(|host| Member::start(host, &old));
+        let all_work = |brokers: &[Member]| {
+            for gateway in &gateways {
+                assert!(gateways[0].works_with(&gateways[1]), "{what}");
+                assert!(brokers.iter().all(|broker| gateway.works_with(broker)), "{what}");
+            }
+        };
+        all_work(&brokers);
+        for gateway in &gateways {
+            gateway.renew(&new);
+            assert!(brokers[0].calls(gateway).is_some(), "{what}: before the next probe");
+            all_work(&brokers);
+        }
+        assert!(Member::start(9, &old).calls(&gateways[0]).is_some(), "{what}: an unknown host");
+        for (index, host) in [(0, 3), (1, 4)] {
+            brokers[index] = Member::start(host, &new);
+            all_work(&brokers);
+        }
+        assert_eq!(brokers[0].calls(&gateways[0]), Some(new[0].der()), "{what}");
+        assert_eq!(
+            gateways[0].calls(&Member::start(9, &old)).is_some(),
+            old_stays_trusted,
+            "{what}"
+        );
+    }
+}
+
+#[test]
+fn the_certificate_of_the_start_outlasts_many_renewals_and_gives_the_expiry() {
+    let end = date_time_ymd(2100, 1, 1);
+    let old = Cert::self_signed("member", |it| it.not_after = end);
+    let (gateway, broker) = (Member::start(1, &[&old]), Member::start(2, &[&old]));
+    let renewed = [(); 4].map(|()| Cert::self_signed("member", plain));
+    for new in &renewed {
+        assert_eq!(logged(|| gateway.renew(&[new])), "tls_renewal_pending tls_reloaded");
+    }
+    // Three earlier versions are kept: that of the start, and the latest two.
+    let is_trusted =
+        |cert| shake(gateway.tls.client_config(), server(&chain(&[cert])), Peer::Member).is_ok();
+    assert_eq!(renewed.each_ref().map(is_trusted), [false, true, true, true]);
+    assert!(gateway.works_with(&broker));
+    assert_eq!(gateway.tls.validity().end, end.unix_timestamp());
+}
+
+#[test]
+fn a_withdrawn_authority_is_distrusted_at_once() {
+    let (own, root) = (Cert::self_signed("own", plain), Cert::self_signed("root", ca));
+    let gateway = Member::start(1, &[&own, &root]);
+    let broker = Member::start(2, &[&root.issue("broker", plain), &own]);
+    assert!(gateway.works_with(&broker));
+    assert_eq!(logged(|| gateway.renew(&[&own])), "tls_reloaded");
+    assert_eq!(gateway.calls(&broker), None);
+}
+
+#[test]
+fn a_member_that_has_left_keeps_the_old_certificate_trusted_for_ten_minutes() {
+    let at =
+        |seconds: u64| UnixTime::since_unix_epoch(Duration::from_secs(2_000_000_000 + seconds));
+    let [old, new] = ["old", "new"].map(|name| Cert::self_signed(name, plain));
+    let (mut renewal, host) = (Renewal::default(), IpAddr::from([127, 0, 0, 1]));
+    for cert in [&old, &new] {
+        let Issued { chain, key } = chain(&[cert]);
+        let material = Material::new(chain.as_bytes(), key.as_bytes(), at(0)).unwrap();
+        renewal.add(Arc::new(Version { material, trust: Trust::new(vec![cert.der()]) }), at(0));
+    }
+    renewal.met("gone".into(), host, &[old.der()], at(0));
+    for (seconds, is_trusted) in [(599, true), (600, false)] {
+        renewal.met("restarted".into(), host, &[new.der()], at(seconds));
+        assert_eq!(renewal.verify(&old.der(), &[], at(seconds)).is_ok(), is_trusted);
+    }
+}
