@@ -233,3 +233,25 @@ async fn metrics_distinguish_physical_tenants() {
         assert_eq!((first(None), first(Some(TENANT))), (Some(1.0), Some(1.0)), "{name}");
     }
 }
+
+#[tokio::test]
+async fn no_physical_tenant_is_said_to_be_absent_before_the_configuration_has_arrived() {
+    let view =
+        ClusterView { awaits_configuration: true, ..harness::views::one_broker(1, "127.0.0.1:1") };
+    let fixture = Fixture::detached(config(), view);
+    let request = Request::new("GET", "/physical-tenants/billing/v2/topology");
+    assert_eq!(request.send(fixture.rest).await.status, 503);
+}
+
+#[tokio::test]
+async fn the_topology_shows_the_recovery_mode_of_a_physical_tenant() {
+    let (fixture, _default, billing) = two_tenants(config()).await;
+    let mut view = billing.view(2);
+    view.brokers[0].replicas[0].transition = Some(beegate::model::ReplicaTransition::Recovering);
+    fixture.gateway.publish_group(TENANT, view);
+    for (tenant, state) in [("default", "active"), (TENANT, "recovering")] {
+        let path = format!("/physical-tenants/{tenant}/v2/topology");
+        let topology = Request::new("GET", &path).send(fixture.rest).await.json();
+        assert_eq!(topology["brokers"][0]["partitions"][0]["state"], state);
+    }
+}

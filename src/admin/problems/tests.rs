@@ -268,6 +268,13 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("partition_unhealthy", "partition 1", |stage| {
         stage.view().brokers[0].replicas[0].health = PartitionHealth::Dead;
     }),
+    ("recovery_mode", "stopped partition 1", |stage| {
+        stage.view().partitions[0].leader = None;
+        let replica = &mut stage.view().brokers[0].replicas[0];
+        replica.transition = Some(beegate_model::ReplicaTransition::Recovering);
+        replica.health = PartitionHealth::Unhealthy;
+        stage.fail(GatewayError::NoTopology);
+    }),
     ("newer_cluster", "9.0.0", |stage| stage.view().brokers[0].version = "9.0.0".into()),
     ("embedded_broker_failing", "full", |stage| stage.facts.broker_error = Some("full".into())),
     ("disk_full", "out of disk", |stage| stage.exhaust("out of disk space")),

@@ -2,7 +2,9 @@
 
 use super::super::json::Object;
 use crate::call::topology::broker_id;
-use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
+use beegate_model::{
+    BrokerView, ClusterView, PartitionHealth, PartitionRole, ReplicaTransition, ReplicaView,
+};
 use beegate_wire::DecodeError;
 
 /// Writes the same data as gRPC's Topology (command-api §6.1). 8.6 omits an empty `brokers`, which
@@ -59,7 +61,7 @@ fn broker(o: &mut Object<'_>, view: &ClusterView, broker: &BrokerView) -> Result
                 o.string("role", role(replica.role));
                 o.string("health", health(replica.health));
                 if o.all() {
-                    o.string("state", state(replica.role));
+                    o.string("state", state(replica));
                 }
                 Ok(())
             })
@@ -77,11 +79,15 @@ fn role(role: PartitionRole) -> &'static str {
     }
 }
 
-/// The replica's membership state. A leader or follower has finished joining.
-fn state(role: PartitionRole) -> &'static str {
-    match role {
-        PartitionRole::Leader | PartitionRole::Follower => "active",
-        PartitionRole::Inactive | PartitionRole::Unknown(_) => "unknown",
+/// The replica's membership state.
+fn state(replica: &ReplicaView) -> &'static str {
+    match (replica.transition, replica.role) {
+        (Some(ReplicaTransition::Joining), _) => "joining",
+        (Some(ReplicaTransition::Learner), _) => "learner",
+        (Some(ReplicaTransition::Leaving), _) => "leaving",
+        (Some(ReplicaTransition::Recovering), _) => "recovering",
+        (None, PartitionRole::Leader | PartitionRole::Follower) => "active",
+        (None, PartitionRole::Inactive | PartitionRole::Unknown(_)) => "unknown",
     }
 }
 
