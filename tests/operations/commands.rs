@@ -13,17 +13,25 @@ fn file(text: &str) -> tempfile::NamedTempFile {
     file
 }
 
+const EMBEDDED: &str =
+    "it runs the embedded broker, because it has no cluster.initial_contact_points";
+
 #[test]
 fn check_reports_errors_and_has_exit_codes() {
     let good = file("[authentication]\nmode = 'none'\n");
     let (code, out, err) = run(beegate().arg("check").arg("--config").arg(good.path()));
     let mode = format!("authentication mode: none, chosen by {}:2", good.path().display());
-    assert_eq!((code, out, err.as_str()), (0, format!("configuration is valid\n{mode}\n"), ""));
+    assert_eq!(
+        (code, out, err.as_str()),
+        (0, format!("configuration is valid\n{EMBEDDED}\n{mode}\n"), "")
+    );
 
     let odd = "ZEEBE_GATEWAY_THREADS_MANAGEMENTTHREADS";
     let (code, out, err) = run(beegate().arg("check").env(odd, "4"));
-    let valid = "configuration is valid, with 1 warning\nauthentication mode: auto, the default\n";
-    assert_eq!((code, out.as_str()), (0, valid));
+    let valid = format!(
+        "configuration is valid, with 1 warning\n{EMBEDDED}\nauthentication mode: auto, the default\n"
+    );
+    assert_eq!((code, out), (0, valid));
     assert!(err.contains("has no effect: beegate has no JVM threads"), "{err}");
     assert_eq!(run(beegate().args(["check", "--strict"]).env(odd, "4")).0, 1);
 
@@ -56,6 +64,27 @@ fn an_option_with_a_small_bare_number_gets_a_warning() {
             run(beegate().args(["health", "--timeout", timeout, "--set", "grpc.prot=1"]));
         assert_eq!(err.matches("warning: 60 means 60ms").count(), warnings, "{err}");
     }
+}
+
+#[test]
+fn convert_succeeds_once_nothing_is_missing() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let write = |name, text: &str| std::fs::write(folder.path().join(name), text).expect("writes");
+    let command = |line: &str| run(beegate().current_dir(folder.path()).args(line.split(' ')));
+    write("gateway.yaml", "camunda.cluster.initial-contact-points: a:26502");
+    let (code, _, err) = command("convert gateway.yaml");
+    assert!(code == 1 && err.contains("`rest.reads_from`"), "{err}");
+
+    let complete = "convert gateway.yaml --set rest.reads_from=http://a:8080";
+    let (code, out, err) = command(complete);
+    assert_eq!(code, 0, "{err}");
+    write("config.toml", &out);
+    let (_, out, err) = command("check");
+    assert!(out.contains("mode: cluster") && !out.contains(EMBEDDED), "{out}{err}");
+
+    write("gateway-prod.yml", "");
+    let (code, _, err) = command(complete);
+    assert!(code == 1 && err.contains("gateway-prod.yml"), "{err}");
 }
 
 #[test]

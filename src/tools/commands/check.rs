@@ -54,12 +54,17 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
     if arguments.json {
         let authentication = json!({"mode": mode, "source": source.to_string()});
         let warnings = &loaded.warnings;
-        print_json(&json!({"ok": ok, "warnings": warnings, "authentication": authentication}));
+        print_json(
+            &json!({"ok": ok, "warnings": warnings, "authentication": authentication, "embedded_broker": loaded.config.embedded_broker()}),
+        );
     } else {
         match loaded.warnings.len() {
             0 => print("configuration is valid"),
             1 => print("configuration is valid, with 1 warning"),
             count => print(format!("configuration is valid, with {count} warnings")),
+        }
+        if loaded.config.embedded_broker() {
+            print("it runs the embedded broker, because it has no cluster.initial_contact_points");
         }
         let mode = mode.as_str().unwrap_or_default();
         print(match source {
