@@ -338,13 +338,19 @@ impl Route {
             || (outcome.is_ok() && (!is_poll || outcome.body.contains(SECRET)))
     }
 
-    pub async fn call(&self, client: &Client<'_>, values: &Values) -> Outcome {
-        let Case { input, on, .. } = self.case;
+    /// The name, with the variables that a call fills in.
+    pub fn path(&self) -> String {
+        let on = self.case.on;
         let mut route = self.name.clone();
         if let Some((start, end)) = route.find('{').zip(route.find('}')).filter(|_| !on.is_empty())
         {
             route.replace_range(start..=end, on);
         }
+        route
+    }
+
+    pub async fn call(&self, client: &Client<'_>, values: &Values) -> Outcome {
+        let (route, input) = (self.path(), self.case.input);
         let (query, body) = if input.starts_with('?') { (input, "") } else { ("", input) };
         let route = values.fill(&(route + query));
         assert!(!route.contains('{'), "`{route}` needs a value in `Values`");

@@ -34,6 +34,16 @@ const WITHOUT_QUOTA: &[&str] = &[
     "POST /v2/documents*", "GET /v2/documents/*", "DELETE /v2/documents/*",
 ];
 
+/// docs/reference/logs.md: changes that have no single object.
+#[rustfmt::skip]
+const WITHOUT_OBJECT: &[&str] = &[
+    "PUT /v2/clock", "POST /v2/clock/reset", "POST /v2/conditionals/evaluation", "rpc EvaluateConditional",
+];
+
+/// The fields of an audit entry that do not name its object.
+const GENERAL: &str = "log time frontend method status total_us queue_us broker_us partition broker \
+    attempts tenant session peer user_agent subject principal request_bytes response_bytes";
+
 const POLLS: [&str; 2] = ["POST /v2/jobs/activation", "rpc ActivateJobs"];
 
 /// The operations of the page and the tools that the gateway lists.
@@ -108,7 +118,7 @@ async fn every_path_meets_the_quotas_of_its_caller_and_its_tenant() {
 }
 
 #[tokio::test]
-async fn every_change_has_one_audit_entry_that_names_its_command() {
+async fn every_change_has_one_audit_entry_that_names_its_command_and_its_object() {
     let log = tempfile::NamedTempFile::new().expect("a file");
     let audit = format!("[audit_log]\nenabled = true\nfile = {:?}", log.path());
     let system = System::start(&(configured() + &user("bob", &["a"]) + &audit)).await;
@@ -127,6 +137,7 @@ async fn every_change_has_one_audit_entry_that_names_its_command() {
         );
         expected.extend(command.map(str::to_owned));
     }
+    let mut direct = Vec::new();
     // A rejected command is audited too, so these need no fresh data.
     for route in routes() {
         route.call(&bob, &values).await;
@@ -135,6 +146,7 @@ async fn every_change_has_one_audit_entry_that_names_its_command() {
         let is_read = route.is_read() && !name.starts_with("GET /v2/resources/");
         if !(is_read || POLLS.contains(&name) || name.ends_with("/links")) {
             expected.push(name.trim_start_matches("rpc ").to_owned());
+            direct.push(route);
         }
     }
     let entries = audited(log.path(), "bob", expected.len()).await;
@@ -142,6 +154,28 @@ async fn every_change_has_one_audit_entry_that_names_its_command() {
     for entry in entries.iter().filter(|it| text(&it["method"]).contains("{jobKey}")) {
         assert_eq!(entry["key"], values.fill("{jobKey}"), "{entry}");
     }
+    let pairs = direct.iter().rev().zip(entries.iter().rev());
+    let unnamed: Vec<_> =
+        pairs.filter(|(route, entry)| !names_object(route, entry, &values)).collect();
+    assert!(unnamed.is_empty(), "{unnamed:#?}");
+}
+
+/// Whether an entry has every variable of its route's path, and the id that a creation chooses.
+fn names_object(route: &Route, entry: &Value, values: &Values) -> bool {
+    let mut fields = entry.as_object().expect("an entry").clone();
+    fields.retain(|field, _| !GENERAL.split(' ').any(|general| general == field));
+    let has = |variable: &str| fields.values().any(|name| *name == values.fill(variable));
+    let is_batch = route.text().contains(r#""filter""#);
+    if is_batch || WITHOUT_OBJECT.contains(&route.name.as_str()) {
+        return fields.is_empty();
+    }
+    let is_creation =
+        route.case.needs.contains(" CREATE") && !route.case.needs.starts_with("MESSAGE");
+    if is_creation && route.text().contains(r#""{order}""#) && !has("{order}") {
+        return false;
+    }
+    let path = route.path();
+    !fields.is_empty() && path.split('/').filter(|segment| segment.starts_with('{')).all(has)
 }
 
 #[tokio::test]

@@ -105,7 +105,7 @@ async fn a_forwarded_command_may_use_only_half_of_the_memory() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_tenant_is_not_left_to_brokers_that_never_see_the_request() {
     let cluster = protected(|_| ()).await;
-    for (tenant, status) in [("a", 200), ("b", 401), ("<default>", 401)] {
+    for (tenant, status) in [("a", 200), ("b", 403), ("<default>", 403)] {
         let body = json!({"jobTypes": ["t"], "tenantId": tenant});
         assert_eq!(
             send(&cluster, "POST /v2/job-types/status", body).await.status,
@@ -130,5 +130,27 @@ async fn a_session_cookie_does_not_forward_the_calls_of_a_worker() {
             assert!(request.send(cluster.fixture.rest).await.status < 300, "{path}");
             assert_eq!(cluster.take_commands().is_empty(), method == "PATCH", "{path}");
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_forwarded_change_is_audited_with_its_names_and_nothing_else() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let file = log.path().display().to_string();
+    let cluster = protected(|it| (it.audit_log.enabled, it.audit_log.file) = (true, file)).await;
+    let body = json!({"username": "clerk", "password": "s3cret", "name": "s3cret"});
+    let changes = [
+        ("POST /v2/users", json!({"username": "clerk"})),
+        ("PUT /v2/users/eve%40example.com/", json!({"username": "eve@example.com"})),
+        ("PUT /v2/groups/sales/users/eve", json!({"group_id": "sales", "entity_id": "eve"})),
+        ("DELETE /v2/novelties/7?token=s3cret", json!({"path": "/v2/novelties/7"})),
+    ];
+    for (sent, (route, names)) in changes.into_iter().enumerate() {
+        assert_eq!(send(&cluster, route, body.clone()).await.status, FORWARDED, "{route}");
+        let entry = &audited(log.path(), "ann", sent + 1).await[sent];
+        for (field, name) in names.as_object().expect("names") {
+            assert_eq!(entry[field], *name, "{entry}");
+        }
+        assert!(!entry.to_string().contains("s3cret"), "{entry}");
     }
 }
