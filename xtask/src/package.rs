@@ -11,7 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use xtask::{dist, output};
 
 use self::platform::Platform;
@@ -64,6 +64,9 @@ pub fn run_task(Options { out, test, no_pgo, windows }: Options) -> Result<()> {
 
 /// Writes the packages of this binary to `out`.
 fn build(binary: &Path, target: &str, out: &Path) -> Result<()> {
+    if target.ends_with("-linux-musl") {
+        require_static(binary)?;
+    }
     let metadata = Metadata::read(&["--filter-platform", target])?;
     let package = metadata.package("beegate")?;
     let version = &package.version;
@@ -99,6 +102,18 @@ fn build(binary: &Path, target: &str, out: &Path) -> Result<()> {
     checksums(out, &files)
 }
 
+/// The packages for Linux declare that they need no library.
+fn require_static(binary: &Path) -> Result<()> {
+    let headers =
+        output(Command::new("readelf").args(["--program-headers", "--dynamic"]).arg(binary))?;
+    ensure!(
+        !headers.contains("INTERP") && !headers.contains("NEEDED"),
+        "{} is linked dynamically, but the packages need a static binary; unset BEEGATE_BINARY",
+        binary.display()
+    );
+    Ok(())
+}
+
 /// Adds the binary, and the files that only Unix uses.
 fn collect(binary: &Path, folder: &Path) -> Result<()> {
     let beegate = folder.join("beegate");
@@ -123,4 +138,14 @@ fn checksums(out: &Path, files: &[String]) -> Result<()> {
     let sums = output(Command::new(program).args(options).args(files).current_dir(out))?;
     println!("{sums}");
     write(&out.join("SHA256SUMS"), &(sums + "\n"))
+}
+
+#[cfg(all(test, target_os = "linux", target_env = "gnu"))]
+mod tests {
+    #[test]
+    fn a_dynamically_linked_binary_is_refused() {
+        let (this_test, out) = (std::env::current_exe().unwrap(), tempfile::tempdir().unwrap());
+        let error = super::build(&this_test, "x86_64-unknown-linux-musl", out.path()).unwrap_err();
+        assert!(error.to_string().contains("is linked dynamically"), "{error}");
+    }
 }
