@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
+import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
 
 const isWindows = process.platform === 'win32';
@@ -21,7 +22,10 @@ if (process.execve && !isWindows) {
 } else {
   const child = spawn(binary, args, { stdio: 'inherit' });
   // A terminal sends Ctrl-C to both processes, and a second one would cut beegate's shutdown short.
-  process.on('SIGINT', () => {});
+  // Windows has no other source of this signal.
+  process.on('SIGINT', () => {
+    if (!isWindows && !isatty(0)) child.kill('SIGINT');
+  });
   process.on('SIGTERM', () => child.kill('SIGTERM'));
   process.on('SIGHUP', () => child.kill('SIGHUP'));
   child.on('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal]));
