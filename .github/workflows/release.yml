@@ -134,6 +134,9 @@ jobs:
     permissions:
       contents: write
     steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@v6
         with:
           pattern: "{linux,macos,windows}-*"
@@ -145,9 +148,8 @@ jobs:
           sha256sum --check --strict SHA256SUMS
       - name: Combine the npm packages into one for all platforms
         run: |
-          for file in ./*.tgz; do tar -xzf "$file"; done
           combined=beegate-${GITHUB_REF_NAME#v}.tgz
-          tar -czf "$combined" package
+          deploy/npm/combine.sh "$combined" ./*.tgz
           sha256sum "$combined" >> SHA256SUMS
       - name: Publish the release
         env:

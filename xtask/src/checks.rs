@@ -68,9 +68,8 @@ fn workflows() -> Result<()> {
     let mut actionlint = Command::new(bin.join("actionlint"));
     crate::run(actionlint.arg("-shellcheck").arg(&shellcheck).args(WORKFLOWS))?;
     let scripts = ["postinst", "prerm", "postrm"].map(|name| format!("deploy/debian/{name}"));
-    crate::run(
-        Command::new(shellcheck).args([".ci/run", "tests/interop/windows/wine.sh"]).args(scripts),
-    )
+    let others = [".ci/run", "deploy/npm/combine.sh", "tests/interop/windows/wine.sh"];
+    crate::run(Command::new(shellcheck).args(others).args(scripts))
 }
 
 /// Checks the shipped configurations against their JSON Schema.

@@ -77,6 +77,7 @@ def archive(file: Path, folder: Path) -> None:
     runner = [sys.executable, ROOT / "tests/guides/run.py", *FIRST_PROCESS, home / "README.md"]
     code, out, error = run(runner, env={**os.environ, "BEEGATE_BINARY": str(binary)})
     report(code == 0, "the README's first process runs on the archive's binary", out + error)
+    projects.script(file, folder)
 
 
 def shell(machine: Machine, what: str, script: str) -> None:

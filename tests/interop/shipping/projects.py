@@ -1,6 +1,8 @@
-"""Installs the wheel and the npm package into empty projects, without a registry, and uses them."""
+"""Installs the packages into empty projects, without a registry, and uses them."""
 
+import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -11,6 +13,7 @@ from pathlib import Path
 
 from tap import missing, report, run
 
+ROOT = Path(__file__).resolve().parents[3]
 DEADLINE = 90
 # A test suite that runs until it gets a signal, and then exits with 40 plus its number.
 WAITING_SUITE = """
@@ -52,8 +55,21 @@ def use(name: str, beegate: list, project: Path) -> None:
     # A terminal sends Ctrl-C to the whole group, and a CI runner may stop only the first process.
     code, output = stop_suite(beegate, project / name, lambda pid: os.killpg(pid, signal.SIGINT))
     report(code == 40 + signal.SIGINT, f"{name}: Ctrl-C passes through", f"{code}: {output}")
-    code, output = stop_suite(beegate, project / name, lambda pid: os.kill(pid, signal.SIGTERM))
-    report(code == 40 + signal.SIGTERM, f"{name}: SIGTERM passes through", f"{code}: {output}")
+    for sent in (signal.SIGINT, signal.SIGTERM):
+        code, output = stop_suite(beegate, project / name, lambda pid, sent=sent: os.kill(pid, sent))
+        report(code == 40 + sent, f"{name}: {sent.name} passes through", f"{code}: {output}")
+
+
+def script(archive: Path, project: Path) -> None:
+    """Runs the manual's script for Maven and Gradle, with the archive's folder as the release."""
+    [text] = re.findall(r"(?s)#!/bin/sh\n.*?(?=```)", (ROOT / "docs/getting-started/installation.md").read_text())
+    (project / "beegatew").write_text(re.sub(r"https://\S+", archive.parent.resolve().as_uri(), text))
+    (project / "beegate.sha256").write_text(f"{'0' * 64}  {archive.name}\n")
+    code, out, error = run(["sh", project / "beegatew", "--version"])
+    report(code != 0 and "FAILED" in error, "the script for Maven refuses a wrong checksum", out + error)
+    shutil.copy(archive.with_name("SHA256SUMS"), project / "beegate.sha256")
+    code, out, error = run(["sh", project / "beegatew", "--version"])
+    report(code == 0 and out.startswith("beegate "), "and runs the archive with the right one", out + error)
 
 
 def wheel(file: Path, project: Path) -> None:
@@ -90,3 +106,19 @@ def npm(file: Path, project: Path) -> None:
     shutil.rmtree(binary.parent)
     code, _, error = run([beegate, "--version"])
     report(code == 1 and f"no binary for {binary.parent.name}" in error, "a missing platform is named", error)
+
+    # What is left becomes the package of another platform.
+    manifest = json.loads((package / "package.json").read_text())
+    report(manifest["os"] + manifest["cpu"] == binary.parent.name.split("-"), "the package declares its platform")
+    other = shutil.copytree(package, project / "other/package")
+    (other / "package.json").write_text(json.dumps(manifest | {"os": ["aix"], "cpu": ["ppc64"]}))
+    (other / "aix-ppc64").mkdir()
+    (other / "aix-ppc64/beegate").touch()
+    subprocess.run(["tar", "-czf", "other.tgz", "-C", "other", "package"], cwd=project, check=True)
+    code, _, error = run(["npm", "install", "--save-dev", *options, "./other.tgz"], cwd=project)
+    report(code != 0 and "EBADPLATFORM" in error, "npm refuses that of another platform", error)
+
+    subprocess.run([ROOT / "deploy/npm/combine.sh", "all.tgz", file, "other.tgz"], cwd=project, check=True)
+    code, out, error = run(["npm", "install", "--save-dev", *options, "./all.tgz"], cwd=project)
+    report(code == 0 and len(list(package.glob("*/beegate"))) == 2, "the combined package installs", out + error)
+    report(run([beegate, "--version"])[0] == 0, "and runs")

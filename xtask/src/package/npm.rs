@@ -1,11 +1,11 @@
 //! Arranges the binary as an npm package.
 //!
-//! The packages of all platforms differ only in the folder with the binary. So the release workflow
-//! can unpack them over each other, which gives one package for a team on several platforms.
+//! The packages of all platforms differ only in `os`, `cpu` and the folder with the binary, so
+//! `deploy/npm/combine.sh` can make one of them for a team on several platforms.
 
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use serde_json::json;
 
 use super::platform::Platform;
@@ -30,11 +30,14 @@ pub fn build(
     for file in LICENCE_FILES {
         copy(&contents.join(file), &tree.join(file))?;
     }
+    let (os, cpu) = platform.in_node.split_once('-').context("a platform is OS-CPU")?;
     let manifest = json!({
         "name": "beegate",
         "version": package.version,
         "description": package.description,
         "license": package.license,
+        "os": [os],
+        "cpu": [cpu],
         "bin": { "beegate": "beegate.mjs" },
         // Yarn would otherwise keep the package in a zip file, where the binary cannot run.
         "preferUnplugged": true,
