@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::fixture::Fixture;
 use crate::http::{Request, Response};
 use crate::setup::config;
-use crate::vectors::{request, steps};
+use crate::vectors::{expected_today, request, steps};
 
 const FILES: &[&str] = &[
     "01-get.json",
@@ -177,7 +177,7 @@ async fn multi_tenancy_without_identity_is_as_recorded() {
             continue;
         }
         let sent = request(&step);
-        check(name, &sent, &sent.send(fixture.rest).await, &step["expect"]);
+        check(name, &sent, &sent.send(fixture.rest).await, &expected_today(&step));
         checked += 1;
     }
     assert!(checked >= 9, "only {checked} steps");

@@ -47,16 +47,16 @@ fn every_command_of_both_apis_has_a_row() {
 
 #[tokio::test]
 async fn calls_have_the_same_effects_if_the_gateway_checks_tenants() {
-    compare(with_passwords).await;
+    compare(with_passwords, &[200, 400, 401, 403, 404, 429, 503]).await;
 }
 
 #[tokio::test]
 async fn calls_have_the_same_effects_if_the_brokers_check_tenants() {
-    compare(with_cluster_users).await;
+    compare(with_cluster_users, &[200, 400, 401, 404, 429, 503]).await;
 }
 
 /// Sends the same random calls to two gateways, over one API each.
-async fn compare(authentication: fn(&mut Config)) {
+async fn compare(authentication: fn(&mut Config), expected_statuses: &[u16]) {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let rng = &mut StdRng::seed_from_u64(seed);
     let mut grpc = Stage::start(Frontend::Grpc, authentication).await;
@@ -96,7 +96,7 @@ async fn compare(authentication: fn(&mut Config)) {
         }
     }
     assert_eq!(succeeded.len(), ROWS.len(), "{succeeded:?}");
-    assert_eq!(Vec::from_iter(statuses), [200, 400, 401, 403, 404, 429, 503]);
+    assert_eq!(Vec::from_iter(statuses), expected_statuses);
 }
 
 fn remove_differences(rpc: &str, grpc: &mut Value, rest: &mut Value) {

@@ -116,3 +116,14 @@ pub fn request(step: &Value) -> Request {
     }
     request
 }
+
+/// What a step expects without `compatibility.exact`, where a refused tenant gets 403.
+pub fn expected_today(step: &Value) -> Value {
+    let mut expected = step["expect"].clone();
+    if expected["body_json"]["title"] == "UNAUTHORIZED" {
+        expected["status"] = 403.into();
+        expected["body_json"]["status"] = 403.into();
+        expected["body_json"]["title"] = "FORBIDDEN".into();
+    }
+    expected
+}

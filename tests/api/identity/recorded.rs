@@ -154,7 +154,8 @@ async fn replay_rest(exact: bool) {
         while response.status == 404 && early(&name, begin) {
             response = request.send(fixture.rest).await;
         }
-        let expected = &step["expect"];
+        let expected =
+            if exact { step["expect"].clone() } else { crate::vectors::expected_today(&step) };
         assert_eq!(expected["status"], response.status, "{name}: {response:?}");
         checked += 1;
         // An unknown path gets a problem document, as in 8.8.

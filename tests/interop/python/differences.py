@@ -44,6 +44,7 @@ INTENDED_DIFFERENCES: dict = {
         "it deploys to the default tenant, which this caller lacks; brokers of 8.6 did not check that",
         {"code": "PERMISSION_DENIED"},
     ),
+    "rest/21-identity-multitenancy/deploy t2": ("a refused tenant gets 403, as in 8.8", {"status": 403}),
     "rest/01-get/status (8.8)": ("served, as in 8.8", {"status": 204, "body_text": ""}),
     "rest/01-get/authentication/me (8.8)": ("served, as in 8.8", {"status": 200}),
     "rest/01-get/topology with vendor accept string keys": (
