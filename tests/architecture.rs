@@ -42,7 +42,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("auth/core/", "beegate_runtime", &[]),
     ("gossip/", "beegate_wire", &["swim", "broker_info", "configuration"]),
     ("request_log/", "beegate_wire", &["msgpack", "DecodeError"]),
-    ("routing/", "beegate_wire", &["record"]),
+    ("routing/", "beegate_wire", &["record", "msgpack", "DecodeError"]),
     ("tools/", "beegate_broker", &["dry_run", "similar"]),
 ];
 
