@@ -9,13 +9,13 @@ mod gateway;
 use std::ops::Range;
 
 use beegate::model::{Millis, PartitionId};
-use beegate::wire::broker_info::{PROPERTY, property_of};
+use beegate::wire::broker_info::PROPERTY;
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 use crate::gossip::world::World;
 use crate::{pinned_seeds, setting};
-use cluster::{Cluster, TENANT};
+use cluster::Cluster;
 use gateway::Gateway;
 
 const SEEDS: u64 = 20;
@@ -82,7 +82,6 @@ impl Run {
 
     fn announce(&mut self, node: usize) {
         let announcement = self.cluster.announcement(node, &self.world.nodes[node].address);
-        self.world.set_property(node, &property_of(TENANT), announcement.clone());
         self.world.set_property(node, PROPERTY, announcement);
     }
 
