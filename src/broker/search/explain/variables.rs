@@ -63,14 +63,17 @@ pub fn write(
     (entries, are_new): (&Entries, &[bool]),
     origin: &Origin,
 ) -> rusqlite::Result<()> {
-    let mut put = database.prepare_cached(
+    let mut insert = database.prepare_cached(
         "INSERT INTO variables (scopeKey, name, value, processInstanceKey, tenantId, setDate, \
            setByElementId, setByCommand, setByCaller, setBeforeKey, fullValueKey, revision) \
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, 1) \
-         ON CONFLICT (scopeKey, name) DO UPDATE \
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, 1) ON CONFLICT DO NOTHING",
+    )?;
+    let mut update = database.prepare_cached(
+        "UPDATE variables \
          SET value = ?3, setDate = ?6, setByElementId = ?7, setByCommand = ?8, setByCaller = ?9, \
            setBeforeKey = ?10, fullValueKey = ?11, revision = coalesce(revision, 0) + 1 \
-         WHERE value <> ?3 OR fullValueKey IS NOT ?11 OR revision IS NULL",
+         WHERE scopeKey = ?1 AND name = ?2 \
+           AND (value <> ?3 OR fullValueKey IS NOT ?11 OR revision IS NULL)",
     )?;
     let command = origin.cause.as_ref().map(|cause| format!("{:?}", cause.command));
     let caller = origin.cause.as_ref().and_then(|cause| cause.caller.as_deref());
@@ -79,7 +82,7 @@ pub fn write(
         if !is_new {
             archive(database, scope, &name.0, &value)?;
         }
-        put.execute(params![
+        let row = params![
             scope.key.0,
             &*name.0,
             value.preview,
@@ -92,7 +95,11 @@ pub fn write(
             caller,
             origin.next_key.map(|key| key.0),
             value.full,
-        ])?;
+        ];
+        // Not an upsert: its trigger and the index by value would make SQLite journal every insert.
+        if insert.execute(row)? == 0 {
+            update.execute(row)?;
+        }
     }
     Ok(())
 }
