@@ -21,6 +21,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 DEADLINE = 180.0  # Some steps install a client library.
 DEFAULT_PORTS = (26500, 26502, 8080, 9600, 9601)
+RELEASE = "BEEGATE_BROKER_CAMUNDA_VERSION"  # With it, the pages run for an older release.
 
 
 class Shell:
@@ -169,6 +170,8 @@ def run_steps(steps: list[Step], binary: Path, empty: bool, deadline: float = DE
         (programs / "beegate").symlink_to(binary)
         # These variables would configure beegate and the clients.
         environment = {name: value for name, value in os.environ.items() if not re.match("BEEGATE|CAMUNDA|ZEEBE", name)}
+        if RELEASE in os.environ:
+            environment[RELEASE] = os.environ[RELEASE]
         environment["PATH"] = f"{programs}:{environment['PATH']}"
         with contextlib.closing(Shell(directory, scripts, environment, deadline)) as shell:
             for step in steps:

@@ -27,14 +27,18 @@ pub fn run_tour() -> Result<()> {
     let open = Gateway::start(&binary, Backend::Embedded, &[], cache()?.join("page-open.log"))?;
     let token = format!("admin.token={TOKEN}");
     let log = cache()?.join("page-guarded.log");
-    let guarded = Gateway::start(&binary, Backend::Embedded, &[&token], log)?;
+    // The conditions of loan.bpmn overlap, and a chosen release would try the last one first.
+    let settings = [&token, "broker.conditions_in_file_order=true"];
+    let guarded = Gateway::start(&binary, Backend::Embedded, &settings, log)?;
     let mut tour = script(&python, "page_tour.py");
     point(&mut tour, &Target::beegate(&open));
     tour.env("BEEGATE_PAGE_GUARDED", url(guarded.admin))
         .env("BEEGATE_PAGE_TOKEN", TOKEN)
         .env("BEEGATE_ARTIFACTS", &artifacts);
     run(&mut tour)?;
-    for name in ["processes_tour.py", "explanations_tour.py", "instance_tour.py"] {
+    for name in
+        ["processes_tour.py", "explanations_tour.py", "instance_tour.py", "releases_tour.py"]
+    {
         let mut tour = script(&python, name);
         point(&mut tour, &Target::beegate(&guarded));
         tour.env("BEEGATE_PAGE_TOKEN", TOKEN).env("BEEGATE_BINARY", &binary);

@@ -37,7 +37,8 @@ return found === document.activeElement;
 
 
 def post(path: str, body: dict[str, Any]) -> Any:
-    return request(f"{REST}/v2/{path}", body)
+    # Like the page, the tours may use what the broker's release lacks, such as business ids.
+    return request(f"{REST}/v2/{path}", body, {"X-Beegate-Tool": "tour"})
 
 
 def press(page: Page, where: str, word: str) -> None:
