@@ -84,7 +84,12 @@ fn an_open_breaker_holds_only_the_retries_of_its_own_type_and_tenant() {
 fn the_backoff_is_a_tenth_of_the_outage_between_5_and_60_seconds() {
     for (open_for, backoff) in [(20_000, 5_000), (200_000, 20_000), (2_000_000, 60_000)] {
         let breakers = open();
-        assert_eq!(judge(&breakers, held(1), open_for), FreeAttempt);
+        // The jobs keep coming back.
+        for now in (0..open_for).step_by(60_000) {
+            judge(&breakers, held(1), now);
+            judge(&breakers, held(2), now);
+        }
+        assert_eq!(judge(&breakers, held(3), open_for), FreeAttempt);
         assert_eq!(judge(&breakers, held(2), open_for), hold(backoff));
     }
 }
@@ -107,7 +112,42 @@ fn held_jobs_take_turns_at_one_free_attempt_in_five_seconds() {
     assert!(!is_tried(2, 5_000));
     assert!(!is_tried(1, 10_000), "it has had its turn");
     assert!(is_tried(2, 10_000));
+    assert!(!is_tried(2, 10_000));
     assert!(is_tried(1, 20_000), "no other job has come");
+}
+
+/// A worker with one slot gets no job during an attempt, and brokers offer the oldest jobs first.
+#[test]
+fn after_a_slow_free_attempt_all_retries_make_way_for_new_jobs() {
+    let breakers = open();
+    assert_eq!(judge(&breakers, held(2), 5_000), FreeAttempt);
+    assert_eq!(judge(&breakers, held(1), 35_000), hold(5_000));
+    assert_eq!(judge(&breakers, failed(2), 35_000), hold(5_020));
+}
+
+#[test]
+fn a_failure_long_after_the_last_held_job_begins_a_new_outage() {
+    let (breakers, hour) = (open(), 3_600_000);
+    breakers.failed(failed(4), Millis(hour));
+    assert_eq!(judge(&breakers, failed(4), hour), hold(5_000));
+    assert_eq!(breakers.open(Millis(hour + 6_000))[&scope(Some("a"))], Millis(6_000));
+}
+
+#[test]
+fn it_is_shown_while_a_free_attempt_waits_for_its_workers_backoff() {
+    let breakers = open();
+    assert_eq!(judge(&breakers, held(1), 5_000), FreeAttempt);
+    breakers.failed(JobFacts { backoff: Millis(600_000), ..failed(1) }, Millis(5_000));
+    assert_eq!(breakers.open(Millis(600_000)).len(), 1);
+}
+
+#[test]
+fn a_new_rule_for_a_tenant_leaves_no_open_breaker_behind() {
+    let (breakers, settings) = (open(), BreakerSettings::default());
+    breakers.set_rules([(&scope(None), settings), (&scope(Some("a")), settings)].into_iter());
+    assert_eq!(judge(&breakers, held(1), 5_000), hold(5_000));
+    breakers.completed(new(4), Millis(6_000));
+    assert!(breakers.open(Millis(20_000)).is_empty());
 }
 
 #[test]
