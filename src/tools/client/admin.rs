@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::credentials::{bearer, first_line};
 use super::http::{HttpClient, tls_config};
-use super::options::{AdminOptions, DEFAULT_TIMEOUT};
+use super::options::{AdminOptions, DEFAULT_TIMEOUT, GatewayOptions};
 use super::target::{Endpoint, Sources};
 use crate::error::{CallError, execute};
 use beegate_config::Loader;
@@ -41,6 +41,18 @@ impl AdminOptions {
     pub(crate) fn client_at(&self, url: &str, loader: &Loader) -> Result<AdminClient, CallError> {
         let options = Self { address: Some(url.to_owned()), ..self.clone() };
         AdminClient::new(&options, &Sources::read(loader)?)
+    }
+}
+
+impl GatewayOptions {
+    /// A client of the gateway's admin port, with the same TLS settings and the configured token.
+    pub(crate) fn admin_client(
+        &self,
+        url: &str,
+        loader: &Loader,
+    ) -> Result<AdminClient, CallError> {
+        let (timeout, tls) = (self.timeout, self.tls.clone());
+        AdminOptions { timeout, tls, ..AdminOptions::default() }.client_at(url, loader)
     }
 }
 

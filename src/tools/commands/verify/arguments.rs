@@ -35,6 +35,15 @@ pub struct VerifyArguments {
     #[arg(long, value_name = "FILE")]
     pub(super) denied_caller: Option<PathBuf>,
 
+    /// The gateway's admin address. It adds the scenario `breaker`, which sets a job rule there.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        required_if_eq("only", "breaker"),
+        conflicts_with = "compare"
+    )]
+    pub(crate) admin_address: Option<String>,
+
     /// States that the caller may delete decisions, forms, scripts and cluster variables.
     #[arg(long)]
     pub(super) may_delete: bool,
@@ -72,7 +81,10 @@ impl VerifyArguments {
     }
 
     pub(super) fn scenarios(&self) -> impl Iterator<Item = &'static Scenario> {
-        TABLE.scenarios.iter().filter(|it| self.only.as_ref().is_none_or(|name| *name == it.name))
+        TABLE.scenarios.iter().filter(|scenario| match &self.only {
+            Some(name) => *name == scenario.name,
+            None => scenario.breaker_after.is_none() || self.admin_address.is_some(),
+        })
     }
 }
 

@@ -1,6 +1,6 @@
 //! `beegate verify`: checks a gateway and the cluster behind it, as a client would use them.
 //!
-//! It uses only the public gRPC and REST APIs, so it works against the JVM gateway too.
+//! Apart from `protection`, it uses only the public APIs, so it works against the JVM gateway too.
 //!
 //! `read_only` and `leaders` change nothing. `process` runs an instance on every partition.
 //! `scenarios` runs the `table` of calls, row by row in `rows`, and `cleanup` removes what both leave.
@@ -14,6 +14,7 @@ mod gateway;
 mod interruption;
 mod leaders;
 mod process;
+mod protection;
 mod read_only;
 mod report;
 mod rows;
@@ -28,10 +29,11 @@ use std::process::ExitCode;
 use http::HeaderValue;
 use tonic::Status;
 
-use crate::client::{Client, caller_in};
+use crate::client::{AdminClient, Client, caller_in};
 use crate::error::{CALL_FAILED, CallError};
 use crate::output::warn;
 pub use arguments::VerifyArguments;
+use beegate_config::Loader;
 use beegate_model::Release;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
 use beegate_rest_model::workers::VERIFY;
@@ -47,9 +49,17 @@ const READ_ONLY: [&str; 7] =
     ["topology", "version", "rest", "authentication", "identity", "reads", "leaders"];
 
 /// Runs the checks and prints the results.
-pub(crate) async fn run(arguments: &VerifyArguments, client: &Client) -> ExitCode {
+pub(crate) async fn run(
+    arguments: &VerifyArguments,
+    client: &Client,
+    loader: &Loader,
+) -> Result<ExitCode, CallError> {
+    let admin = match &arguments.admin_address {
+        Some(address) => Some(arguments.gateway().admin_client(address, loader)?),
+        None => None,
+    };
     let mut report = Report::new(client.json);
-    let reached = verify(arguments, client, &mut report).await;
+    let reached = verify(arguments, client, admin.as_ref(), &mut report).await;
     report.skip_remaining(&READ_ONLY);
     if arguments.runs_processes() {
         let whole = arguments.only.is_none();
@@ -62,15 +72,20 @@ pub(crate) async fn run(arguments: &VerifyArguments, client: &Client) -> ExitCod
         });
     }
     report.finish();
-    match (reached, report.ok) {
+    Ok(match (reached, report.ok) {
         (false, _) => ExitCode::from(CALL_FAILED),
         (true, false) => ExitCode::FAILURE,
         (true, true) => ExitCode::SUCCESS,
-    }
+    })
 }
 
 /// Returns whether the gateway was reached.
-async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Report) -> bool {
+async fn verify(
+    arguments: &VerifyArguments,
+    client: &Client,
+    admin: Option<&AdminClient>,
+    report: &mut Report,
+) -> bool {
     let (gateway, topology) = match connect(arguments, client).await {
         Ok(connected) => connected,
         Err((name, failure)) => {
@@ -106,7 +121,7 @@ async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Repor
             std::future::pending().await
         };
         let outcome = tokio::select! {
-            outcome = run_processes(arguments, client, &gateway, &topology, report) => outcome,
+            outcome = run_processes(arguments, client, admin, &gateway, &topology, report) => outcome,
             never = renewing => never,
         };
         if let Err(failure) = outcome {
@@ -120,6 +135,7 @@ async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Repor
 async fn run_processes(
     arguments: &VerifyArguments,
     client: &Client,
+    admin: Option<&AdminClient>,
     gateway: &Gateway,
     topology: &TopologyResponse,
     report: &mut Report,
@@ -142,6 +158,7 @@ async fn run_processes(
     let mut scenarios = Scenarios {
         arguments,
         gateway,
+        admin,
         compared,
         denied,
         apis: leaders::apis(topology, rest),

@@ -13,10 +13,12 @@ use super::compare::{Difference, Transcript, differences};
 use super::gateway::Gateway;
 use super::interruption::Interruption;
 use super::leaders::unused_key;
+use super::protection::Protection;
 use super::report::{Finding, Outcome, Report, Verdict, fail, pass, skip, warn};
 use super::rows::{Runner, WRONG_VALUE};
 use super::table::pattern::Scope;
 use super::table::{MODELS, Scenario, TABLE};
+use crate::client::AdminClient;
 use beegate_model::DEFAULT_TENANT;
 
 const REPORT_IT: &str = "report it as a bug of beegate, with the output of --json";
@@ -24,6 +26,7 @@ const REPORT_IT: &str = "report it as a bug of beegate, with the output of --jso
 pub(super) struct Scenarios<'a> {
     pub(super) arguments: &'a VerifyArguments,
     pub(super) gateway: &'a Gateway,
+    pub(super) admin: Option<&'a AdminClient>,
     pub(super) compared: Option<Gateway>,
     /// The credentials of a caller without permissions.
     pub(super) denied: Option<HeaderValue>,
@@ -116,7 +119,14 @@ impl Scenarios<'_> {
         if self.interrupted.get() {
             return (Err(skip("the run has ended early")), Transcript::new());
         }
-        let result = runner.run(&scenario.rows, "").await;
+        let rows = runner.run(&scenario.rows, "");
+        let result = match self.admin.zip(scenario.breaker_after) {
+            Some((admin, after)) => {
+                let physical_tenant = self.arguments.physical_tenant.as_deref();
+                Protection { admin, physical_tenant, job_type: &id }.during(after, rows).await
+            }
+            None => rows.await,
+        };
         let cleaned = self.cleanup.run(gateway, &id).await;
         self.interrupted.set(self.interrupted.get() || cleaned.is_err());
         // The check `cleanup` reports what is left, so a failed row comes first.

@@ -74,6 +74,8 @@ pub(super) struct Scenario {
     pub(super) when: Vec<String>,
     /// The permission that its cleanup needs, beyond those for processes.
     pub(super) deletes: Option<String>,
+    /// Protects its job type with a circuit breaker that opens after this many failed jobs.
+    pub(super) breaker_after: Option<u32>,
     pub(super) rows: Vec<Row>,
 }
 
