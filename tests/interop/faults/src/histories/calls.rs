@@ -24,7 +24,7 @@ use super::models::{SIGNAL, bpmn};
 const HANGING: Duration = Duration::from_secs(45);
 const AWAIT_MILLIS: i64 = 6_000;
 const MESSAGE_TTL_MILLIS: i64 = 3_600_000;
-const RETRIES: i32 = 3;
+const ERROR: &str = "connection refused";
 
 #[derive(Clone, Copy)]
 pub enum Api {
@@ -254,9 +254,13 @@ impl Clients {
                 let request = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
                 client.complete_job(request).await?;
             }
-            Command::Fail { job: job_key } => {
-                let request =
-                    pb::FailJobRequest { job_key, retries: RETRIES, ..Default::default() };
+            Command::Fail { job: job_key, retries } => {
+                let request = pb::FailJobRequest {
+                    job_key,
+                    retries,
+                    error_message: ERROR.to_owned(),
+                    ..Default::default()
+                };
                 client.fail_job(request).await?;
             }
             Command::Activate { .. } => unreachable!("workers make these calls"),
@@ -300,9 +304,10 @@ impl Clients {
             Command::Complete { job, .. } => {
                 post(&format!("jobs/{job}/completion"), json!({"variables": variables}))
             }
-            Command::Fail { job } => {
-                post(&format!("jobs/{job}/failure"), json!({"retries": RETRIES}))
-            }
+            Command::Fail { job, retries } => post(
+                &format!("jobs/{job}/failure"),
+                json!({"retries": retries, "errorMessage": ERROR}),
+            ),
             Command::Deploy | Command::Activate { .. } => unreachable!("they are sent elsewhere"),
         };
         let (body, mut response) = (fetch(request).await?, Response::of(Outcome::Accepted));

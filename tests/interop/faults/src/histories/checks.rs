@@ -7,13 +7,16 @@ use serde_json::{Value, json};
 
 use super::exceptions::Exceptions;
 use super::history::{
-    Call, Command, History, JOB_TIMEOUT, Job, Outcome, PARTITIONS, SLOTS, Span, TICKS, Time,
+    Call, Command, History, JOB_TIMEOUT, Job, Outcome, PARTITIONS, RETRIES, SLOTS, Span, TICKS,
+    Time,
 };
-use super::models::{LAST, LIMITED, MESSAGE, PAUSED};
+use super::models::{LAST, LIMITED, MESSAGE, PAUSED, PROTECTED};
 use super::schedule::Step;
 
 /// How far the clocks of two processes may differ. Each reads the wall clock only at times.
 const CLOCK_ERROR: Time = 50;
+/// The least time that the last retry of a protected job waits.
+const LAST_RETRY_WAIT: Time = 5_000;
 /// The message of a panic that `beegate fault` has caused.
 pub const ORDERED_PANIC: &str = "beegate fault";
 
@@ -30,6 +33,8 @@ pub enum Guarantee {
     JobInTime,
     Pause,
     Limit,
+    RetriesKept,
+    LastRetryWaits,
     Deployment,
     Timer,
     OneWriter,
@@ -39,7 +44,7 @@ pub enum Guarantee {
 }
 
 impl Guarantee {
-    pub const CLAIMS: [(Self, &str); 17] = [
+    pub const CLAIMS: [(Self, &str); 19] = [
         (Self::OneResponse, "a running gateway gives each call its own response"),
         (Self::AtMostOnce, "no command is executed twice"),
         (Self::IdempotencyKey, "an idempotency key creates one instance"),
@@ -51,6 +56,8 @@ impl Guarantee {
         (Self::JobInTime, "no job arrives after its timeout"),
         (Self::Pause, "no paused job is delivered"),
         (Self::Limit, "no more jobs are in progress than the limit allows"),
+        (Self::RetriesKept, "only its workers lower the retries of a protected job"),
+        (Self::LastRetryWaits, "no protected job uses up its retries at once"),
         (Self::Deployment, "a deployment reaches all partitions or none"),
         (Self::Timer, "a start timer fires as often as it says"),
         (Self::OneWriter, "no two instances have one key, and no task has two jobs"),
@@ -81,6 +88,7 @@ pub fn check(history: &History) -> Vec<Finding> {
     }
     checker.deliveries();
     checker.rules();
+    checker.breaker();
     checker.cluster();
     checker.findings
 }
@@ -116,7 +124,7 @@ fn group<'a, T, K: Ord>(
 /// The completions and failures of a job.
 fn results(history: &History, key: i64) -> impl Iterator<Item = &Call> {
     history.calls.iter().filter(move |call| {
-        matches!(call.command, Command::Complete { job, .. } | Command::Fail { job } if job == key)
+        matches!(call.command, Command::Complete { job, .. } | Command::Fail { job, .. } if job == key)
     })
 }
 
@@ -277,6 +285,29 @@ impl Checker<'_> {
             if in_progress.len() > SLOTS {
                 let counted = in_progress.iter().filter(|it| !self.exceptions.may_ignore_rules(it));
                 self.violated_unless(counted.count() <= SLOTS, Guarantee::Limit, in_progress);
+            }
+        }
+    }
+
+    /// That every held job runs after its outage is part of [`Guarantee::InstancesEnd`].
+    fn breaker(&mut self) {
+        let protected = self.history.jobs.iter().filter(|job| job.job_type == PROTECTED);
+        for (key, deliveries) in group(protected, |job| job.key) {
+            for job in &deliveries {
+                let mut least = RETRIES;
+                for call in results(self.history, key) {
+                    if let Command::Fail { retries, .. } = call.command
+                        && call.span.start <= job.work.start
+                    {
+                        least = least.min(retries);
+                    }
+                }
+                let age = job.activated - deliveries[0].activated;
+                if job.retries < least {
+                    self.violated(Guarantee::RetriesKept, &deliveries);
+                } else if job.retries == 1 && age + CLOCK_ERROR < LAST_RETRY_WAIT {
+                    self.violated(Guarantee::LastRetryWaits, &deliveries);
+                }
             }
         }
     }

@@ -11,6 +11,7 @@ use anyhow::{Context, Result};
 use xtask::cluster::{Dev, Shape, Status};
 
 use super::history::{GATEWAYS, KEY_TTL, Time, now};
+use super::models::PROTECTED;
 use super::schedule::{Member, Step};
 
 /// The exceptions rest on debug events of these modules.
@@ -57,6 +58,7 @@ impl Cluster {
             format!("--set=admin.port={}", Port::Admin.of(shape, 0)),
             format!("--set=idempotency.ttl={KEY_TTL}ms"),
             "--set=idempotency.enabled=true".to_owned(),
+            format!("--set=workers.protected={PROTECTED}"),
             format!("--set=log.modules={LOG_MODULES}"),
         ];
         arguments.extend(settings.iter().map(|setting| format!("--set={setting}")));

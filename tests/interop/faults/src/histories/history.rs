@@ -21,6 +21,8 @@ pub const JOB_TIMEOUT: Time = 14_000;
 pub const KEY_TTL: Time = 20_000;
 /// The limit on jobs in progress.
 pub const SLOTS: usize = 2;
+/// The retries of a new job.
+pub const RETRIES: i32 = 3;
 /// How often the start timer fires.
 pub const TICKS: usize = 12;
 
@@ -69,6 +71,7 @@ pub enum Command {
     },
     Fail {
         job: i64,
+        retries: i32,
     },
     /// A poll or a job stream.
     Activate {
@@ -157,6 +160,7 @@ pub struct Job {
     pub key: i64,
     pub job_type: &'static str,
     pub instance: i64,
+    pub retries: i32,
     pub variables: Variables,
     pub gateway: u16,
     /// When the broker activated it.
@@ -192,7 +196,7 @@ pub struct History {
     /// The lines of all processes, each with the time of its arrival.
     #[serde(skip)]
     pub log: Vec<(Time, String)>,
-    /// When the pause and the limit were lifted.
+    /// When the pause and the limit were lifted, and the outages ended. Zero until then.
     pub rules_lifted: Time,
     pub ending: Ending,
 }

@@ -9,7 +9,7 @@ use tokio_util::task::TaskTracker;
 
 use super::calls::{Api, Clients, any_gateway};
 use super::history::Command;
-use super::models::{LIMITED, MESSAGE, ORDER, PAID, PAUSED, QUICK};
+use super::models::{LIMITED, MESSAGE, ORDER, PAID, PAUSED, PROTECTED, QUICK};
 
 pub async fn sleep(millis: u64) {
     tokio::time::sleep(Duration::from_millis(millis)).await;
@@ -19,6 +19,10 @@ pub async fn sleep(millis: u64) {
 pub async fn generate(clients: Arc<Clients>, tasks: TaskTracker, count: u64, interval: u64) {
     for _ in 0..count {
         tasks.spawn(operation(Arc::clone(&clients)));
+        if random_bool(0.2) {
+            let (clients, id) = (Arc::clone(&clients), format!("id-{}", clients.number()));
+            tasks.spawn(async move { clients.send(&id, &Command::create(PROTECTED)).await });
+        }
         sleep(interval).await;
     }
 }

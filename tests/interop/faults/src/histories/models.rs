@@ -9,6 +9,7 @@ pub const QUICK: &str = "quick";
 /// Job types under a rule, each with a process of the same name.
 pub const LIMITED: &str = "limited";
 pub const PAUSED: &str = "paused";
+pub const PROTECTED: &str = "protected";
 /// The other job types.
 pub const POLLED: &str = "polled";
 pub const PUSHED: &str = "pushed";
@@ -21,7 +22,7 @@ pub const SIGNAL: &str = "signal";
 const TIMER: &str = "timer";
 
 /// The processes that are deployed before the first fault.
-pub const PROCESSES: [&str; 7] = [ORDER, LIMITED, PAUSED, MESSAGE, SIGNAL, TIMER, QUICK];
+pub const PROCESSES: [&str; 8] = [ORDER, LIMITED, PAUSED, PROTECTED, MESSAGE, SIGNAL, TIMER, QUICK];
 
 const CATCH: &str = "intermediateCatchEvent";
 const ON_MESSAGE: &str = r#"<messageEventDefinition messageRef="m"/>"#;
@@ -36,7 +37,7 @@ pub fn bpmn(process: &str) -> String {
             let subscription = extension(r#"subscription correlationKey="=id""#);
             declaration = format!(r#"<message id="m" name="{PAID}">{subscription}</message>"#);
         }
-        LIMITED | PAUSED => steps.push(task(process)),
+        LIMITED | PAUSED | PROTECTED => steps.push(task(process)),
         MESSAGE => {
             trigger = ON_MESSAGE.to_owned();
             declaration = format!(r#"<message id="m" name="{MESSAGE}"/>"#);

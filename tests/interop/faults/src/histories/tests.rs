@@ -46,6 +46,7 @@ impl History {
             key,
             job_type,
             instance,
+            retries: RETRIES,
             variables,
             gateway: 0,
             activated: work.start,
@@ -119,6 +120,13 @@ const DEFECTS: &[(Guarantee, Defect)] = &[
     (Deployment, |it| {
         it.call(6, "b", Command::Deploy).outcome = Outcome::Refused;
         it.ending.deployed.insert("b".to_owned(), [1, 2, 3].into());
+    }),
+    (RetriesKept, |it| it.job(6, "b", PROTECTED, 200).retries = RETRIES - 1),
+    (LastRetryWaits, |it| {
+        let key = it.job(6, "b", PROTECTED, 200).key;
+        it.call(7, "b", Command::Fail { job: key, retries: 1 });
+        let last = it.job(8, "b", PROTECTED, 200);
+        (last.key, last.retries) = (key, 1);
     }),
     (Timer, |it| _ = it.jobs.pop()),
     (Timer, |it| _ = it.job(6, "", LAST, 200)),

@@ -11,13 +11,16 @@ use tokio_util::task::TaskTracker;
 use super::calls::{Clients, Failure, fetch, in_time};
 use super::cluster::Port;
 use super::history::{
-    Command, GATEWAYS, JOB_TIMEOUT, Job, Outcome, Response, Span, Time, Variables, now,
+    Command, GATEWAYS, JOB_TIMEOUT, Job, Outcome, RETRIES, Response, Span, Time, Variables, now,
 };
 use super::load::sleep;
-use super::models::{LAST, LIMITED, PAUSED, POLLED, PUSHED};
+use super::models::{LAST, LIMITED, PAUSED, POLLED, PROTECTED, PUSHED};
 
 const BATCH: i32 = 8;
 const POLL_MILLIS: i64 = 5_000;
+/// The system behind the protected type is down for the first part of each period.
+const OUTAGE: Time = 20_000;
+const OUTAGE_PERIOD: Time = 25_000;
 
 #[derive(Clone, Copy, Debug)]
 enum Mode {
@@ -26,7 +29,7 @@ enum Mode {
     Stream,
 }
 
-const WORKERS: [(&str, Mode); 9] = [
+const WORKERS: [(&str, Mode); 11] = [
     (POLLED, Mode::GrpcPoll),
     (POLLED, Mode::RestPoll),
     (PUSHED, Mode::Stream),
@@ -36,6 +39,8 @@ const WORKERS: [(&str, Mode); 9] = [
     (LIMITED, Mode::GrpcPoll),
     (PAUSED, Mode::Stream),
     (PAUSED, Mode::RestPoll),
+    (PROTECTED, Mode::Stream),
+    (PROTECTED, Mode::RestPoll),
 ];
 
 /// Starts the workers, which run as long as the runtime. `tasks` gets their work on jobs.
@@ -60,6 +65,7 @@ struct RestJob {
     job_key: String,
     process_instance_key: String,
     deadline: Time,
+    retries: i32,
     variables: Variables,
 }
 
@@ -131,21 +137,21 @@ impl Worker {
         for job in jobs {
             let key = serde_json::from_str(&job.job_key)?;
             let instance = serde_json::from_str(&job.process_instance_key)?;
-            self.take(key, instance, job.deadline, job.variables);
+            self.take(key, instance, job.deadline, job.retries, job.variables);
         }
         Ok(())
     }
 
     fn take_grpc(&self, job: &pb::ActivatedJob) -> Result<(), Failure> {
         let variables = serde_json::from_str(&job.variables)?;
-        self.take(job.key, job.process_instance_key, job.deadline, variables);
+        self.take(job.key, job.process_instance_key, job.deadline, job.retries, variables);
         Ok(())
     }
 
-    fn take(&self, key: i64, instance: i64, deadline: Time, variables: Variables) {
+    fn take(&self, key: i64, instance: i64, deadline: Time, retries: i32, variables: Variables) {
         let Self { gateway, job_type, .. } = *self;
         let (activated, work) = (deadline - JOB_TIMEOUT, Span::since(now()));
-        let job = Job { key, job_type, instance, variables, gateway, activated, work };
+        let job = Job { key, job_type, instance, retries, variables, gateway, activated, work };
         self.tasks.spawn(work_on(Arc::clone(&self.clients), job));
     }
 }
@@ -156,9 +162,13 @@ async fn work_on(clients: Arc<Clients>, mut job: Job) {
     }
     job.work.end = now();
     clients.history.lock().jobs.push(job.clone());
+    let has_outages = job.job_type == PROTECTED && clients.history.lock().rules_lifted == 0;
+    let is_down = has_outages && now() % OUTAGE_PERIOD < OUTAGE;
     // A late failure could end the lock of the job's next worker.
-    if rand::random_bool(0.05) && now() < job.activated + JOB_TIMEOUT / 3 {
-        clients.send(&job.variables.id, &Command::Fail { job: job.key }).await;
+    if (is_down || rand::random_bool(0.05)) && now() < job.activated + JOB_TIMEOUT / 3 {
+        // A fault can keep a breaker closed, and an incident would keep the instance from ending.
+        let retries = if is_down { (job.retries - 1).max(1) } else { RETRIES };
+        clients.send(&job.variables.id, &Command::Fail { job: job.key, retries }).await;
         return;
     }
     let command = Command::Complete { job: job.key, job_type: job.job_type };
