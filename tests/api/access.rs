@@ -1,6 +1,7 @@
 //! Tenants and permissions on the embedded broker, through both frontends.
 
 mod behaviours;
+mod breaker;
 mod cases;
 mod data;
 mod logins;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::support::{DEPLOYED, QUIET, Worker, admin, change, connected, create, post, until};
 
-const SECRET: &str = "the secret of this fleet";
+pub const SECRET: &str = "the secret of this fleet";
 
 async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
     let (secret, previous) = secret.split_once(" replaces ").unwrap_or((secret, ""));
@@ -24,7 +24,7 @@ async fn sees(gateway: &Process, members: usize) {
     until(gateway, "/fleet", |it| it["members"].as_array().map(Vec::len) == Some(members)).await;
 }
 
-async fn fleet(broker: &Arc<Broker>, size: usize, secret: &str) -> Vec<Process> {
+pub async fn fleet(broker: &Arc<Broker>, size: usize, secret: &str) -> Vec<Process> {
     let mut gateways = Vec::new();
     for number in 0..size {
         gateways.push(member(broker, &format!("g{number}"), secret).await);

@@ -1,6 +1,7 @@
 //! Tests of the list of workers and of job rules, with gateways as processes.
 
 mod backlog;
+mod breaker;
 mod commands;
 mod delivery;
 mod fleet;

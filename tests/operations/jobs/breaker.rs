@@ -1,0 +1,104 @@
+//! An outage behind the worker of a protected job type, and what an operator sees of it.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use beegate::api::grpc::proto as pb;
+use harness::process::{Broker, Process, address, beegate, complete, run, stream};
+use serde_json::json;
+
+use super::fleet::{SECRET, fleet};
+use super::support::{DEPLOYED, admin, change, post, registered, until};
+
+/// What a command prints, with single spaces.
+fn printed(gateway: &Process, arguments: &str) -> String {
+    let admin = ["--admin-address", address(&gateway.admin)];
+    let (_, out, errors) = run(beegate().args(arguments.split(' ')).args(admin));
+    Vec::from_iter((out + &errors).split_whitespace()).join(" ")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn jobs_outlast_an_outage_although_their_results_pass_another_gateway() {
+    let gateways = fleet(&Broker::start(), 2, SECRET).await;
+    let [streaming, other] = &gateways[..] else { panic!("two gateways") };
+    change(other, "POST", "pay/protect", json!({"after": 1})).await;
+    let jobs = streaming.client().await.stream_activated_jobs(stream("pay", "w")).await;
+    let mut jobs = jobs.expect("opens").into_inner();
+    registered(streaming).await;
+    streaming.deploy("pay").await;
+
+    let is_down = AtomicBool::new(true);
+    let worker = async {
+        let (mut client, mut completed) = (other.client().await, 0);
+        while completed < DEPLOYED {
+            let job = harness::soon(jobs.message()).await.expect("streams").expect("a job");
+            if is_down.load(Relaxed) {
+                assert!(job.retries > 1, "this failure would raise an incident");
+                let failure = pb::FailJobRequest {
+                    job_key: job.key,
+                    retries: job.retries - 1,
+                    error_message: "connection refused".to_owned(),
+                    ..Default::default()
+                };
+                client.fail_job(failure).await.expect("fails");
+            } else {
+                complete(&mut client, job.key).await.expect("completes");
+                completed += 1;
+            }
+        }
+    };
+    let operator = async {
+        streaming.logged("event=job_breaker_opened job_type=\"pay\"").await;
+        let open = r#"beegate_job_type_breaker_open_seconds{type="pay",tenant="<default>"}"#;
+        assert!(streaming.metric(open).await >= 5);
+        assert!(streaming.metric(r#"beegate_jobs_returned_total{reason="breaker"}"#).await >= 3);
+        // The other gateway holds no job, but shows the whole fleet.
+        until(other, "/workers", |body| body["job_types"][0]["state"] == "held").await;
+        let listed = printed(streaming, "workers");
+        assert!(listed.contains("pay protected (after=1 rate=50); HELD for "), "{listed}");
+        let (_, status) = post(streaming, "job-types/status", json!({"jobTypes": ["pay"]})).await;
+        assert_eq!(status["items"][0]["state"], "HELD");
+        until(other, "/problems", |body| {
+            let mut problems = body["problems"].as_array().into_iter().flatten();
+            problems
+                .any(|it| it["kind"] == "breaker_open" && it["job_error"] == "connection refused")
+        })
+        .await;
+        is_down.store(false, Relaxed);
+    };
+    tokio::join!(worker, operator);
+    streaming.logged("event=job_breaker_closed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
+    let gateway = Process::embedded("[workers]\nprotected = [\"mail rate=8\"]\n").await;
+    for (command, expected) in [
+        ("job-types", "mail protected (after=3 rate=8) never configuration"),
+        ("job-types unprotect mail", "still protected by workers.protected"),
+        ("job-types protect pay --after 0", "after must be between 1 and 100"),
+        ("job-types protect pay --after 2 --for 15m", "pay protected (after=2 rate=50) in 15m"),
+        ("job-types resume pay", "pay protected"),
+        ("job-types unprotect pay", "pay is not protected."),
+    ] {
+        let text = printed(&gateway, command);
+        assert!(text.contains(expected), "{command}: {text}");
+    }
+    for request in ["pause?after=1", "unprotect?rate=1", "unprotect?only=concurrent"] {
+        let (status, _) =
+            admin(&gateway, &format!("POST /job-types/pay/{request}"), json!({})).await;
+        assert_eq!(status, 400, "{request}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn verify_passes_only_if_the_breaker_holds_jobs() {
+    let (gateway, unrelated) = (Process::embedded("").await, Process::embedded("").await);
+    let (grpc, rest) = (address(&gateway.grpc), &gateway.rest);
+    let verify = format!("verify --only breaker --wait 60s --address {grpc} --rest-address {rest}");
+    let report = printed(&gateway, &verify);
+    assert!(report.to_lowercase().contains("pass breaker"), "{report}");
+    assert_eq!(gateway.admin_json("/job-types").await, json!({ "rules": [] }));
+    // Now the rule is set at a gateway that the jobs do not pass.
+    let report = printed(&unrelated, &verify);
+    assert!(report.contains("response.retries is 2, expected 3"), "{report}");
+}
