@@ -1,21 +1,22 @@
 //! An overloaded leader: which commands are rejected, and where.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use super::broker::{Arrived, FakeBroker, view};
-use super::{TEST_TIMEOUT, config, creation, execute, gateway, keyed, session};
-use beegate_error::GatewayError;
+use super::{TEST_TIMEOUT, config, creation, eventually, execute, gateway, keyed, session};
+use beegate_config::Config;
+use beegate_error::{GatewayError, Limit};
 use beegate_model::{Command, ErrorCode};
 
 /// How many commands the leader processes at once, and how long each takes.
 const CAPACITY: usize = 20;
 const TAKES: Duration = Duration::from_millis(10);
 const CREATORS: usize = 100;
-const WORKERS: u64 = 4;
-/// The length of the warm-up, and of the measurement.
-const PHASE: Duration = Duration::from_millis(1_500);
+const WORKERS: usize = 4;
+/// A flood lasts for at least this many times `TAKES`, in which a limit can adapt five times.
+const ROUNDS: usize = 50;
 
 /// Rejects any command above its capacity.
 fn overloaded(working: Arc<AtomicUsize>) -> impl FnMut(Arrived) + Send {
@@ -33,63 +34,102 @@ fn overloaded(working: Arc<AtomicUsize>) -> impl FnMut(Arrived) + Send {
     }
 }
 
+/// What became of the commands of one kind.
 #[derive(Default)]
 struct Counts {
-    completed: AtomicU32,
-    refused: AtomicU32,
+    accepted: AtomicUsize,
+    refused_by_leader: AtomicUsize,
+    refused_by_gateway: AtomicUsize,
 }
 
-/// The share of completions that are rejected while creations flood the only partition.
-async fn refused_completions(adaptive: bool) -> f64 {
+impl Counts {
+    fn count_refusal(&self, error: &GatewayError) {
+        match error {
+            GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. } => {
+                self.refused_by_leader.fetch_add(1, Relaxed);
+            }
+            GatewayError::Overloaded { limit: Limit::Adaptive, .. } => {
+                self.refused_by_gateway.fetch_add(1, Relaxed);
+            }
+            GatewayError::AllPartitionsFailed { attempts } => {
+                for attempt in attempts {
+                    self.count_refusal(attempt);
+                }
+            }
+            other => panic!("{other}"),
+        }
+    }
+}
+
+/// Floods the only partition with creations while workers complete jobs, until `until` returns.
+async fn flood(
+    mut config: Config,
+    creations: &Arc<Counts>,
+    completions: &Arc<Counts>,
+    until: impl Future<Output = ()>,
+) {
     let broker = FakeBroker::start(&[1]).await;
     broker.on_command(overloaded(Arc::default()));
-    let mut config = config();
-    assert!(!config.limits.adaptive_concurrency, "by default, only the leader refuses commands");
-    config.limits.adaptive_concurrency = adaptive;
+    // On a busy machine, this limit would refuse commands too.
+    config.limits.max_queue_time = Duration::ZERO;
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
-    let (over, counting) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-    let counts = Arc::new(Counts::default());
+    let over = Arc::new(AtomicBool::new(false));
     let mut callers = tokio::task::JoinSet::new();
-    let mut call = |command: Command, counted: bool| {
-        let (session, over, counting) = (session(&gateway), over.clone(), counting.clone());
-        let counts = counts.clone();
+    let mut call = |command: Command, counts: Arc<Counts>| {
+        let (session, over) = (session(&gateway), over.clone());
         callers.spawn(async move {
             while !over.load(Relaxed) {
-                let refused = match execute(&session, command.clone()).await {
-                    Ok(_) => false,
-                    Err(GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. })
-                    | Err(GatewayError::Overloaded { .. })
-                    | Err(GatewayError::AllPartitionsFailed { .. }) => true,
-                    Err(other) => panic!("{other}"),
-                };
-                if counted && counting.load(Relaxed) {
-                    let count = if refused { &counts.refused } else { &counts.completed };
-                    count.fetch_add(1, Relaxed);
-                }
-                if refused {
+                if let Err(error) = execute(&session, command.clone()).await {
+                    counts.count_refusal(&error);
                     tokio::time::sleep(Duration::from_millis(5)).await;
+                } else {
+                    counts.accepted.fetch_add(1, Relaxed);
                 }
             }
         });
     };
-    (0..CREATORS).for_each(|_| call(creation(), false));
-    (0..WORKERS).for_each(|worker| call(keyed(1, worker), true));
-    tokio::time::sleep(PHASE).await;
-    counting.store(true, Relaxed);
-    tokio::time::sleep(PHASE).await;
+    for _ in 0..CREATORS {
+        call(creation(), Arc::clone(creations));
+    }
+    for job in (0..).take(WORKERS) {
+        call(keyed(1, job), Arc::clone(completions));
+    }
+    until.await;
     over.store(true, Relaxed);
     while let Some(ended) = callers.join_next().await {
         ended.unwrap();
     }
     shutdown.stop(TEST_TIMEOUT).await;
-    let (completed, refused) = (counts.completed.load(Relaxed), counts.refused.load(Relaxed));
-    f64::from(refused) / f64::from(completed + refused)
+}
+
+/// Waits until a count has grown by `more`.
+async fn grows(what: &str, count: &AtomicUsize, more: usize) {
+    let target = count.load(Relaxed) + more;
+    eventually(what, || count.load(Relaxed) >= target).await;
+}
+
+#[tokio::test]
+async fn by_default_only_the_leader_refuses_commands() {
+    let (creations, completions) = (Arc::new(Counts::default()), Arc::new(Counts::default()));
+    let until = async {
+        grows("the leader refuses a completion", &completions.refused_by_leader, 1).await;
+        grows("the flood continues", &creations.accepted, CAPACITY * ROUNDS).await;
+    };
+    flood(config(), &creations, &completions, until).await;
+    assert_eq!(creations.refused_by_gateway.load(Relaxed), 0);
+    assert_eq!(completions.refused_by_gateway.load(Relaxed), 0);
 }
 
 #[tokio::test]
 async fn completions_pass_an_overloaded_leader() {
-    let without = refused_completions(false).await;
-    let with = refused_completions(true).await;
-    assert!(without > 0.3, "the leader refuses {without:.2} of the completions");
-    assert!(with < without / 3.0, "{with:.2} instead of {without:.2}");
+    let mut config = config();
+    config.limits.adaptive_concurrency = true;
+    let (creations, completions) = (Arc::new(Counts::default()), Arc::new(Counts::default()));
+    let until = async {
+        grows("the gateway refuses a creation", &creations.refused_by_gateway, 1).await;
+        grows("completions pass", &completions.accepted, WORKERS * ROUNDS).await;
+        grows("it still refuses creations", &creations.refused_by_gateway, 1).await;
+    };
+    flood(config, &creations, &completions, until).await;
+    assert_eq!(completions.refused_by_gateway.load(Relaxed), 0);
 }
