@@ -108,15 +108,15 @@ impl Renewal {
     ) {
         let trust = Trust::new(chain.to_vec());
         self.members.retain(|_, other| now.as_secs() < other.met_at.as_secs() + MEMBER_MEMORY);
-        self.members
-            .insert(address.clone(), Member { host, chain: chain.to_vec(), trust, met_at: now });
+        self.members.insert(address, Member { host, chain: chain.to_vec(), trust, met_at: now });
         let Some(newest) = self.versions.pop() else { return };
         self.versions.retain(|earlier| {
             let depends = |member: &Member| {
                 accepts(&earlier.trust, &member.chain, now) && !member.works_with(&newest, now)
             };
-            accepts(&self.members[&address].trust, earlier.chain(), now)
-                || self.members.values().any(depends)
+            // Meeting a gateway that keeps both says nothing about brokers that are out of reach.
+            let is_listed = earlier.chain().first().is_some_and(|own| chain.contains(own));
+            is_listed || self.members.values().any(depends)
         });
         self.versions.push(newest);
     }

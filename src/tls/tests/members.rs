@@ -77,6 +77,17 @@ fn gateways_work_with_each_broker_throughout_a_rolling_restart() {
             all_work(&brokers);
         }
         assert_eq!(brokers[0].calls(&gateways[0]), Some(new[0].der()), "{what}");
+        let presented = shake(
+            brokers[0].tls.client_config(),
+            gateways[0].tls.server_config(brokers[0].host).unwrap(),
+            Peer::Member,
+        )
+        .unwrap();
+        assert_eq!(
+            presented.peer_certificates().unwrap().len(),
+            new.len(),
+            "{what}: the old files are dropped"
+        );
         assert_eq!(
             gateways[0].calls(&Member::start(9, &old)).is_some(),
             old_stays_trusted,
@@ -123,6 +134,8 @@ fn a_member_that_has_left_keeps_the_old_certificate_trusted_for_ten_minutes() {
         let material = Material::new(chain.as_bytes(), key.as_bytes(), at(0)).unwrap();
         renewal.add(Arc::new(Version { material, trust: Trust::new(vec![cert.der()]) }), at(0));
     }
+    // No broker has shown yet that it has restarted.
+    renewal.met("gateway".into(), host, &[new.der(), old.der()], at(0));
     renewal.met("gone".into(), host, &[old.der()], at(0));
     for (seconds, is_trusted) in [(599, true), (600, false)] {
         renewal.met("restarted".into(), host, &[new.der()], at(seconds));
