@@ -319,6 +319,10 @@ fn commands_use_tls_client_certificates_and_credentials() {
     let other = folder.write("other", &Authority::new("test").certificate);
     let (_, _, err) = run(command("status").env("CAMUNDA_CA_CERTIFICATE_PATH", other));
     assert!(err.contains("with --ca-file"), "{err}");
+    let mut anonymous = command("status");
+    anonymous.env_remove("CAMUNDA_MTLS_CERT_PATH").env_remove("CAMUNDA_MTLS_KEY_PATH");
+    let (_, _, err) = run(&mut anonymous);
+    assert!(err.contains("requires a client certificate") && err.contains("--cert-file"), "{err}");
 }
 
 #[test]

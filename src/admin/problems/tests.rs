@@ -555,6 +555,14 @@ fn a_small_share_of_failures_is_a_warning_that_no_notice_hides() {
 }
 
 #[test]
+fn a_refused_handshake_brings_its_own_next_step() {
+    let problems = Gateway::new().after(15, |stage| {
+        stage.facts.rest_api_error = Some("api:443: it expired (fix: renew it)".into());
+    });
+    assert_eq!(problems[0].next_step, "To fix the TLS handshake, renew it.");
+}
+
+#[test]
 fn a_flood_of_names_is_bounded() {
     let problems = Gateway::new().after(15, |stage| {
         (0..1_000).for_each(|n| stage.refuse(Cause::Revoked, &format!("{n}{}", "é".repeat(500))));

@@ -1,12 +1,17 @@
-//! Finds out what a port speaks, after a call without TLS has failed there.
+//! Finds out what a port speaks or requires, after a call has failed there.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
+use super::target::Endpoint;
 use crate::error::Protocol;
+use beegate_tls::{Peer, explain};
 
 /// How long a server may take to reveal its protocol.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -30,4 +35,17 @@ pub(super) async fn protocol(address: &str) -> Option<Protocol> {
         [0, _, _, SETTINGS, 0] => Some(Protocol::Grpc),
         _ => None,
     }
+}
+
+/// Why a gRPC port refuses our certificate. In TLS 1.3 it says so after the handshake, and a call
+/// that is already writing may see only a broken pipe. So this connection only reads.
+pub(super) async fn refusal(to: &Endpoint, mut tls: ClientConfig) -> Option<String> {
+    tls.alpn_protocols = vec![b"h2".to_vec()];
+    let name = to.host.trim_matches(['[', ']']).to_owned().try_into().ok()?;
+    let probe = async {
+        let tcp = beegate_tls::connect(to.url().parse().ok()?).await.ok()?.into_inner();
+        let mut stream = TlsConnector::from(Arc::new(tls)).connect(name, tcp).await.ok()?;
+        explain(&stream.read_u8().await.err()?, Peer::Gateway)
+    };
+    tokio::time::timeout(TIMEOUT, probe).await.ok()?
 }
