@@ -8,6 +8,7 @@ mod membership;
 mod procedures;
 mod process;
 mod recordings;
+mod renewal;
 mod security;
 
 use std::collections::BTreeMap;
@@ -87,6 +88,7 @@ pub fn run(Options { short, version }: Options) -> Result<()> {
         for compression in ["GZIP", "SNAPPY"] {
             procedures::check(version, &binary, compression).context(compression)?;
         }
+        renewal::check(version, &binary).context("renewing a certificate")?;
         membership::a_failing_gateway_harms_no_broker(version, &binary)?;
         membership::restarts_keep_ids_intact(version, &binary)?;
         table.push(format!("\nno broken member id in {} restarts", membership::RESTARTS));

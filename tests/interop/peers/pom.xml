@@ -42,6 +42,12 @@
       <version>4.1.121.Final</version>
     </dependency>
     <dependency>
+      <!-- The messaging library asks Netty for this implementation of TLS. -->
+      <groupId>io.netty</groupId>
+      <artifactId>netty-tcnative-boringssl-static</artifactId>
+      <version>2.0.70.Final</version>
+    </dependency>
+    <dependency>
       <groupId>com.esotericsoftware</groupId>
       <artifactId>kryo</artifactId>
       <version>5.6.2</version>

@@ -15,7 +15,7 @@ const JOB: i64 = (1 << 51) + 1;
 
 /// Runs the checks with this compression algorithm.
 pub fn check(version: &Version, binary: &Path, compression: &str) -> Result<()> {
-    let mut peers = Peers::start_compressed(version, 2, false, compression)?;
+    let mut peers = Peers::start_with(version, 2, false, &[("compression", compression)])?;
     peers.control("routing 1 1")?;
     let environment = [
         ("CAMUNDA_CLUSTER_COMPRESSIONALGORITHM", compression),

@@ -97,15 +97,15 @@ impl Peers {
     /// Starts members with one partition and no cluster configuration. With `zoned` they are
     /// spread over zones and detect failures quickly.
     pub fn start(version: &Version, members: u16, zoned: bool) -> Result<Self> {
-        Self::start_compressed(version, members, zoned, "NONE")
+        Self::start_with(version, members, zoned, &[])
     }
 
-    /// Like [`Peers::start`], with a compression algorithm as brokers name it.
-    pub fn start_compressed(
+    /// Like [`Peers::start`], with the properties that `Peer.java` reads.
+    pub fn start_with(
         version: &Version,
         members: u16,
         zoned: bool,
-        compression: &str,
+        properties: &[(&str, &str)],
     ) -> Result<Self> {
         let layout = if zoned { "zoned" } else { "plain" };
         let log = cache()?.join(format!("peers-8.{}-{layout}.err", version.minor));
@@ -120,7 +120,7 @@ impl Peers {
         command
             .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
             .arg(format!("-Dpeer.version={}", version.full))
-            .arg(format!("-Dpeer.compression={compression}"))
+            .args(properties.iter().map(|(name, value)| format!("-Dpeer.{name}={value}")))
             .arg("-cp")
             .arg(format!("{0}/classes:{0}/libraries/*", built.display()))
             .args(["beegate.peers.Main", version.full])

@@ -27,6 +27,7 @@ import java.util.function.BooleanSupplier;
  * step-down                      respond to no command until the next term
  * term TERM                      announce the leaders of this term
  * restart MEMBER                 restart it once the others have removed it
+ * connect PORT                   open a new connection to a gateway
  * execute HEX                    execute an encoded command
  * available TYPE [GROUP]         notify gateways of available jobs
  * push TYPE KEY                  push a job into each stream
@@ -95,6 +96,7 @@ public final class Main {
         }
       }
       case "restart" -> restart(Integer.parseInt(words[1]));
+      case "connect" -> peers.get(0).connect(Integer.parseInt(words[1]));
       case "execute" -> peers.get(0).execute("", 1, HexFormat.of().parseHex(words[1]));
       case "available" -> peers.get(0).notifyJobsAvailable(words[1], words.length > 2 ? words[2] + "-" : "");
       case "push" -> peers.get(0).push(words[1], Long.parseLong(words[2]));

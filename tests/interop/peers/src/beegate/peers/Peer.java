@@ -8,15 +8,18 @@ import io.atomix.cluster.MemberId;
 import io.atomix.cluster.Node;
 import io.atomix.cluster.discovery.BootstrapDiscoveryProvider;
 import io.atomix.cluster.messaging.MessagingConfig.CompressionAlgorithm;
+import io.atomix.cluster.messaging.MessagingException.NoRemoteHandler;
 import io.atomix.cluster.protocol.SwimMembershipProtocolConfig;
 import io.atomix.utils.net.Address;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.File;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
 
@@ -68,6 +71,12 @@ final class Peer {
   private ClusterConfig clusterConfig() {
     var config = new ClusterConfig();
     config.getNodeConfig().setZoneId(layout.zone(id));
+    if (System.getProperty("peer.chain") != null) {
+      config.getMessagingConfig()
+          .setTlsEnabled(true)
+          .setCertificateChain(new File(System.getProperty("peer.chain")))
+          .setPrivateKey(new File(System.getProperty("peer.key")));
+    }
     if (layout.zoned()) {
       // This cluster is for restarts, and each waits until the others have removed the member.
       config.setProtocolConfig(new SwimMembershipProtocolConfig()
@@ -142,6 +151,18 @@ final class Peer {
     int number = member.address().port() - layout.firstPort();
     MemberId expected = layout.id(number);
     return member.id().compareTo(expected) == 0 && Objects.equals(member.zone(), layout.zone(number));
+  }
+
+  /** Sends a message over a new connection, and throws if that cannot be opened. */
+  void connect(int port) {
+    try {
+      var gateway = Address.from(Layout.HOST, port);
+      cluster.getMessagingService().sendAndReceive(gateway, "unknown", new byte[0], false, Duration.ofSeconds(60)).join();
+    } catch (CompletionException error) {
+      if (!(error.getCause() instanceof NoRemoteHandler)) {
+        throw error;
+      }
+    }
   }
 
   void syncWithGateways() {

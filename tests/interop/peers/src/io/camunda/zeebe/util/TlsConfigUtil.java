@@ -4,7 +4,7 @@ import java.io.File;
 import java.security.PrivateKey;
 import java.security.cert.X509Certificate;
 
-/** Unused: the peers do not use TLS. */
+/** Unused: the peers use no key store. */
 public final class TlsConfigUtil {
   private TlsConfigUtil() {}
 
