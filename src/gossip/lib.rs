@@ -9,6 +9,9 @@
 //! Invariants: the same seed and inputs produce the same outputs; every collection that peers can
 //! grow has a limit; every request gets its response in the call that delivers it, except for
 //! indirect probes.
+//!
+//! Gossip is sent only over UDP. Brokers that have switched UDP off miss the news that this member
+//! has left, and find out later when their probes fail.
 
 mod batches;
 mod broker_directory;
