@@ -88,6 +88,25 @@ fn convert_succeeds_once_nothing_is_missing() {
 }
 
 #[test]
+fn convert_names_the_files_that_may_protect_the_original() {
+    for (input, other, expected) in [
+        ("application-prod.yaml", "application.yaml", 1),
+        ("application.yaml", "config/application.yaml", 1),
+        ("config/application.yaml", "application.yaml", 1),
+        ("config/application.yaml", "compose.yaml", 0),
+        ("merged.yaml", "application.yaml", 0),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        std::fs::create_dir(folder.path().join("config")).expect("a folder");
+        for name in [input, other] {
+            std::fs::write(folder.path().join(name), "server.port: 8081").expect("writes");
+        }
+        let (code, _, err) = run(beegate().current_dir(folder.path()).args(["convert", input]));
+        assert_eq!((code, err.contains(other)), (expected, expected == 1), "{input}: {err}");
+    }
+}
+
+#[test]
 fn convert_reads_files_and_standard_input() {
     let yaml =
         "zeebe: { gateway: { network: { port: 26600 }, threads: { managementThreads: 2 } } }";

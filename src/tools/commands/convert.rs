@@ -23,9 +23,8 @@ pub(crate) fn run(file: &Path, overrides: &[(String, String)]) -> ExitCode {
     match related_files(file) {
         Ok(files) => {
             for other in files {
-                converted
-                    .left_out
-                    .push(format!("{other} may override it; convert that separately"));
+                let advice = "merge the files that apply into merged.yaml, and convert that";
+                converted.left_out.push(format!("{other} may apply too; {advice}"));
             }
         }
         Err(error) => converted.left_out.push(format!("the files beside {name}: {error}")),
@@ -42,25 +41,41 @@ pub(crate) fn run(file: &Path, overrides: &[(String, String)]) -> ExitCode {
     if complete { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The files beside this one that Spring may read too, such as those of a profile that a variable
-/// activates.
+/// The files near this one that Spring may read with it: those of profiles, a profile's general
+/// file, and those on the other side of a folder `config`.
 fn related_files(file: &Path) -> io::Result<Vec<String>> {
     if !file.is_file() {
         return Ok(Vec::new());
     }
+    let mut folders = vec![".", "config"];
+    if file.parent().is_some_and(|parent| parent.ends_with("config")) {
+        folders.push("..");
+    }
     let own_stem = file.file_stem().unwrap_or_default().to_string_lossy();
     let mut related = Vec::new();
-    for entry in std::fs::read_dir(file.with_file_name("."))? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        if let Some((stem, "yaml" | "yml" | "properties")) = name.rsplit_once('.')
-            && (stem == own_stem || stem.starts_with(&format!("{own_stem}-")))
-            && !file.ends_with(&name)
-        {
-            related.push(name);
+    for folder in folders {
+        let path = file.with_file_name(folder);
+        if !path.is_dir() {
+            continue;
+        }
+        for entry in std::fs::read_dir(path)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            let is_itself = folder == "." && file.ends_with(&name);
+            if let Some((stem, "yaml" | "yml" | "properties")) = name.rsplit_once('.')
+                && (belongs_to(stem, &own_stem) || belongs_to(&own_stem, stem))
+                && !is_itself
+            {
+                related.push(format!("{folder}/{name}"));
+            }
         }
     }
     related.sort();
     Ok(related)
+}
+
+/// Whether a file's stem is `general`, with or without a profile.
+fn belongs_to(stem: &str, general: &str) -> bool {
+    stem == general || stem.starts_with(&format!("{general}-"))
 }
 
 fn read(file: &Path) -> Result<String, String> {
