@@ -44,7 +44,7 @@ pub mod statistics;
 pub mod tables;
 #[cfg(test)]
 mod tests;
-mod value_index;
+pub mod value_index;
 mod values;
 pub mod visibility;
 pub mod waits;

@@ -9,6 +9,7 @@ use super::filter::{LATEST, condition, version_id};
 use super::limits;
 use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
+use super::value_index;
 use beegate_model::{Millis, UtcTime};
 
 /// Maximum number of characters of a variable's value in search results.
@@ -74,7 +75,8 @@ pub fn search(
     let Rows { table, from, within } = rows;
     let filter = request.filter.take().unwrap_or_default();
     let is_filtered = !filter.is_empty() || within.sql != "1";
-    let requested = Condition::and([within, condition(table, &filter)?]);
+    let matching = value_index::narrow(database, table, &filter, condition(table, &filter)?)?;
+    let requested = Condition::and([within, matching]);
     // A cluster finds the latest versions by an aggregation.
     let is_aggregated = filter.get(LATEST) == Some(&Json::Bool(true));
     if is_aggregated && let Some(id) = version_id(table) {

@@ -15,7 +15,7 @@ use crate::search::change::{Change, ElementMove, JobChanges, Migration};
 use crate::search::constants::INSTANCE_STATE;
 use crate::search::query::{Condition, Invalid};
 use crate::search::tables::{DECISION_INSTANCES, PROCESS_INSTANCES};
-use crate::search::{batches, filter, limits, mirror, progress, retention};
+use crate::search::{batches, filter, limits, mirror, progress, retention, value_index};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -130,6 +130,7 @@ fn plan(
     check_filter(&change, &filter)?;
     filter.retain(|name, _| !is_overridden(&change, name));
     let matching = filter::condition(change.table(), &filter)?;
+    let matching = value_index::narrow(database, change.table(), &filter, matching)?;
     select(database, call, &change, &matching, request.operation_reference)
 }
 

@@ -317,6 +317,7 @@ async fn a_value_is_found_without_reading_other_instances() {
         ),
         ("user-tasks", json!({"processInstanceVariables": order(json!(value))})),
         ("user-tasks", json!({"localVariables": order(json!(value))})),
+        ("process-instances", json!({"$or": [{"variables": order(json!(value))}]})),
     ];
     let (mut small, mut large) = (filled(3).await, filled(9).await);
     for tenants in [None, Some(vec![DEFAULT_TENANT.to_owned()])] {

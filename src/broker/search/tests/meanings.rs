@@ -3,6 +3,7 @@
 
 use super::combinations::{key, model};
 use super::*;
+use crate::search::value_index::narrow;
 use harness::models::{call_activity, for_each, io, repeated, user_task, with_name};
 
 impl Fixture {
@@ -58,6 +59,7 @@ fn an_integer_also_finds_its_form_with_a_fraction() {
     ] {
         let filter = serde_json::Map::from_iter([("value".to_owned(), value)]);
         let condition = filter::condition(&tables::VARIABLES, &filter).unwrap();
+        let condition = narrow(&database, &tables::VARIABLES, &filter, condition).unwrap();
         let items = paging::items(&database, &tables::VARIABLES, condition).unwrap();
         assert_eq!(Json::from_iter(items.iter().map(|item| item["value"].clone())), expected);
     }
@@ -79,6 +81,7 @@ fn values_from_before_their_index_are_found_and_told_apart() {
     for value in values {
         let filter = serde_json::Map::from_iter([("value".to_owned(), json!(value))]);
         let condition = filter::condition(&tables::VARIABLES, &filter).unwrap();
+        let condition = narrow(&database, &tables::VARIABLES, &filter, condition).unwrap();
         let items = paging::items(&database, &tables::VARIABLES, condition).unwrap();
         assert_eq!(Json::from_iter(items.iter().map(|item| item["value"].clone())), json!([value]));
     }
