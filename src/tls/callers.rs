@@ -63,6 +63,17 @@ impl Callers {
         let clarify = |error| self.trust.clarify(error, certificate);
         if self.trust.lists(certificate) {
             verify_listed(certificate, Role::Client, now)?;
+            // It needs no path to an authority, but the lists on such a path still count.
+            if let Some(issued) = &self.issued
+                && let Err(error) = issued.verify_client_cert(certificate, intermediates, now)
+                && matches!(
+                    error,
+                    Error::InvalidCertificate(CertificateError::Revoked)
+                        | Error::InvalidCertRevocationList(_)
+                )
+            {
+                return Err(error);
+            }
         } else if let Some(issued) = &self.issued {
             issued.verify_client_cert(certificate, intermediates, now).map_err(clarify)?;
         } else {
@@ -71,7 +82,7 @@ impl Callers {
         Ok(self.verify_not_revoked(certificate)?)
     }
 
-    /// rustls never sees a listed certificate, and reads only one part of a partitioned list.
+    /// rustls reads only one list of an issuer, and none without a path to an authority.
     fn verify_not_revoked(&self, certificate: &CertificateDer<'_>) -> Result<(), CertificateError> {
         let parsed =
             EndEntityCert::try_from(certificate).map_err(|_| CertificateError::BadEncoding)?;
