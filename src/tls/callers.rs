@@ -10,9 +10,12 @@ use webpki::{CertRevocationList, EndEntityCert, OwnedCertRevocationList};
 use x509_parser::num_bigint::BigUint;
 
 use super::crypto::provider;
-use super::material::{Part, Problem};
+use super::material::{Part, Problem, seconds};
 use super::pem::{self, PemError, Role};
 use super::trust::{Trust, verify_listed};
+
+/// How far an issuer's clock may be ahead of ours, in seconds.
+const CLOCK_SKEW: i64 = 24 * 3600;
 
 /// The contents of `client_ca_file` and `client_crl_file`.
 #[derive(Debug)]
@@ -28,11 +31,15 @@ pub(super) struct Callers {
 
 impl Callers {
     /// Without a file of revocation lists, any that stand among the authorities count.
-    pub fn read(authorities: &[u8], lists: Option<&[u8]>) -> Result<Self, (Part, Problem)> {
+    pub fn read(
+        authorities: &[u8],
+        lists: Option<&[u8]>,
+        now: UnixTime,
+    ) -> Result<Self, (Part, Problem)> {
         let trust = Trust::read(authorities, Role::Client).map_err(|e| (Part::Authorities, e))?;
         let needs_list = lists.is_some();
         let part = if needs_list { Part::Lists } else { Part::Authorities };
-        let lists = newest_lists(lists.unwrap_or(authorities)).map_err(|e| (part, e))?;
+        let lists = newest_lists(lists.unwrap_or(authorities), now).map_err(|e| (part, e))?;
         if needs_list && lists.is_empty() {
             return Err((part, PemError::NoList.into()));
         }
@@ -134,14 +141,16 @@ impl List {
 }
 
 /// The newest list of each scope. The newest of all is first, because rustls takes the first that
-/// covers a certificate.
-fn newest_lists(text: &[u8]) -> Result<Vec<List>, Problem> {
+/// covers a certificate. Lists that were signed in advance come last and replace none, because they
+/// lack the revocations since then.
+fn newest_lists(text: &[u8], now: UnixTime) -> Result<Vec<List>, Problem> {
+    let has_begun = |list: &List| list.issued_at - CLOCK_SKEW <= seconds(now);
     let all = pem::revocation_lists(text)?.into_iter().map(List::parse);
     let mut all = all.collect::<Result<Vec<_>, _>>()?;
-    all.sort_by_key(|list| (list.issued_at, list.number.clone()));
+    all.sort_by_key(|list| (has_begun(list), list.issued_at, list.number.clone()));
     let mut newest: Vec<List> = Vec::new();
     for list in all.into_iter().rev() {
-        if newest.iter().all(|newer| newer.scope() != list.scope()) {
+        if !has_begun(&list) || newest.iter().all(|newer| newer.scope() != list.scope()) {
             newest.push(list);
         }
     }
