@@ -69,7 +69,9 @@ pub fn check(config: &Config) -> Result<(), Vec<TlsError>> {
         ("authentication.ca_file", &authentication.ca_file, has_provider || fetches_token),
         ("tracing.otlp_ca_file", &tracing.otlp_ca_file, tracing.uses_tls()),
     ] {
-        if is_read && !file.is_empty() {
+        // A pipe can be read only once, and the start still needs it.
+        let is_pipe = std::fs::metadata(file).is_ok_and(|it| !it.is_file() && !it.is_dir());
+        if is_read && !file.is_empty() && !is_pipe {
             errors.extend(client(key, file).err());
         }
     }
