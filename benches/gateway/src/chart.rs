@@ -2,23 +2,21 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, bail};
 
-use crate::sections::polling::{COST_PER_JOB, COST_PER_SECOND, PICK_UP, ROUND_TRIP_SECONDS};
+use crate::run::rounded;
+use crate::sections::polling::loads::{self, Load};
+use crate::sections::polling::{PER_SECOND, RESPONSE_SECONDS};
 
-/// The cluster that the chart shows: the middle one of the table.
-const PARTITIONS: u16 = 30;
-const BROKERS: u16 = 10;
-/// Loads of the table, each with the two lines of its label. beegate loses the last one.
-const LOADS: [(&str, [&str; 2]); 5] = [
-    ("the mix, 20 jobs a second", ["20 jobs a second", "30 job types, 3 workers each"]),
-    ("the mix, 1000 jobs a second", ["1,000 jobs a second", "30 job types, 3 workers each"]),
-    ("20 pollers, 1 job a second", ["1 job a second", "20 workers of one job type"]),
-    (
-        "20 pollers with own tokens, 100 jobs a second",
-        ["100 jobs a second", "20 workers with separate tokens"],
-    ),
-    ("the mix, idle", ["No jobs", "30 job types, 3 workers each"]),
+/// Lines of the table, by their partitions and load, each with the two lines of its label. They
+/// include those that beegate loses.
+const LOADS: [(&str, Load, [&str; 2]); 6] = [
+    ("30", loads::LIGHT_MIX, ["20 jobs a second", "30 job types"]),
+    ("30", loads::BUSY_MIX, ["1,000 jobs a second", "30 job types"]),
+    ("30", loads::MANY_WORKERS, ["1 job a second", "20 Java workers"]),
+    ("3", loads::BURSTS, ["Bursts of 20 slow jobs", "1 Java worker"]),
+    ("3", loads::SLOW_JOBS, ["120 slow jobs a second", "10 Java workers"]),
+    ("30", loads::IDLE_MIX, ["No jobs", "30 job types"]),
 ];
 
 const WIDTH: usize = 750;
@@ -31,12 +29,11 @@ const LONGEST_BAR: f64 = 160.0;
 /// The same figure for beegate and for the model.
 type Pair = [f64; 2];
 
-/// A line of the table, with the cells that it leaves to the lines above.
-struct Line<'a> {
-    size: &'a str,
-    load: &'a str,
-    figure: &'a str,
-    values: [&'a str; 2],
+/// The figures of a line of the table.
+struct Line {
+    commands: Pair,
+    /// `None` for a load without jobs.
+    pick_up: Option<Pair>,
 }
 
 pub fn path() -> PathBuf {
@@ -45,43 +42,42 @@ pub fn path() -> PathBuf {
 
 /// The chart as SVG.
 pub fn draw(table: &str) -> Result<String> {
-    let lines = lines(table);
     let mut rows = String::new();
-    for (index, (load, [name, detail])) in LOADS.into_iter().enumerate() {
+    for (index, (partitions, load, [name, detail])) in LOADS.into_iter().enumerate() {
         let y = FIRST_ROW + index * ROW_HEIGHT;
         rows += &format!("  <path class=\"rule\" d=\"M20 {y}H{}\"/>\n", WIDTH - 20);
         rows += &text("name", 20, y + 22, name);
-        rows += &text("note", 20, y + 39, detail);
-        if let Ok(commands) = find(&lines, load, COST_PER_SECOND) {
+        rows += &text("note", 20, y + 39, &format!("{detail}, {partitions} partitions"));
+        let Line { commands, pick_up } = find(table, partitions, load.name)?;
+        if let Some(pick_up) = pick_up {
+            rows += &bars(COLUMNS[0], y, commands, rounded);
+            rows += &bars(COLUMNS[1], y, pick_up, |value| format!("{value:.0} ms"));
+        } else {
             rows += &bars(COLUMNS[0], y, commands, |value| format!("{value:.0} a second"));
-            continue;
         }
-        let commands = find(&lines, load, COST_PER_JOB)?;
-        rows += &bars(COLUMNS[0], y, commands, |value| format!("{value:.1}"));
-        let pick_up = find(&lines, load, PICK_UP)?.map(|trips| trips * ROUND_TRIP_SECONDS * 1e3);
-        rows += &bars(COLUMNS[1], y, pick_up, |value| format!("{value:.0} ms"));
     }
     Ok(frame(&rows))
 }
 
-fn lines(table: &str) -> Vec<Line<'_>> {
-    let (mut lines, mut size, mut load) = (Vec::new(), "", "");
+fn find(table: &str, partitions: &str, load: &str) -> Result<Line> {
+    let number = |cell: &str| cell.trim_end_matches(PER_SECOND).parse::<f64>();
+    let mut size = "";
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        if let ["", own_size, own_load, figure, _lower_bound, ours, model, ""] = cells[..] {
-            size = if own_size.is_empty() { size } else { own_size };
-            load = if own_load.is_empty() { load } else { own_load };
-            lines.push(Line { size, load, figure, values: [ours, model] });
+        let ["", own_size, name, ours, model, _, our_ms, model_ms, _, ""] = cells[..] else {
+            continue;
+        };
+        // Only the first line of a cluster has its size.
+        if !own_size.is_empty() {
+            size = own_size;
+        }
+        if size == partitions && name == load {
+            let pick_up =
+                if our_ms.is_empty() { None } else { Some([number(our_ms)?, number(model_ms)?]) };
+            return Ok(Line { commands: [number(ours)?, number(model)?], pick_up });
         }
     }
-    lines
-}
-
-fn find(lines: &[Line<'_>], load: &str, figure: &str) -> Result<Pair> {
-    let size = format!("{PARTITIONS}, {BROKERS}");
-    let line = lines.iter().find(|it| it.size == size && it.load == load && it.figure == figure);
-    let [ours, model] = line.with_context(|| format!("no {figure} for `{load}`"))?.values;
-    Ok([ours.parse()?, model.parse()?])
+    bail!("no line for `{load}` on {partitions} partitions")
 }
 
 fn text(class: &str, x: usize, y: usize, text: &str) -> String {
@@ -103,11 +99,12 @@ fn bars(x: usize, y: usize, [ours, model]: Pair, label: fn(f64) -> String) -> St
 /// Puts the headings, the legend and the notes around the rows.
 fn frame(rows: &str) -> String {
     let end = FIRST_ROW + LOADS.len() * ROW_HEIGHT;
-    let (height, round_trip) = (end + 52, ROUND_TRIP_SECONDS * 1e3);
+    let height = end + 52;
+    let [fastest, slowest] = RESPONSE_SECONDS.map(|seconds| seconds * 1e3);
     let title = "Polling for jobs: load on the brokers, and time until a worker has its job";
     let setting = format!(
-        "Measured against stub brokers with {PARTITIONS} partitions, which respond in \
-         {round_trip:.0} ms. Each pair of bars has its own scale."
+        "Measured with simulated workers, and stub brokers that respond in {fastest:.0} to \
+         {slowest:.0} ms. Each pair of bars has its own scale."
     );
     let model = "The model is written from the JVM gateway's source. It is not that program.";
     let around = [
@@ -147,23 +144,23 @@ mod tests {
 
     /// A table in which every load has these cells for beegate and the model.
     fn table(size: &str, commands: &str) -> String {
-        let mut table = format!("| {size} | the mix, idle | {COST_PER_SECOND} | | 270 | 135 |\n");
-        for (load, _) in &LOADS[..4] {
-            table += &format!("| | {load} | {COST_PER_JOB} | 3.00 | {commands} |\n");
-            table += &format!("| | | {PICK_UP} | 1.00 | 1.10 | 22.0 |\n");
+        let mut table = format!("| {size} | the mix, idle | 270/s | 135/s | 2.00 | | | |\n");
+        for (_, load, _) in &LOADS[..5] {
+            table += &format!("| | {} | {commands} | | 55.0 | 1100 | 0.05 |\n", load.name);
         }
         table
     }
 
     #[test]
-    fn the_bars_show_the_figures_of_one_cluster() {
-        let chart = draw(&(table("3, 3", "7.00 | 7.00") + &table("30, 10", "2.50 | 10.0")));
+    fn the_bars_show_the_figures_of_their_cluster() {
+        let chart = draw(&(table("3", "7.00 | 7.00") + &table("30", "2.50 | 10.0")));
         let chart = chart.unwrap();
         for (class, x, y, length, label) in [
-            ("ours", 240, 128, 40, "2.5"),
+            ("ours", 240, 128, 40, "2.50"),
             ("model", 240, 146, 160, "10.0"),
             ("model", 505, 146, 160, "1100 ms"),
-            ("model", 240, 354, 80, "135 a second"),
+            ("ours", 240, 284, 160, "7.00"),
+            ("model", 240, 406, 80, "135 a second"),
         ] {
             assert!(chart.contains(&bar(class, x, y, length, label)), "{label} in {chart}");
         }
@@ -171,6 +168,6 @@ mod tests {
 
     #[test]
     fn a_missing_row_is_an_error() {
-        assert!(draw(&table("3, 3", "2.50 | 10.0")).is_err());
+        assert!(draw(&table("3", "2.50 | 10.0")).is_err());
     }
 }

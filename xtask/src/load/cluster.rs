@@ -1,6 +1,7 @@
 //! Stub brokers that keep jobs by type and partition, respond after a delay, and count activations.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,8 +20,7 @@ use super::stub::{Seat, job};
 pub struct Cluster {
     /// The number of partitions.
     pub partitions: u16,
-    /// How long each response takes.
-    pub round_trip: Duration,
+    round_trip: Range<Duration>,
     job: Arc<JobRecord>,
     brokers: Vec<Member>,
     state: Mutex<State>,
@@ -37,7 +37,7 @@ impl Cluster {
     pub async fn start(
         brokers: u16,
         partitions: u16,
-        round_trip: Duration,
+        round_trip: Range<Duration>,
         variables: usize,
     ) -> Result<Arc<Self>> {
         let (job, state) = (job(&order(variables))?.into(), Mutex::default());
@@ -88,7 +88,10 @@ impl Cluster {
     async fn fill(&self, partition: u16, request: JobBatchRecord) -> JobBatchRecord {
         *self.state().activations.entry(request.job_type.clone()).or_default() += 1;
         let batch = self.state().jobs.activate(partition, request);
-        tokio::time::sleep(self.round_trip).await;
+        // Uniform on a logarithmic scale, so that most responses are quick.
+        let Range { start, end } = self.round_trip;
+        let factor = end.div_duration_f64(start).powf(rand::random());
+        tokio::time::sleep(start.mul_f64(factor)).await;
         batch
     }
 

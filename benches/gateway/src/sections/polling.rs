@@ -1,5 +1,8 @@
 //! What polling costs the brokers of a cluster, how soon a job is found, and a backlog's memory.
 
+pub mod loads;
+mod worker;
+
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::ops::Range;
@@ -20,62 +23,30 @@ use xtask::load::{Cluster, Security, usage};
 
 use crate::plain_gateway::PlainGateway;
 use crate::run::{Run, median, rounded};
+use loads::{Load, MIX_GATEWAYS, Setup};
+use worker::{MAX_JOBS, Worker};
 
 pub const HEADER: &str = "\
-| partitions, brokers | load | figure | lower bound | beegate | plain gateway (model) |
-|---|---|---|---:|---:|---:|";
+| partitions | workers and load | commands per job | model | ratio | pick-up, ms | model | ratio |
+|---|---|---:|---:|---:|---:|---:|---:|";
 
-pub const COST_PER_JOB: &str = "activations per job";
-pub const COST_PER_SECOND: &str = "activations a second";
-pub const PICK_UP: &str = "round trips until pick-up";
-pub const ROUND_TRIP_SECONDS: f64 = 0.05;
+/// Marks the commands of a load without jobs.
+pub const PER_SECOND: &str = "/s";
+/// How long the fastest and the slowest responses of the brokers take.
+pub const RESPONSE_SECONDS: [f64; 2] = [0.002, 0.06];
 
 /// Partitions and brokers.
 const SIZES: [(u16, u16); 3] = [(3, 3), (30, 10), (120, 10)];
-const IDLE: Load =
-    Load { name: "20 pollers, idle", pollers: 20, jobs_per_second: 0, pause_seconds: 0.0 };
-const LOADS: [Load; 5] = [
-    IDLE,
-    Load { name: "20 pollers, 1 job a second", pollers: 20, jobs_per_second: 1, ..IDLE },
-    Load { name: "1 poller, 1 job a second", pollers: 1, jobs_per_second: 1, ..IDLE },
-    Load { name: "1 poller, 20 jobs a second", pollers: 1, jobs_per_second: 20, ..IDLE },
-    Load {
-        name: "1 poller that pauses, 10 jobs a second",
-        pollers: 1,
-        jobs_per_second: 10,
-        pause_seconds: 1.0,
-    },
-];
-/// Callers with different tokens share no queue.
-const OWN_TOKENS: Load = Load {
-    name: "20 pollers with own tokens, 100 jobs a second",
-    pollers: 20,
-    jobs_per_second: 100,
-    ..IDLE
-};
-/// The mix: each job type has one poller at each gateway.
-const MIX_TYPES: usize = 30;
-const MIX_GATEWAYS: u32 = 3;
-const MIX_JOBS_PER_SECOND: usize = 20;
-/// At this rate, every poll of the model always has a request in flight.
-const SATURATING_JOBS_PER_SECOND: usize = 1_000;
-/// How long light loads are measured, and busy ones, which have enough jobs sooner.
-const SECONDS: usize = 40;
-const BUSY_SECONDS: usize = 15;
-/// The Java client's defaults. The wait is also the gateway's probe interval.
-const MAX_JOBS: usize = 32;
+/// Loads that run at the same time, and for how many seconds. The CPU time of the later ones would
+/// delay the earlier ones.
+const PHASES: [(&[Load], f64); 3] =
+    [(&loads::LIGHT, 40.0), (&loads::BUSY, 20.0), (&[loads::BUSY_MIX], 15.0)];
+/// Each median is of at least this many jobs or bursts.
+const ARRIVALS_MIN: usize = 160;
+/// The Java client's default, which is also the gateway's probe interval.
 const WAIT_SECONDS: f64 = 10.0;
 const JOB_BYTES: usize = 11_000;
 const PATIENCE: Duration = Duration::from_secs(90);
-
-#[derive(Clone, Copy)]
-struct Load {
-    name: &'static str,
-    pollers: u32,
-    jobs_per_second: usize,
-    /// The pause after a poll with jobs. Java's worker polls again only when a job has ended.
-    pause_seconds: f64,
-}
 
 #[derive(Clone)]
 enum Front {
@@ -89,26 +60,33 @@ struct Queue {
     cluster: Arc<Cluster>,
     fronts: Vec<Front>,
     job_type: String,
-    wait: Duration,
-    /// How long a poller pauses after it has got jobs.
-    pause: Duration,
-    /// The `authorization` header of each poller, if the gateway requires one.
+    load: Load,
+    /// A smoke run has shorter seconds.
+    second: Duration,
+    /// The `authorization` header of each worker, if the gateway requires one.
     tokens: Vec<AsciiMetadataValue>,
 }
 
 /// What a load has cost, and how soon its jobs were found.
+#[derive(Default)]
 struct Measured {
-    /// Per job, or per second if there is none.
-    activations: f64,
-    /// The round trips until each job's pick-up.
-    trips: Vec<f64>,
+    activations: usize,
+    /// The milliseconds until each job's pick-up.
+    pick_ups: Vec<f64>,
+}
+
+/// The running job types of one load, before beegate and before the model.
+#[derive(Default)]
+struct Comparison {
+    ours: JoinSet<Result<Measured>>,
+    plain: JoinSet<Result<Measured>>,
 }
 
 /// Stub brokers, and the gateways in front of them.
 struct Stage<'a> {
     run: &'a Run,
     cluster: Arc<Cluster>,
-    brokers: u16,
+    security: &'a Security,
     single: Gateway,
     /// The gateways of the mix.
     fleet: Vec<Gateway>,
@@ -122,9 +100,9 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
     let (logs, security, mut rows) = (TempDir::new()?, Security::new()?, Vec::new());
     for (partitions, brokers) in SIZES {
         let runtime = tokio::runtime::Runtime::new()?;
-        let round_trip = run.seconds(ROUND_TRIP_SECONDS);
+        let [fastest, slowest] = RESPONSE_SECONDS.map(|seconds| run.seconds(seconds));
         let cluster =
-            runtime.block_on(Cluster::start(brokers, partitions, round_trip, JOB_BYTES))?;
+            runtime.block_on(Cluster::start(brokers, partitions, fastest..slowest, JOB_BYTES))?;
         let contacts = cluster.contact_points();
         let start = |name: &str, settings: &[&str]| {
             let log = logs.path().join(format!("{name}.log"));
@@ -135,21 +113,21 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         let stage = Stage {
             run,
             cluster,
-            brokers,
+            security: &security,
             single: start("gateway", &["threads.data=16"])?,
             fleet: fleet.collect::<Result<_>>()?,
             with_tokens: start("tokens", &token_settings.each_ref().map(String::as_str))?,
         };
-        let mut lines = runtime.block_on(stage.compare_all(&security))?;
+        let mut lines = runtime.block_on(stage.compare_all())?;
         let Stage { cluster, single, fleet, with_tokens, .. } = stage;
         for gateway in fleet.into_iter().chain([with_tokens]) {
             gateway.stop()?;
         }
         runtime.block_on(drain_backlog(run, &cluster, &single))?;
         let peak = usage::peak(single.pid())? / f64::from(1 << 20);
-        lines.push(format!("1,000 pollers, backlog | peak memory, MiB | | {peak:.0} |"));
+        lines.push(format!("{}: peak memory {peak:.0} MiB | | | | | |", loads::BACKLOG.name));
         single.stop()?;
-        let mut size = format!(" {partitions}, {brokers}");
+        let mut size = format!(" {partitions}");
         rows.extend(lines.iter().map(|line| format!("|{} | {line} |", std::mem::take(&mut size))));
     }
     Ok(rows)
@@ -161,179 +139,147 @@ async fn connect(gateway: &Gateway) -> Result<Front> {
 }
 
 impl Stage<'_> {
-    /// Runs all light loads at once, and then the busy ones, whose CPU time would delay them. Each
-    /// has its own job types for beegate and for the model.
-    async fn compare_all(&self, security: &Security) -> Result<Vec<String>> {
-        let light = |index| self.compare(LOADS[index], &self.single, Vec::new(), SECONDS);
-        let (idle_mix, light_mix, idle, many_pollers, few_jobs, many_jobs, pauses) = tokio::try_join!(
-            self.compare_mix(0, SECONDS),
-            self.compare_mix(MIX_JOBS_PER_SECOND, SECONDS),
-            light(0),
-            light(1),
-            light(2),
-            light(3),
-            light(4),
-        )?;
-        let token = |pod| Ok(security.authorization_of(&format!("pod-{pod}"))?.parse()?);
-        let tokens = (0..OWN_TOKENS.pollers).map(token).collect::<Result<_>>()?;
-        let (busy_mix, own_tokens) = tokio::try_join!(
-            self.compare_mix(SATURATING_JOBS_PER_SECOND, BUSY_SECONDS),
-            self.compare(OWN_TOKENS, &self.with_tokens, tokens, BUSY_SECONDS),
-        )?;
-        Ok([
-            idle_mix,
-            light_mix,
-            busy_mix,
-            idle,
-            many_pollers,
-            own_tokens,
-            few_jobs,
-            many_jobs,
-            pauses,
-        ]
-        .concat())
+    /// The line of each load.
+    async fn compare_all(&self) -> Result<Vec<String>> {
+        let mut lines = Vec::new();
+        for (loads, seconds) in PHASES {
+            let mut running = Vec::new();
+            for load in loads {
+                running.push((load.name, self.start(*load, seconds).await?));
+            }
+            for (name, Comparison { ours, plain }) in running {
+                lines.push(line(name, seconds, &total(ours).await?, &total(plain).await?));
+            }
+        }
+        Ok(lines)
     }
 
-    fn queue(&self, job_type: String, fronts: Vec<Front>) -> Queue {
-        let (cluster, wait) = (Arc::clone(&self.cluster), self.run.seconds(WAIT_SECONDS));
-        Queue { cluster, fronts, job_type, wait, pause: Duration::ZERO, tokens: Vec::new() }
-    }
-
-    /// Runs a load of one job type before a gateway and before the model.
-    async fn compare(
-        &self,
-        Load { name, pollers, jobs_per_second, pause_seconds }: Load,
-        gateway: &Gateway,
-        tokens: Vec<AsciiMetadataValue>,
-        seconds: usize,
-    ) -> Result<Vec<String>> {
-        let ours = self.queue(format!("beegate: {name}"), vec![connect(gateway).await?]);
-        let plain = self.queue(format!("plain: {name}"), vec![Front::Plain(PlainGateway::start())]);
-        let (jobs, time) =
-            (self.run.count(jobs_per_second * seconds), self.run.seconds(seconds as f64));
-        let pause = self.run.seconds(pause_seconds);
-        let (ours, plain) = tokio::try_join!(
-            Queue { tokens, pause, ..ours }.measure(pollers, jobs, time),
-            Queue { pause, ..plain }.measure(pollers, jobs, time),
-        )?;
-        let partitions = f64::from(self.cluster.partitions);
-        let least = partitions / if jobs == 0 { WAIT_SECONDS } else { self.brokers.into() };
-        // The bound is for one queue in which a poll is always waiting.
-        let least = (name != OWN_TOKENS.name && pause.is_zero()).then_some(least);
-        Ok(lines(name, least, &ours, &plain))
-    }
-
-    /// Runs the mix before the fleet and before as many models.
-    async fn compare_mix(&self, jobs_per_second: usize, seconds: usize) -> Result<Vec<String>> {
-        let mut fronts = Vec::new();
-        for gateway in &self.fleet {
+    /// Starts a load. beegate and the model get the same jobs at the same times, under other types.
+    async fn start(&self, load: Load, seconds: f64) -> Result<Comparison> {
+        let gateways = match load.setup {
+            Setup::OneGateway => std::slice::from_ref(&self.single),
+            Setup::OwnTokens => std::slice::from_ref(&self.with_tokens),
+            Setup::Mix => &self.fleet,
+        };
+        let (mut fronts, mut tokens) = (Vec::new(), Vec::new());
+        for gateway in gateways {
             fronts.push(connect(gateway).await?);
         }
-        let plain = || self.fleet.iter().map(|_| Front::Plain(PlainGateway::start())).collect();
-        let (ours, plain) = tokio::try_join!(
-            self.mix("beegate", || fronts.clone(), jobs_per_second, seconds),
-            self.mix("plain", plain, jobs_per_second, seconds),
-        )?;
-        let name = match jobs_per_second {
-            0 => "the mix, idle".to_owned(),
-            _ => format!("the mix, {jobs_per_second} jobs a second"),
-        };
-        Ok(lines(&name, None, &ours, &plain))
-    }
-
-    /// Like [`Queue::measure`] for all types of the mix. The nth has 1/n of the jobs of the first.
-    async fn mix(
-        &self,
-        side: &str,
-        fronts: impl Fn() -> Vec<Front>,
-        jobs_per_second: usize,
-        seconds: usize,
-    ) -> Result<Measured> {
-        let weights: f64 = (1..=MIX_TYPES).map(|rank| 1.0 / rank as f64).sum();
-        let (wait, time) = (self.run.seconds(WAIT_SECONDS), self.run.seconds(seconds as f64));
-        let mut running = JoinSet::new();
-        for rank in 1..=MIX_TYPES {
-            let jobs = ((jobs_per_second * seconds) as f64 / weights / rank as f64).round();
-            let job_type = format!("{side}: type {rank} of {jobs_per_second} a second");
-            let queue = self.queue(job_type, fronts());
-            running.spawn(queue.measure(MIX_GATEWAYS, self.run.count(jobs as usize), time));
-            sleep(wait / MIX_GATEWAYS / MIX_TYPES as u32).await;
+        if load.setup == Setup::OwnTokens {
+            for pod in 0..load.workers {
+                tokens.push(self.security.authorization_of(&format!("pod-{pod}"))?.parse()?);
+            }
         }
-        let (mut activations, mut trips) = (0.0, Vec::new());
-        for measured in running.join_all().await {
-            let measured = measured?;
-            activations += measured.activations * measured.trips.len().max(1) as f64;
-            trips.extend(measured.trips);
+        let mut comparison = Comparison::default();
+        let job_types = load.job_types(self.run.count(ARRIVALS_MIN), seconds);
+        for (number, load) in job_types.into_iter().enumerate() {
+            let queue = |side: &str, fronts| Queue {
+                cluster: Arc::clone(&self.cluster),
+                fronts,
+                job_type: format!("{side}: type {number} of {}", load.name),
+                load,
+                second: self.run.seconds(1.0),
+                tokens: tokens.clone(),
+            };
+            let models = gateways.iter().map(|_| Front::Plain(PlainGateway::start())).collect();
+            let (arrivals, time) =
+                (self.run.count(load.arrivals(seconds)), self.run.seconds(seconds));
+            comparison.ours.spawn(queue("beegate", fronts.clone()).measure(arrivals, time));
+            comparison.plain.spawn(queue("plain", models).measure(arrivals, time));
         }
-        Ok(Measured { activations: activations / trips.len().max(1) as f64, trips })
+        Ok(comparison)
     }
 }
 
-/// A load's lines of the table. `least` is the lower bound of its activations, if it has one.
-fn lines(load: &str, least: Option<f64>, ours: &Measured, plain: &Measured) -> Vec<String> {
-    let cells = |least: Option<f64>, ours, plain| {
-        let least = least.map(|least| format!("{} ", rounded(least))).unwrap_or_default();
-        format!("{least}| {} | {}", rounded(ours), rounded(plain))
+async fn total(job_types: JoinSet<Result<Measured>>) -> Result<Measured> {
+    let mut total = Measured::default();
+    for measured in job_types.join_all().await {
+        let measured = measured?;
+        total.activations += measured.activations;
+        total.pick_ups.extend(measured.pick_ups);
+    }
+    Ok(total)
+}
+
+/// A load's line of the table.
+fn line(load: &str, seconds: f64, ours: &Measured, plain: &Measured) -> String {
+    let cells = |[ours, plain]: [f64; 2], unit: &str| {
+        format!("{}{unit} | {}{unit} | {}", rounded(ours), rounded(plain), rounded(ours / plain))
     };
-    let activations = cells(least, ours.activations, plain.activations);
-    if ours.trips.is_empty() {
-        return vec![format!("{load} | {COST_PER_SECOND} | {activations}")];
+    let sides = [ours, plain];
+    if ours.pick_ups.is_empty() {
+        let commands = sides.map(|side| side.activations as f64 / seconds);
+        return format!("{load} | {} | | |", cells(commands, PER_SECOND));
     }
-    let trips = cells(least.and(Some(1.0)), median(&ours.trips), median(&plain.trips));
-    vec![format!("{load} | {COST_PER_JOB} | {activations}"), format!("| {PICK_UP} | {trips}")]
+    let commands = sides.map(|side| side.activations as f64 / side.pick_ups.len() as f64);
+    let pick_up = sides.map(|side| median(&side.pick_ups));
+    format!("{load} | {} | {}", cells(commands, ""), cells(pick_up, ""))
 }
 
-/// Lets 1,000 pollers on 100 connections take a full batch each.
+/// Lets each worker take a full batch. Ten share a connection.
 async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> Result<()> {
-    let (job_type, wait) = ("backlog", run.seconds(WAIT_SECONDS));
-    let jobs = run.count(1_000) * MAX_JOBS;
+    let (job_type, load, second) = ("backlog", loads::BACKLOG, run.seconds(1.0));
+    let workers = run.count(load.workers as usize);
+    let jobs = workers * MAX_JOBS;
     for partition in (1..=cluster.partitions).cycle().take(jobs) {
         cluster.create(job_type, partition);
     }
-    let ((report, mut pick_ups), mut pollers) = (mpsc::unbounded_channel(), JoinSet::new());
-    for _ in 0..run.count(100) {
+    let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
+    for _ in 0..workers / 10 {
         let fronts = vec![connect(gateway).await?];
         let (cluster, job_type) = (Arc::clone(cluster), job_type.to_owned());
-        let queue =
-            Queue { cluster, fronts, job_type, wait, pause: Duration::ZERO, tokens: Vec::new() };
+        let queue = Queue { cluster, fronts, job_type, load, second, tokens: Vec::new() };
         for _ in 0..10 {
-            pollers.spawn(queue.clone().work(0, report.clone()));
+            running.spawn(queue.clone().work(0, report.clone()));
         }
     }
     for left in (1..=jobs).rev() {
         let next = timeout(PATIENCE, pick_ups.recv()).await;
-        next.with_context(|| format!("{left} jobs are lost"))?.context("no poller is left")??;
+        next.with_context(|| format!("{left} jobs are lost"))?.context("no worker is left")??;
     }
     Ok(())
 }
 
 impl Queue {
-    /// Measures `jobs` jobs in `time`. Before that, the pollers start one by one while jobs already
+    /// The timeout of a poll.
+    fn wait(&self) -> Duration {
+        self.second.mul_f64(WAIT_SECONDS)
+    }
+
+    /// A pseudo-random number below one, which is the same for beegate and for the model.
+    fn draw(&self, purpose: &str, number: usize) -> f64 {
+        let load = self.job_type.split_once(':').map(|(_side, load)| load);
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((load, purpose, number));
+        (hash % 1_000_000) as f64 / 1e6
+    }
+
+    /// Measures this many jobs or bursts in `time`. Before that, the workers start while jobs already
     /// flow, so that what a gateway has saved when idle does not count as its steady state.
-    async fn measure(self, pollers: u32, jobs: usize, time: Duration) -> Result<Measured> {
+    async fn measure(self, arrivals: usize, time: Duration) -> Result<Measured> {
+        // Otherwise all job types would probe at the same time.
+        sleep(self.wait().mul_f64(self.draw("start", 0)) / MIX_GATEWAYS).await;
         let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
-        for poller in 0..pollers {
-            let work = self.clone().work(poller as usize, report.clone());
-            let delay = self.wait / pollers * poller;
+        for worker in 0..self.load.workers {
+            let work = self.clone().work(worker as usize, report.clone());
+            let delay = self.wait() / self.load.workers * worker;
             running.spawn(async move {
                 sleep(delay).await;
                 work.await
             });
         }
-        let early_jobs = (jobs as f64 * self.wait.div_duration_f64(time)) as usize;
-        let early = self.create_evenly(jobs..jobs + early_jobs, self.wait).await?;
+        let early_arrivals = (arrivals as f64 * self.wait().div_duration_f64(time)) as usize;
+        let early = self.create_all(arrivals..arrivals + early_arrivals, self.wait()).await?;
         let before = self.cluster.activations(&self.job_type);
-        let measured = self.create_evenly(0..jobs, time).await?;
-        let activations = (self.cluster.activations(&self.job_type) - before) as f64;
+        let measured = self.create_all(0..arrivals, time).await?;
+        let activations = self.cluster.activations(&self.job_type) - before;
         let keys = early.keys().chain(measured.keys()).copied().collect();
         let mut picked_up = self.await_pick_ups(&keys, &mut pick_ups).await?;
         let now = Instant::now();
-        let trips = measured.into_iter().map(|(key, created)| {
+        let pick_ups = measured.into_iter().map(|(key, created)| {
             let waited = picked_up.remove(&key).unwrap_or(now) - created;
-            waited.div_duration_f64(self.cluster.round_trip)
+            waited.div_duration_f64(self.second) * 1e3
         });
-        let activations = activations / if jobs == 0 { time.as_secs_f64() } else { jobs as f64 };
-        Ok(Measured { activations, trips: trips.collect() })
+        Ok(Measured { activations, pick_ups: pick_ups.collect() })
     }
 
     /// When each job was picked up. beegate must deliver all. The model can take minutes for its last
@@ -344,31 +290,37 @@ impl Queue {
         pick_ups: &mut mpsc::UnboundedReceiver<PickUp>,
     ) -> Result<HashMap<i64, Instant>> {
         let is_model = matches!(self.fronts[0], Front::Plain(_));
-        let end = Instant::now() + if is_model { self.wait } else { PATIENCE };
+        let end = Instant::now() + if is_model { self.wait() } else { PATIENCE };
         let mut times = HashMap::new();
         while times.len() < jobs.len() || !pick_ups.is_empty() {
             let Ok(next) = timeout_at(end, pick_ups.recv()).await else {
                 ensure!(is_model, "{} jobs are lost", jobs.len() - times.len());
                 break;
             };
-            let (key, at) = next.context("no poller is left")??;
+            let (key, at) = next.context("no worker is left")??;
             ensure!(jobs.contains(&key), "job {key} is of another type");
             ensure!(times.insert(key, at).is_none(), "job {key} came twice");
         }
         Ok(times)
     }
 
-    /// Creates these jobs in the course of `time`, and returns each key with its time of creation.
-    async fn create_evenly(
+    /// Creates the jobs of these arrivals at pseudo-random moments of `time`, and returns each key
+    /// with its time of creation.
+    async fn create_all(
         &self,
-        numbers: Range<usize>,
+        arrivals: Range<usize>,
         time: Duration,
     ) -> Result<HashMap<i64, Instant>> {
-        let (began, count, mut created) = (Instant::now(), numbers.len(), HashMap::new());
-        for (index, number) in numbers.enumerate() {
-            sleep_until(began + time.mul_f64(index as f64 / count as f64)).await;
-            let now = Instant::now();
-            created.insert(self.create(number)?, now);
+        let (began, burst, mut created) = (Instant::now(), self.load.burst, HashMap::new());
+        let moment = |arrival| began + time.mul_f64(self.draw("moment", arrival));
+        let mut arrivals = Vec::from_iter(arrivals);
+        arrivals.sort_by_cached_key(|arrival| moment(*arrival));
+        for arrival in arrivals {
+            sleep_until(moment(arrival)).await;
+            for number in arrival * burst..(arrival + 1) * burst {
+                let now = Instant::now();
+                created.insert(self.create(number)?, now);
+            }
         }
         sleep_until(began + time).await;
         Ok(created)
@@ -376,9 +328,8 @@ impl Queue {
 
     /// Creates and announces a job on a pseudo-random partition.
     fn create(&self, number: usize) -> Result<i64> {
-        let load = self.job_type.split_once(':').map(|(_side, load)| load);
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((load, number));
-        let partition = 1 + (hash % u64::from(self.cluster.partitions)) as u16;
+        let partitions = f64::from(self.cluster.partitions);
+        let partition = 1 + (self.draw("partition", number) * partitions) as u16;
         let key = self.cluster.create(&self.job_type, partition);
         for front in &self.fronts {
             match front {
@@ -392,38 +343,40 @@ impl Queue {
     }
 
     /// Polls until nobody listens. Like a real worker, it polls again if the gateway sheds load.
-    async fn work(self, poller: usize, report: mpsc::UnboundedSender<PickUp>) -> Result<()> {
+    async fn work(self, number: usize, report: mpsc::UnboundedSender<PickUp>) -> Result<()> {
         let is_overload = |status: &tonic::Status| status.code() == tonic::Code::ResourceExhausted;
+        let job_time = self.second.mul_f64(self.load.job_seconds);
+        let mut worker = Worker::new(self.load.library, job_time, self.second, Instant::now());
         loop {
-            match self.poll(poller).await {
-                Ok(keys) => {
-                    keys.iter().try_for_each(|key| report.send(Ok((*key, Instant::now()))))?;
-                    if !keys.is_empty() && !self.pause.is_zero() {
-                        sleep(self.pause).await;
-                    }
-                }
-                Err(error) if error.downcast_ref().is_some_and(is_overload) => {}
+            let keys = match self.poll(number, worker.capacity(Instant::now())).await {
+                Ok(keys) => keys,
+                Err(error) if error.downcast_ref().is_some_and(is_overload) => Vec::new(),
                 Err(error) => return Ok(report.send(Err(error))?),
-            }
+            };
+            let now = Instant::now();
+            keys.iter().try_for_each(|key| report.send(Ok((*key, now))))?;
+            sleep_until(worker.start_jobs(keys.len(), now)).await;
         }
     }
 
-    async fn poll(&self, poller: usize) -> Result<Vec<i64>> {
-        let channel = match &self.fronts[poller % self.fronts.len()] {
+    async fn poll(&self, worker: usize, max_jobs: usize) -> Result<Vec<i64>> {
+        let channel = match &self.fronts[worker % self.fronts.len()] {
             Front::Beegate { channel, .. } => channel.clone(),
             Front::Plain(gateway) => {
-                return Ok(gateway.poll(&self.cluster, &self.job_type, MAX_JOBS, self.wait).await);
+                return Ok(gateway
+                    .poll(&self.cluster, &self.job_type, max_jobs, self.wait())
+                    .await);
             }
         };
         let mut request = tonic::Request::new(pb::ActivateJobsRequest {
             r#type: self.job_type.clone(),
             worker: "bench".to_owned(),
             timeout: 300_000,
-            max_jobs_to_activate: MAX_JOBS as i32,
-            request_timeout: self.wait.as_millis().try_into()?,
+            max_jobs_to_activate: max_jobs.try_into()?,
+            request_timeout: self.wait().as_millis().try_into()?,
             ..Default::default()
         });
-        if let Some(token) = self.tokens.get(poller) {
+        if let Some(token) = self.tokens.get(worker) {
             request.metadata_mut().insert("authorization", token.clone());
         }
         let mut response = GatewayClient::new(channel).activate_jobs(request).await?.into_inner();
