@@ -37,6 +37,9 @@ use beegate_model::{ClusterView, Millis, event};
 
 /// Reading the command path visits every actor, so not every change of the view does that.
 const PATH_INTERVAL: Duration = Duration::from_secs(1);
+/// A new gateway is advertised only once it is seen to be ready, so at first it looks more often.
+const START_TIME: Duration = Duration::from_secs(5);
+const START_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a gateway that is cut off gives its load balancer to notice, before it moves its
 /// clients. It repeats that at this interval, because some come back.
 const MOVE_INTERVAL: Millis = Millis(5_000);
@@ -153,10 +156,11 @@ pub fn serve_with(
 /// Follows readiness, even if nobody calls a probe. While the command path is closed, asks the other
 /// gateways about theirs, and moves the clients if one of those is open.
 async fn watch_path(monitoring: Weak<Monitoring>, recheck: Arc<Notify>) {
-    let mut move_at = None;
+    let (started, mut move_at) = (Instant::now(), None);
     loop {
         recheck.notified().await;
-        tokio::time::sleep(PATH_INTERVAL).await;
+        let interval = if started.elapsed() < START_TIME { START_INTERVAL } else { PATH_INTERVAL };
+        tokio::time::sleep(interval).await;
         let Some(monitoring) = monitoring.upgrade() else { return };
         let Monitoring { gateway, health, .. } = &*monitoring;
         let word = match monitoring.observe() {
