@@ -11,9 +11,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::*;
 use crate::jobs::job_return::command;
 use beegate_jobs::job_rules::{JobRules, Rule, Scope, Source};
-use beegate_model::DEFAULT_GROUP;
 use beegate_model::jobs::BreakerSettings;
-use beegate_wire::record::Record as _;
+use beegate_model::{DEFAULT_GROUP, Key};
+use beegate_wire::record::{JobRecord, Record as _};
 
 const SEEDS: Range<u64> = 0..60;
 const TICK: i64 = 250;
