@@ -212,7 +212,7 @@ impl<P: Processor> Server<P> {
             frame_bytes_max: limits.frame_bytes,
         };
         // Two endpoints with separate message counters, as in a JVM broker (cluster-protocol §0).
-        let tls = ClusterTls::load(&cluster.tls)?;
+        let tls = ClusterTls::load(&cluster.tls)?.map(ClusterTls::presenting_newest);
         let endpoint = |address: &Address| {
             Endpoint::new(&cluster.name, address.clone(), options)
                 .with_tls(tls.clone())

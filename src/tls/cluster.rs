@@ -29,6 +29,7 @@ pub struct ClusterTls {
     reloading: Arc<Reloading<Arc<Version>>>,
     renewal: Arc<Mutex<Renewal>>,
     client: Arc<ClientConfig>,
+    presents_newest: bool,
 }
 
 impl ClusterTls {
@@ -54,7 +55,14 @@ impl ClusterTls {
         };
         let reloading = Reloading::start(files, tls.reload_interval, build)?;
         let client = client(&renewal).map_err(|cause| TlsError::Setup { table, cause })?;
-        Ok(Some(Self { reloading, renewal, client: Arc::new(client) }))
+        Ok(Some(Self { reloading, renewal, client: Arc::new(client), presents_newest: false }))
+    }
+
+    /// Presents a renewed certificate at once. That suits an embedded broker, because all its peers
+    /// reload their files, and a new one has only the renewed certificate.
+    #[must_use]
+    pub fn presenting_newest(self) -> Self {
+        Self { presents_newest: true, ..self }
     }
 
     /// The settings for outgoing connections. They reflect reloads.
@@ -75,8 +83,7 @@ impl ClusterTls {
     /// # Errors
     /// rustls rejects them, which does not depend on the files.
     pub fn server_config(&self, host: IpAddr) -> Result<Arc<ServerConfig>, Error> {
-        let resolver =
-            CertResolver { renewal: Arc::clone(&self.renewal), host: host.to_canonical() };
+        let resolver = CertResolver { tls: self.clone(), host: host.to_canonical() };
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
             .with_no_client_auth()
@@ -121,12 +128,15 @@ fn client(renewal: &Arc<Mutex<Renewal>>) -> Result<ClientConfig, Error> {
 /// Presents the certificate that the members on a host accept.
 #[derive(Debug)]
 struct CertResolver {
-    renewal: Arc<Mutex<Renewal>>,
+    tls: ClusterTls,
     host: IpAddr,
 }
 
 impl ResolvesServerCert for CertResolver {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.renewal.lock().certificate_for(self.host, UnixTime::now()).map(Arc::new)
+        if self.tls.presents_newest {
+            return Some(Arc::clone(&self.tls.reloading.current().material.certified));
+        }
+        self.tls.renewal.lock().certificate_for(self.host, UnixTime::now()).map(Arc::new)
     }
 }

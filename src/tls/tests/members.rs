@@ -97,6 +97,19 @@ fn gateways_work_with_each_broker_throughout_a_rolling_restart() {
 }
 
 #[test]
+fn a_new_gateway_joins_an_embedded_broker_that_has_reloaded() {
+    let root = Cert::self_signed("root", ca);
+    let (old, new) = (root.issue("member", plain), root.issue("member", plain));
+    let (mut broker, gateway) = (Member::start(1, &[&old]), Member::start(2, &[&old]));
+    broker.tls = broker.tls.presenting_newest();
+    assert!(gateway.works_with(&broker));
+    broker.renew(&[&new]);
+    gateway.renew(&[&new]);
+    assert!(Member::start(3, &[&new]).works_with(&broker));
+    assert!(gateway.works_with(&broker));
+}
+
+#[test]
 fn the_certificate_of_the_start_outlasts_many_renewals_and_gives_the_expiry() {
     let end = date_time_ymd(2100, 1, 1);
     let old = Cert::self_signed("member", |it| it.not_after = end);
