@@ -74,6 +74,10 @@ impl Relayed {
         let mut fields = BTreeMap::<_, Vec<_>>::new();
         for scenario in SCENARIOS.lines().filter_map(|line| line.strip_prefix("name = ")) {
             let scenario = scenario.trim_matches('"');
+            // It needs an admin port, and sends no field of its own. `tests/operations` runs it.
+            if scenario == "breaker" {
+                continue;
+            }
             let (report, State { seen, .. }) = self.verify(scenario, None).await;
             let mut checks = report["checks"].as_array().expect("checks").iter();
             assert!(
