@@ -271,10 +271,12 @@ def logs_in_with_any_password(page: Page) -> None:
 
 def works_on_a_cluster(page: Page) -> None:
     page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
+    earlier = set(open_jobs("wrap"))
     go(page, f"#instances/{start(parcels=PARCELS, weight=2)}")
     eventually("the broker's tree is shown", lambda: HOSTILE in page.text("tree"))
     own = tree(page)
-    post(f"jobs/{open_jobs('wrap')[-1]}/failure", {"retries": 0, "errorMessage": "the string tore"})
+    job = max(set(open_jobs("wrap")) - earlier)
+    post(f"jobs/{job}/failure", {"retries": 0, "errorMessage": "the string tore"})
     page.browser.run("location.reload()")
     has(page, "a cluster has the waits", "pane", "A cluster records", "job of type 'wrap'", "the string tore")
     check(tree(page) == own, "and the same tree", tree(page))
