@@ -72,7 +72,7 @@ def rules(page: Page, other: Gateway) -> None:
     page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
     shows(page, "rule-state", "is limited.")
     page.focus("#rule-kind")
-    page.browser.press("END", "TAB", "ENTER")
+    page.browser.press("C", "TAB", "ENTER")
     shows(page, "rule-rows", "protected (after=3 rate=50)")
     for left, done in (
         ([("limit", 2.5), ("breaker", None)], "is resumed."),
