@@ -19,6 +19,7 @@ async fn fill_slots(member: &Member) -> Vec<Key> {
         physical_tenant: None,
         rate: None,
         concurrent: Some(4),
+        breaker: None,
         until: None,
     };
     let request = RuleRequest { rule, duration: None, remove: false, by: None, reason: None };

@@ -266,6 +266,7 @@ impl World {
             physical_tenant: None,
             rate: if let Rule::Rate(rate) = rule { Some(rate.into()) } else { None },
             concurrent: if let Rule::Concurrent(limit) = rule { Some(limit) } else { None },
+            breaker: None,
             until: None,
         };
         let request = RuleRequest { rule: stated, duration: None, remove, by: None, reason: None };
