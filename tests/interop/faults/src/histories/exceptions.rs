@@ -29,7 +29,7 @@ struct Troubles {
     keys_lost: Vec<Span>,
     /// It did not know, suspected or failed to reach the other gateway.
     alone: Vec<Span>,
-    /// It had restarted, and was yet to get the job rules.
+    /// It had restarted, and was yet to get the job rules that are not in its configuration.
     without_rules: Vec<Span>,
 }
 
@@ -58,7 +58,7 @@ impl Troubles {
             away: spans(left.iter().map(|span| span.start), &returns),
             disconnected: faults(&[Step::Panic { gateway, actor: "session" }]),
             alone,
-            without_rules: spans(ended_at(), &logged(&["event=job_rule_started"])),
+            without_rules: spans(ended_at(), &logged(&["event=job_rule_started rule=pause"])),
             keys_lost: [ended, faults(&[Step::Panic { gateway, actor: "idempotency" }])].concat(),
         }
     }

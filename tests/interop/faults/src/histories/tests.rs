@@ -200,6 +200,6 @@ fn a_paused_job_is_admitted_only_while_no_gateway_could_pass_on_the_rule() {
     assert!(is_admitted(|it| it.freeze(1, 8, 40)));
     assert!(!is_admitted(|it| {
         it.freeze(1, 8, 20);
-        it.logs(21, "event=job_rule_started");
+        it.logs(21, "event=job_rule_started rule=pause");
     }));
 }
