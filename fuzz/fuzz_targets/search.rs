@@ -24,6 +24,7 @@ mod search {
     pub mod query;
     pub mod row;
     pub mod tables;
+    pub mod value_index;
     pub mod values;
 }
 
