@@ -243,7 +243,7 @@ async fn loggers(
 }
 
 impl Monitoring {
-    /// Records the view and the command path, and tells the gateway whether it is cut off and
+    /// Records the view and the command path, and sets whether the gateway is cut off and
     /// whether it has joined. Returns whether the path is open.
     fn observe(&self) -> bool {
         let (view, now) = (self.gateway.view(), self.gateway.now());

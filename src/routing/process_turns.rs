@@ -12,7 +12,7 @@ use beegate_model::{ClusterView, Command, PartitionId};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 
-/// Clients choose the ids, so all processes are forgotten when there are this many.
+/// Clients choose the ids, so all processes are evicted when there are this many.
 const PROCESSES_MAX: usize = 4096;
 
 #[derive(Debug, Default)]
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn processes_that_are_started_once_are_spread_and_forgotten() {
+    fn processes_that_are_started_once_are_spread_and_evicted() {
         let turns = ProcessTurns::default();
         let pick = picker(&turns);
         for process in 0..PROCESSES_MAX + 10 {

@@ -1,7 +1,7 @@
 //! Keeps earlier versions of the cluster's certificate for as long as members need them.
 //!
 //! A broker reads its chain file only at startup. It trusts what is in that file, and presents all
-//! of it. So each handshake that we begin tells us which of our certificates that member accepts.
+//! of it. So each handshake that we begin shows which of our certificates that member accepts.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

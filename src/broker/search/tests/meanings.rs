@@ -66,7 +66,7 @@ fn an_integer_also_finds_its_form_with_a_fraction() {
 }
 
 #[test]
-fn values_from_before_their_index_are_found_and_told_apart() {
+fn values_from_before_their_index_are_found_and_distinguished() {
     let database = Connection::open_in_memory().unwrap();
     prepare(&database).unwrap().unwrap();
     let drop_index = "DROP INDEX \"variables by value\"";
