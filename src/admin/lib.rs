@@ -186,7 +186,7 @@ impl Admin {
 
 /// The endpoints that `/` lists.
 const INDEX: &[(&str, &str)] = &[
-    ("/actors", "every actor with its state"),
+    ("/actors", "every actor with its state: ?kind="),
     ("/actors/{name}", "one actor, by percent-encoded name"),
     ("/actuator/…", "management operations of the JVM gateway: see docs/reference/admin.md"),
     ("/gateway", "this process: version, uptime, limits and their usage"),
@@ -281,7 +281,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
             json(&with_aliases("/", json!(entries)))
         }
         tap::PATH => tap::tap(&request, gateway, *tap_payloads, revoked),
-        "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
+        "/actors" => actors::all(&request, gateway),
         "/gateway" => json(&overview.snapshot(gateway)),
         "/history" => json(&history.snapshot(gateway.now())),
         "/partitions" => json(&partitions::all(gateway, request.query_string())),
@@ -296,10 +296,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         "/drain" => json(&admin.drain()),
         "/cluster" => json(&cluster::Cluster::new(&gateway.view(), gateway.now())),
         _ => match path.strip_prefix("/actors/").and_then(actors::decoded) {
-            Some(name) => match actors::one(gateway, &name) {
-                Some(actor) => json(&with_aliases("/actors", json!(actor))),
-                None => not_found(path, format!("no actor has the name '{name}'")),
-            },
+            Some(name) => actors::one(&request, gateway, &name),
             None => not_found(path, "GET / lists the endpoints".to_owned()),
         },
     }
