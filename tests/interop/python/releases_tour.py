@@ -33,6 +33,14 @@ def offers(page: Page, through: Gateway, instance: str) -> dict[str, bool]:
     return found | {"filter": "suspended" in page.text("instances-state")}
 
 
+def explains_the_order_of_conditions(page: Page, own: Gateway) -> None:
+    print(command(own, "deploy", str(MODELS / "loan.bpmn"), str(MODELS / "risk.dmn")))
+    instance = command(own, "start", "loan", "--variables", '{"loanId": "r-1", "amount": 200}')
+    print(command(own, "jobs", "--instance", instance, "--complete", "{}"))
+    page.browser.open(f"{own.rest}/#instances/{instance}")
+    has(page, "of two true conditions, the last one wins", "gateways", "not taken: a later condition is true")
+
+
 def main() -> None:
     with (
         gateway("broker.camunda_version=8.8", f"broker.seed={MODELS / 'assistant.bpmn'}") as own,
@@ -50,6 +58,7 @@ def main() -> None:
             (["evaluate", "1", "--instance", instance], "needs brokers of version 8.10"),
         ]:
             check(needed in (error := command(front, *arguments)), f"`{arguments[0]}` names its release", error)
+        explains_the_order_of_conditions(page, own)
 
 
 if __name__ == "__main__":

@@ -17,26 +17,37 @@ function condition(flow) {
   return flow.isDefault ? 'default flow' : 'none';
 }
 
-function outcome({ isTaken, isDefault, result, failure }, isAnyTaken) {
+/**
+ * Why a flow with a true condition was not taken.
+ * @param {number} index its position in the file
+ * @param {number} taken the position of the flow that was taken, or -1
+ * @returns {string}
+ */
+function passedOver(index, taken) {
+  if (taken === -1) return 'another condition failed';
+  if (taken < index) return 'an earlier condition is true';
+  return 'a later condition is true, and Camunda begins with the last flow';
+}
+
+function outcome({ isTaken, isDefault, result, failure }, index, taken) {
   if (isTaken) return make('span', { class: 'good' }, isDefault ? 'taken, because no condition is true' : 'taken');
   if (failure) return make('span', { class: 'bad' }, failure);
-  if (result === 'true')
-    return isAnyTaken ? 'not taken: an earlier condition is true' : 'not taken: another condition failed';
+  if (result === 'true') return `not taken: ${passedOver(index, taken)}`;
   return result === null || result === 'false' ? 'not taken' : 'not taken: the result is not a boolean';
 }
 
 function conditions({ flows }) {
-  const isAnyTaken = flows.some((flow) => flow.isTaken);
+  const taken = flows.findIndex((flow) => flow.isTaken);
   return [
     table(
-      'Outgoing flows, in the order of evaluation',
+      'Outgoing flows, in the order of the file',
       ['To', 'Condition and its values', 'Result'],
-      flows.map((flow) =>
+      flows.map((flow, index) =>
         row(
           flow.isTaken && 'matched',
           target(flow),
           [condition(flow), make('div', { class: 'values' }, ...valuesRead(flow))],
-          [flow.result === null ? '' : make('div', {}, literal(flow.result)), outcome(flow, isAnyTaken)],
+          [flow.result === null ? '' : make('div', {}, literal(flow.result)), outcome(flow, index, taken)],
         ),
       ),
       'stacks',
