@@ -7,6 +7,7 @@ go to BEEGATE_ARTIFACTS.
 import base64
 import json
 import urllib.request
+from pathlib import Path
 from typing import Any
 
 from checks import check
@@ -205,6 +206,12 @@ def drills_down(page: Page) -> None:
     check(page.browser.run("return window.pwned === undefined"), "no script in the model has run")
 
 
+def keeps_flows_apart(page: Page) -> None:
+    page.browser.run((Path(__file__).parent.parent / "page-reference" / "layout.js").read_text())
+    faults = page.browser.run("return import('/page/model/layout.js').then(({ layout }) => layoutFaults(layout, 200))")
+    check(faults == [], "in an automatic layout, no flow shares a line or crosses a shape", faults[:5])
+
+
 def zooms_and_pans(page: Page) -> None:
     def box() -> list[int]:
         """The left, top and width of a task."""
@@ -289,8 +296,8 @@ def main() -> None:
     with tour("forms") as page:
         page.browser.open(f"{REST}/")
         page.take(
-            starts_with_a_form, completes_jobs, runs_no_script, edits_a_list, drills_down, zooms_and_pans,
-            previews_and_degrades, pages_through_both_kinds,
+            starts_with_a_form, completes_jobs, runs_no_script, edits_a_list, drills_down, keeps_flows_apart,
+            zooms_and_pans, previews_and_degrades, pages_through_both_kinds,
         )
 
 

@@ -20,7 +20,7 @@ const PAGE: Page = Page(files!(
     "client/models.js", "client/user-tasks.js",
     "ui/address.js", "ui/blocks.js", "ui/dialog.js", "ui/header.js", "ui/heading.js", "ui/json.js",
     "ui/live.js", "ui/notice.js", "ui/pager.js", "ui/states.js", "ui/times.js",
-    "model/bpmn.js", "model/events.js", "model/layout.js", "model/reads.js",
+    "model/bpmn.js", "model/events.js", "model/layout.js", "model/reads.js", "model/routes.js",
     "diagram/badges.js", "diagram/diagram.js", "diagram/diagram.css", "diagram/icons.js",
     "diagram/shapes.js", "diagram/viewport.js",
     "forms/documents.js", "forms/form.js", "forms/form.css", "forms/form-controls.js",

@@ -1,11 +1,15 @@
 // Automatic layout for processes without a diagram: from left to right, with each element in a
 // column after its predecessors.
 
+import { inset, separate } from './routes.js';
+
 const GAP = 50;
-const LANE = 40;
+const LANE = 45;
 const SMALL = 36;
 /** Width reserved for the label below an event. */
 const LABEL_WIDTH = 90;
+/** The room for a boundary event with its label, along its activity and below it. */
+const BOUNDARY = 45;
 
 const isRound = (kind) => kind.endsWith('Event');
 const isNode = (kind) =>
@@ -55,29 +59,30 @@ function draw(elements, scope) {
   const taken = new Set();
   const row = new Map();
   const lanes = new Map();
-  const free = (at, wanted) => {
-    while (taken.has(`${at} ${wanted}`)) wanted += 1;
-    taken.add(`${at} ${wanted}`);
+  const free = (first, last, wanted) => {
+    const spanned = Array.from({ length: last - first + 1 }, (_, index) => first + index);
+    while (spanned.some((at) => taken.has(`${at} ${wanted}`))) wanted += 1;
+    for (const at of spanned) taken.add(`${at} ${wanted}`);
     return wanted;
   };
   for (const id of order) {
-    if (!row.has(id)) row.set(id, free(column.get(id), 0));
+    const from = column.get(id);
+    if (!row.has(id)) row.set(id, free(from, from, 0));
     for (const flow of flows.filter((one) => start(one.from) === id && known.has(one.to))) {
-      const [from, to] = [column.get(id), column.get(flow.to)];
+      const to = column.get(flow.to);
       const wanted = row.get(id) + (elements.get(flow.from).host ? 1 : 0);
-      if (to > from + 1) {
-        let lane = wanted;
-        for (let at = from + 1; at < to; at += 1) lane = free(at, lane);
-        lanes.set(flow.id, lane);
-      }
-      if (to > from && !row.has(flow.to)) row.set(flow.to, free(to, lanes.has(flow.id) ? row.get(id) : wanted));
+      if (to > from + 1) lanes.set(flow.id, free(from + 1, to - 1, wanted));
+      if (to <= from) lanes.set(flow.id, free(to, from, wanted));
+      if (!row.has(flow.to)) row.set(flow.to, free(to, to, lanes.has(flow.id) ? row.get(id) : wanted));
     }
   }
 
   const inner = new Map(nodes.filter((node) => node.holds).map((node) => [node.id, draw(elements, node.id)]));
   const measure = (node) => {
     const held = inner.get(node.id);
-    return held ? { width: held.width + 2 * LANE, height: held.height + 2 * LANE } : size(node);
+    const box = held ? { width: held.width + 2 * LANE, height: held.height + 2 * LANE } : size(node);
+    const attached = boundaries.filter((one) => one.host === node.id);
+    return { ...box, width: Math.max(box.width, attached.length * BOUNDARY) };
   };
   const sums = (positions, side, gap, minimum) => {
     const largest = [];
@@ -86,7 +91,7 @@ function draw(elements, scope) {
       largest[at] = Math.max(largest[at] ?? minimum, measure(node)[side]);
     }
     const ends = [0];
-    for (let at = 0; at < largest.length; at += 1) ends.push(ends[at] + (largest[at] ?? 0) + gap);
+    for (let at = 0; at < largest.length; at += 1) ends.push(ends[at] + (largest[at] ?? minimum) + gap);
     return {
       at: (index) => ends[Math.min(index, ends.length - 1)] + Math.max(0, index - ends.length + 1) * 80,
       largest,
@@ -94,8 +99,8 @@ function draw(elements, scope) {
     };
   };
   const across = sums(column, 'width', GAP, LABEL_WIDTH);
-  const down = sums(row, 'height', GAP, 0);
-  const middle = (index) => down.at(index) + (down.largest[index] ?? 40) / 2;
+  const down = sums(row, 'height', boundaries.length > 0 ? GAP + BOUNDARY : GAP, SMALL);
+  const middle = (index) => down.at(index) + (down.largest[index] ?? SMALL) / 2;
 
   const shapes = [];
   const edges = [];
@@ -120,45 +125,44 @@ function draw(elements, scope) {
     const host = positions.get(boundary.host);
     if (!host) return;
     const before = boundaries.filter((one) => one.host === boundary.host).indexOf(boundary);
-    add(
-      boundary.id,
-      host.x + host.width - SMALL * 1.25 * (before + 1),
-      host.y + host.height - SMALL / 2,
-      size(boundary),
-    );
+    add(boundary.id, host.x + host.width - BOUNDARY * (before + 1), host.y + host.height - SMALL / 2, size(boundary));
   });
 
-  let bottom = Math.max(0, ...shapes.map((shape) => shape.y + shape.height));
-  for (const flow of flows) {
+  // A flow changes its row only between two columns, where no shape is.
+  const path = (flow) => {
     const [from, to] = [positions.get(flow.from), positions.get(flow.to)];
-    if (!from || !to) continue;
-    const boundary = Boolean(elements.get(flow.from).host);
-    const y = from.y + from.height / 2;
-    const end = to.y + to.height / 2;
-    const under = [from.x + from.width / 2, from.y + from.height];
-    if (to.x < from.x + from.width) {
-      bottom += 25;
-      edges.push({
-        id: flow.id,
-        label: null,
-        points: [under, [under[0], bottom], [to.x + to.width / 2, bottom], [to.x + to.width / 2, to.y + to.height]],
-      });
-      continue;
+    const source = start(flow.from);
+    const points = [];
+    if (source === flow.from) {
+      points.push([from.x + from.width, middle(row.get(source))]);
+    } else {
+      const x = from.x + from.width / 2;
+      points.push([x, from.y + from.height], [x, down.at(row.get(source) + 1) - GAP / 2]);
     }
-    const lane = lanes.has(flow.id) ? middle(lanes.get(flow.id)) : end;
-    const turn = to.x - GAP / 2;
-    const leave = from.x + from.width + GAP / 2;
-    const begin = boundary
-      ? [under, [under[0], lane]]
-      : [
-          [from.x + from.width, y],
-          [leave, y],
-          [leave, lane],
-        ];
-    edges.push({ id: flow.id, label: null, points: [...begin, [turn, lane], [turn, end], [to.x, end]] });
+    const turn = (beforeColumn, toRow) => {
+      const [x, y] = [across.at(beforeColumn) - GAP / 2, points.at(-1)[1]];
+      if (y !== middle(toRow)) points.push([x, y], [x, middle(toRow)]);
+    };
+    if (lanes.has(flow.id)) turn(column.get(source) + 1, lanes.get(flow.id));
+    turn(column.get(flow.to), row.get(flow.to));
+    return [...points, [to.x, middle(row.get(flow.to))]];
+  };
+  const connected = flows.filter(
+    (flow) => positions.has(flow.from) && known.has(start(flow.from)) && known.has(flow.to),
+  );
+  const paths = connected.map(path);
+  separate(paths);
+  for (const [index, { id, from, to }] of connected.entries()) {
+    const points = paths[index];
+    const [first, last] = [points[0], points.at(-1)];
+    if (known.has(from)) first[0] -= inset(elements.get(from).kind, positions.get(from), first[1]);
+    last[0] += inset(elements.get(to).kind, positions.get(to), last[1]);
+    edges.push({ id, label: null, points });
   }
+
   const width = Math.max(across.end, ...shapes.map((shape) => shape.x + shape.width));
-  return { shapes, edges, width, height: bottom };
+  const height = Math.max(0, ...shapes.map((shape) => shape.y + shape.height), ...paths.flat().map(([, y]) => y));
+  return { shapes, edges, width, height };
 }
 
 export const layout = (elements, processId) => ({ of: processId, ...draw(elements, processId) });
