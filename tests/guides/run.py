@@ -193,7 +193,7 @@ def run_page(page: Path, options: argparse.Namespace) -> str:
     text = page.read_text()
     if (reason := re.search(r"<!-- not run: (.*?)-->", text, re.DOTALL)) and page.parent.name != "guides":
         return f"not run: {reason[1].strip()}"
-    steps = read(text, options.until)
+    steps = read(text, options.section)
     wait(port_in_use, DEADLINE)
     began = time.monotonic()
     run_steps(steps, Path(os.environ["BEEGATE_BINARY"]).resolve(strict=True), options.empty)
@@ -204,7 +204,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pages", nargs="*", type=Path, help="by default, all of them")
     parser.add_argument("--empty", action="store_true", help="run in an empty directory, as without a clone")
-    parser.add_argument("--until", metavar="HEADING", help="stop at this heading")
+    parser.add_argument("--section", metavar="HEADING", help="run only from this heading to the next")
     options = parser.parse_args()
     manual = [*sorted(ROOT.glob("docs/getting-started/*.md")), *sorted(ROOT.glob("docs/guides/*.md"))]
     failed = False

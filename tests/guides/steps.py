@@ -55,26 +55,29 @@ class Excerpt:
 Step = Commands | Save | Excerpt
 
 
-def parts(page: str, until: str | None) -> Iterator[tuple[int, str, str]]:
+def parts(page: str, section: str | None) -> Iterator[tuple[int, str, str]]:
     """Yields the line, kind and text of each comment and fenced block. A block's kind is ```LANGUAGE."""
+    headings: list[str] = []
     for part in PART.finditer(page):
         line = page.count("\n", 0, part.start()) + 1
+        if part["heading"]:
+            headings.append(part["heading"])
+        if section is not None and headings[-1:] != [section]:
+            continue
         if part["fence"]:
             yield line, "```" + part["language"].strip(), textwrap.dedent(part["block"])
         elif part["name"]:
             yield line, part["name"], textwrap.dedent(part["argument"] or "").strip()
-        elif part["heading"] == until:
-            return
-    if until is not None:
-        raise Failure(f"there is no heading {until!r}")
+    if section is not None and section not in headings:
+        raise Failure(f"there is no heading {section!r}")
 
 
-def read(page: str, until: str | None = None) -> list[Step]:
-    """The steps of a page, up to the heading `until`."""
+def read(page: str, section: str | None = None) -> list[Step]:
+    """The steps of a page, or only those under the heading `section`."""
     steps: list[Step] = []
     last: Commands | None = None
     marker = argument = ""
-    for line, kind, text in parts(page, until):
+    for line, kind, text in parts(page, section):
         if marker in ("save", "file") and kind.startswith("```"):
             steps.append(Save(line, argument, text) if marker == "save" else Excerpt(line, argument, text.splitlines()))
         elif kind in ("```sh", "run") and marker in ("", *MODES):

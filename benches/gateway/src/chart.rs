@@ -1,4 +1,4 @@
-//! Draws the README's chart from the polling table, so that both show the same figures.
+//! Draws the manual's chart from the polling table, so that both show the same figures.
 
 use std::path::PathBuf;
 
