@@ -25,7 +25,7 @@ use beegate_config::OutgoingProxies;
 static PROXIES: LazyLock<Result<Matcher, String>> = LazyLock::new(|| {
     let proxies = OutgoingProxies::read(|name| std::env::var(name).ok());
     let OutgoingProxies { http, https, exceptions } = proxies.map_err(|error| error.to_string())?;
-    Ok(Matcher::builder().http(http.expose()).https(https.expose()).no(exceptions).build())
+    Ok(Matcher::builder().http(http.expose()).https(https.expose()).no(exceptions).build_lossy())
 });
 
 /// How a client reaches its servers.

@@ -182,6 +182,14 @@ mod tests {
         assert_eq!(to_utf8(&utf16("<a encoding='b'/>", u16::to_le_bytes)), "<a encoding='b'/>");
     }
 
+    /// Such models were deployed, and a broker parses its stored models at each start.
+    #[test]
+    fn faults_that_stored_models_may_have_are_tolerated() {
+        for xml in ["<a name='&#55357;&#56832;'/>", "<a xmlns='b' xmlns='b'/>", "<?XML b?><a/>"] {
+            assert!(parse(xml).is_ok(), "{xml}");
+        }
+    }
+
     #[test]
     fn utf8_stays_as_it_is() {
         for text in [model("utf-8"), format!("\u{feff}{}", model("UTF-8"))] {

@@ -28,6 +28,7 @@ impl Collector {
             if !refused.swap(true, Relaxed) {
                 return Response::new(503).insert_header("retry-after", "1");
             }
+            assert_eq!(request.headers["team"].as_bytes(), "Prüfung".as_bytes());
             let posted = (request.url.path().to_owned(), request.body_json().expect("JSON"));
             accepted.lock().expect("not poisoned").push(posted);
             Response::new(200).set_body_string("{}")
@@ -55,6 +56,7 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
         config.tracing.otlp_endpoint = format!("{url}/").into();
         config.tracing.service_name = "gate".to_owned();
         config.tracing.sampling = 0.0;
+        config.tracing.otlp_headers = vec!["team=Prüfung".to_owned()];
     })
     .await;
     let (request_log, metrics) = (fixture.gateway.request_log(), fixture.gateway.metrics());

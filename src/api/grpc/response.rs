@@ -235,7 +235,7 @@ impl Response {
         let headers = head.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
         headers.insert(STATUS, (Code::Internal as i32).into());
-        if let Ok(message) = HeaderValue::from_str(&text) {
+        if let Ok(message) = HeaderValue::from_bytes(text.as_bytes()) {
             headers.insert("grpc-message", message);
         }
         let mut body = self.head.send_response(head, false)?;
