@@ -244,7 +244,7 @@ async fn loggers(
 
 impl Monitoring {
     /// Records the view and the command path, and sets whether the gateway is cut off and
-    /// whether it has joined. Returns whether the path is open.
+    /// whether it is advertised. Returns whether the path is open.
     fn observe(&self) -> bool {
         let (view, now) = (self.gateway.view(), self.gateway.now());
         let path = CommandPath::of(&self.gateway);
@@ -260,8 +260,10 @@ impl Monitoring {
             }
         }
         let has_joined = health.joined(&self.facts(&view)).status.is_ok();
-        self.gateway.fleet().set_ready(has_joined);
-        if !is_open || !has_joined {
+        // Without keys it may be ready for callers with certificates, but all clients get one list.
+        let is_advertised = has_joined && !self.lifecycle.awaits_keys();
+        self.gateway.fleet().set_ready(is_advertised);
+        if !is_open || !is_advertised {
             self.recheck.notify_one();
         }
         is_open

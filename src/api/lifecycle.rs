@@ -89,6 +89,11 @@ impl Lifecycle {
         self.0.authenticator.as_ref()?.obstacle_with(view)
     }
 
+    /// Whether the gateway cannot check tokens yet.
+    pub fn awaits_keys(&self) -> bool {
+        self.0.authenticator.as_ref().is_some_and(Authenticator::awaits_keys)
+    }
+
     /// Marks all frontends as listening. Has no effect once the shutdown has begun.
     pub fn started(&self) {
         self.move_to(Phase::Started, None);
