@@ -1,8 +1,8 @@
 //! An HTTP server that runs actix services on the gateway's threads.
 //!
-//! Each thread with connections has a service instance. A connection is assigned to the thread with
-//! the fewest and stays there. Clients that connected before the shutdown are served, even if they
-//! had not been accepted yet.
+//! A thread gets a service instance with its first connection. A connection is assigned to the
+//! thread with the fewest and stays there. Clients that connected before the shutdown are served,
+//! even if they had not been accepted yet.
 
 use std::fmt;
 use std::io;
@@ -25,9 +25,6 @@ use beegate_model::event;
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// A service without connections is dropped after this long, because its timer wakes the thread
-/// twice a second.
-const LINGER: Duration = Duration::from_secs(1);
 
 /// The threads that serve a port.
 #[derive(Clone, Copy, Debug)]
@@ -253,7 +250,7 @@ impl Accept {
             let (service, tasks) = (service.clone(), self.tasks.clone());
             let (abort, own) = (self.handle.abort.clone(), tasks.token());
             thread.executor.spawn(move || async move {
-                work(|| service(serves.clone()), connections, tasks, abort).await;
+                work(service(serves), connections, tasks, abort).await;
                 drop(own);
             });
             sender
@@ -265,38 +262,24 @@ impl Accept {
 
 /// Serves the connections of a thread.
 async fn work<S>(
-    factory: impl Fn() -> S,
+    factory: S,
     mut connections: mpsc::UnboundedReceiver<Accepted>,
     tasks: TaskTracker,
     abort: CancellationToken,
 ) where
     S: ServiceFactory<TcpStream, Config = ()> + 'static,
 {
-    let open = TaskTracker::new();
-    // Once closed, the tracker signals whenever it is empty.
-    open.close();
-    while let Some(first) = connections.recv().await {
-        let Ok(service) = factory().new_service(()).await else {
-            return event!(Error, "http_service_not_made");
-        };
-        let (service, mut next) = (Rc::new(service), Some(first));
-        while let Some((stream, thread, permit)) = next {
-            let serving =
-                abort.clone().run_until_cancelled_owned(serve(Rc::clone(&service), stream));
-            let (here, counted) = (thread.executor.clone(), open.token());
-            here.keep(tasks.track_future(async move {
-                serving.await;
-                drop((thread, permit, counted));
-            }));
-            let unused = async {
-                open.wait().await;
-                tokio::time::sleep(LINGER).await;
-            };
-            next = tokio::select! {
-                next = connections.recv() => next,
-                () = unused => None,
-            };
-        }
+    let Ok(service) = factory.new_service(()).await else {
+        return event!(Error, "http_service_not_made");
+    };
+    let service = Rc::new(service);
+    while let Some((stream, thread, permit)) = connections.recv().await {
+        let serving = abort.clone().run_until_cancelled_owned(serve(Rc::clone(&service), stream));
+        let here = thread.executor.clone();
+        here.keep(tasks.track_future(async move {
+            serving.await;
+            drop((thread, permit));
+        }));
     }
 }
 
