@@ -47,6 +47,7 @@ pub mod limits;
 mod listeners;
 pub mod operator_port;
 mod physical_tenant;
+mod protocols;
 pub mod proxies;
 pub mod server;
 

@@ -2,36 +2,45 @@
 //! own server, it reports failed handshakes.
 
 use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix_http::{HttpService, Protocol};
-use actix_service::{IntoServiceFactory as _, ServiceFactoryExt as _, fn_service, map_config};
+use actix_service::{IntoServiceFactory as _, Service as _, ServiceFactoryExt as _};
+use actix_service::{fn_service, map_config};
 use actix_web::App;
 use actix_web::dev::AppConfig;
 use actix_web::web::ServiceConfig;
+use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
 use crate::cross_origin::Arrived;
 use crate::handshakes::HttpTls;
-use crate::http::Listening;
+use crate::http::{LastBody, Listening, delimit_request};
 use crate::listeners;
+use crate::protocols::{
+    DISCONNECT_TIMEOUT, HEADER_BYTES, Incoming, NO_TIMEOUT, PREFACE, by_protocol,
+};
+use crate::proxies::Early;
 use crate::server::{Port, Server, Threads};
 use beegate_actors::gateway::Gateway;
 
 /// Maximum concurrent connections.
 const CONNECTIONS: usize = 25_600;
-/// How long a client may take to close a connection that we closed.
-const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a client may take for the HTTP/2 preface, or for a request's headers over HTTP/1.1.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The idle limit of HTTP/1.1. For HTTP/2 it is the interval and the timeout of pings, which a
+/// client cannot answer within its headers.
+const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// How long responses may take during a graceful shutdown.
 const GRACE: Duration = Duration::from_secs(30);
 
 /// One type for both ports and one for both kinds of stream, because actix-http is monomorphised
 /// for each.
 pub type Application = Arc<dyn Fn(&mut ServiceConfig) + Send + Sync>;
-type Io = Either<TcpStream, tokio_rustls::server::TlsStream<TcpStream>>;
+type Io = Either<TcpStream, Early<tokio_rustls::server::TlsStream<TcpStream>>>;
 
 /// Binds the port and serves the application there: HTTP/1.1, and HTTP/2 over TLS.
 ///
@@ -48,17 +57,28 @@ pub fn serve(
     let port =
         Port { listeners, threads: Threads::Operators, connections: CONNECTIONS, grace: GRACE };
     let server = Server::start(port, gateway, move |context| {
-        let app = App::new().configure(&*application).into_factory();
-        let app = app.map_err(|error: actix_web::Error| error.error_response());
-        let http = HttpService::build()
-            .client_disconnect_timeout(DISCONNECT_TIMEOUT)
-            .graceful_shutdown_signal(move || context.end.clone().cancelled_owned())
-            .on_connect_ext(|io: &Io, data| {
-                if let Either::Left(plain) = io {
-                    data.insert(Arrived::at(plain.local_addr().ok()));
-                }
-            })
-            .finish(map_config(app, |()| AppConfig::default()));
+        let service = |header_timeout| {
+            let app = App::new()
+                .configure(&*application)
+                .wrap_fn(|request, app| app.call(delimit_request(request)))
+                .into_factory()
+                .map_err(|error: actix_web::Error| error.error_response());
+            let end = context.end.clone();
+            HttpService::build()
+                .keep_alive(KEEP_ALIVE)
+                .client_request_timeout(header_timeout)
+                .client_disconnect_timeout(DISCONNECT_TIMEOUT)
+                .h2_max_header_list_size(HEADER_BYTES)
+                .graceful_shutdown_signal(move || end.clone().cancelled_owned())
+                .on_connect_ext(|io: &Io, data| {
+                    data.insert(LastBody::default());
+                    if let Either::Left(plain) = io {
+                        data.insert(Arrived::at(plain.local_addr().ok()));
+                    }
+                })
+                .finish(map_config(app, |()| AppConfig::default()))
+        };
+        let http = by_protocol(service(HEADER_TIMEOUT), service(NO_TIMEOUT));
         let tls = tls.clone();
         // Errors were already logged where they occurred.
         fn_service(move |stream| open(stream, tls.clone())).and_then(http.map_err(drop))
@@ -66,12 +86,16 @@ pub fn serve(
     Ok(Listening { addresses, server })
 }
 
-async fn open(
-    stream: TcpStream,
-    tls: Option<HttpTls>,
-) -> Result<(Io, Protocol, Option<SocketAddr>), ()> {
+async fn open(stream: TcpStream, tls: Option<HttpTls>) -> Result<Incoming<Io>, ()> {
     let peer = stream.peer_addr().ok();
     let Some(tls) = tls else { return Ok((Either::Left(stream), Protocol::Http1, peer)) };
-    let (stream, protocol) = tls.accept(stream, peer).await.ok_or(())?;
-    Ok((Either::Right(stream), protocol, peer))
+    let (mut stream, protocol) = tls.accept(stream, peer).await.ok_or(())?;
+    let mut preface = Vec::new();
+    if protocol == Protocol::Http2 {
+        // Pings begin only after the preface.
+        preface.resize(PREFACE.len(), 0);
+        let read = tokio::time::timeout(HEADER_TIMEOUT, stream.read_exact(&mut preface)).await;
+        let Ok(Ok(_)) = read else { return Err(()) };
+    }
+    Ok((Either::Right(Early::new(preface.into(), stream)), protocol, peer))
 }

@@ -3,6 +3,7 @@
 mod clients;
 mod cluster;
 mod rotation;
+mod stalls;
 
 use std::any::Any;
 use std::error::Error;
@@ -107,6 +108,7 @@ impl Client {
     fn new(authority: &Authority, identity: Option<&Issued>, alpn: &[&[u8]]) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add(der(&authority.certificate)).expect("an authority");
+        #[allow(deprecated, reason = "the gateway uses ring too")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

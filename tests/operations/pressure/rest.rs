@@ -159,10 +159,18 @@ async fn an_idle_connection_closes_with_two_goaways() {
         bytes.extend(more);
     }
     assert!(frames(&bytes).contains(&(HEADERS, 1)), "the request got a response");
-    // The connection stays open until the client acknowledges. h2 may have sent its own PING in
-    // addition to the gateway's.
-    let ping = bytes.windows(8).find(|part| part == b"shutdown").expect("the PING");
-    assert!(raw.send(&frame(PING, 1, 0, ping)).await);
+    // The connection stays open until the client acknowledges, so it serves a request in transit.
+    assert!(raw.send(&frame(HEADERS, END_HEADERS | END_STREAM, 3, &get(TOPOLOGY))).await);
+    while !frames(&bytes).contains(&(HEADERS, 3)) {
+        let more = raw.read_some().await;
+        assert!(!more.is_empty(), "closed without a response: {:?}", frames(&bytes));
+        bytes.extend(more);
+    }
+    // There may also be a PING that keeps the connection alive.
+    let ping = frame(PING, 0, 0, &[0; 8]);
+    let pings = bytes.windows(ping.len()).filter(|part| part[..9] == ping[..9]);
+    let acks: Vec<u8> = pings.flat_map(|ping| frame(PING, 1, 0, &ping[9..])).collect();
+    assert!(raw.send(&acks).await);
     let ended = raw.ended().await;
     assert_eq!(ended.goaway, Some((0, String::new())), "{ended:?}");
     assert!(process.metric(&series("rest", "max_connection_idle")).await >= 1);

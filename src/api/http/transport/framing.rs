@@ -1,37 +1,41 @@
-//! Corrects how actix-http delimits the bodies of two kinds of HTTP/1 exchange.
+//! Corrects how actix-http delimits the bodies of three kinds of HTTP/1 exchange.
 //!
-//! It takes everything after a WebSocket offer for the request's body, although the gateway
-//! declines the offer. And it announces chunks to clients that cannot read or will not get them.
+//! It takes everything after a WebSocket offer without a body for one, although the gateway
+//! declines the offer. It waits without a timeout for the rest of a chunked body that its handler
+//! has dropped. And it announces chunks to clients that cannot read or will not get them.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 
 use actix_web::body::{BodySize, MessageBody as _};
-use actix_web::dev;
+use actix_web::dev::{Payload, ServiceRequest};
 use actix_web::http::header::{TRANSFER_ENCODING, UPGRADE};
 use actix_web::http::{ConnectionType, Version};
-use actix_web::web::Payload;
-use actix_web::{FromRequest as _, HttpRequest, HttpResponse};
+use actix_web::{HttpMessage as _, HttpRequest, HttpResponse};
 use futures::{StreamExt as _, stream};
 
 use super::super::request::body::announced_length;
 
-/// The request's body, which ends where its headers say.
-pub(in crate::http) fn request_body(request: &HttpRequest, payload: Payload) -> Payload {
-    if !offers_websocket(request) || request.headers().contains_key(TRANSFER_ENCODING) {
-        return payload;
-    }
-    let length = announced_length(request.headers()).unwrap_or(0);
-    let length = usize::try_from(length).unwrap_or(usize::MAX);
-    let body = stream::try_unfold((payload, length), async |(mut payload, remaining)| {
-        if remaining == 0 {
-            return Ok(None);
+/// Keeps a connection's latest chunked body from being dropped. If that is incomplete at the time
+/// of the response, actix-http then closes the connection, as it does for a body with a length.
+#[derive(Default)]
+pub(crate) struct LastBody(Cell<Option<Rc<RefCell<Payload>>>>);
+
+/// Makes the request's body end where its headers say, and at the latest with the response.
+pub(crate) fn delimit_request(mut request: ServiceRequest) -> ServiceRequest {
+    if request.headers().contains_key(TRANSFER_ENCODING) {
+        let body = Rc::new(RefCell::new(request.take_payload()));
+        if let Some(LastBody(last)) = request.conn_data() {
+            last.set(Some(Rc::clone(&body)));
         }
-        let incomplete = actix_web::error::PayloadError::Incomplete(None);
-        let mut chunk = payload.next().await.unwrap_or(Err(incomplete))?;
-        chunk.truncate(remaining);
-        let remaining = remaining - chunk.len();
-        Ok(Some((chunk, (payload, remaining))))
-    });
-    let mut body: dev::Payload = dev::Payload::Stream { payload: Box::pin(body) };
-    Payload::from_request(request, &mut body).into_inner().expect("this extractor cannot fail")
+        let chunks = stream::poll_fn(move |cx| body.borrow_mut().poll_next_unpin(cx));
+        request.set_payload(Payload::Stream { payload: Box::pin(chunks) });
+    } else if offers_websocket(request.request())
+        && announced_length(request.headers()).unwrap_or(0) == 0
+    {
+        request.set_payload(Payload::None);
+    }
+    request
 }
 
 /// Ends a response of unknown length by closing the connection, where chunks are not possible. A
