@@ -7,7 +7,7 @@ use beegate::api::grpc::proto as pb;
 use beegate::config::LogFormat;
 use harness::{TEST_TIMEOUT, eventually};
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt as _, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::fixture::{Fixture, creation, empty_process, poll, task_process};
@@ -135,7 +135,12 @@ impl Tap {
         );
         stream.write_all(head.as_bytes()).await.expect("writes");
         let mut tap = Self(BufReader::new(stream));
-        while !tap.line().await.is_empty() {}
+        let media_type = if accept == "*/*" { "application/x-ndjson" } else { accept };
+        let mut head = vec![tap.line().await];
+        while head.last().is_some_and(|line| !line.is_empty()) {
+            head.push(tap.line().await);
+        }
+        assert!(head.contains(&format!("content-type: {media_type}")), "{head:?}");
         tap
     }
 
@@ -184,6 +189,20 @@ async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     drop((plain, with_payloads));
     drop(client);
     fixture.end().await;
+}
+
+#[tokio::test]
+async fn an_idle_tap_gets_a_heartbeat_that_its_format_ignores() {
+    let fixture = Fixture::without_brokers(crate::setup::config());
+    let admin = fixture.open_admin();
+    let lines = Tap::open(admin, "", "*/*").await;
+    let events = Tap::open(admin, "", "text/event-stream").await;
+    for (mut tap, heartbeat) in [(lines, "\n"), (events, ": \n\n")] {
+        let length = usize::from_str_radix(&tap.line().await, 16).expect("a chunk's length");
+        let mut chunk = vec![0; length];
+        harness::soon(tap.0.read_exact(&mut chunk)).await.expect("a chunk");
+        assert_eq!(String::from_utf8_lossy(&chunk), heartbeat);
+    }
 }
 
 #[tokio::test]
