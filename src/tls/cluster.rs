@@ -4,6 +4,7 @@
 //! there. Its name is not checked, because members are addressed by what they advertise.
 
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -95,10 +96,22 @@ impl ClusterTls {
 
     /// When the certificate that most members get is valid, in seconds since the epoch.
     #[must_use]
-    pub fn validity(&self) -> std::ops::Range<i64> {
+    pub fn validity(&self) -> Range<i64> {
         let (newest, renewal) = (self.reloading.current(), self.renewal.lock());
-        let material = &renewal.version_for(None, UnixTime::now()).unwrap_or(&newest).material;
-        material.not_before..material.not_after
+        renewal.version_for(None, UnixTime::now()).unwrap_or(&newest).material.validity()
+    }
+
+    /// Likewise, for the certificate that the files hold now.
+    #[must_use]
+    pub fn newest_validity(&self) -> Range<i64> {
+        self.reloading.current().material.validity()
+    }
+
+    /// Likewise, for a certificate that members still use, if it expires before the newest.
+    #[must_use]
+    pub fn older_validity(&self) -> Option<Range<i64>> {
+        let first = self.renewal.lock().first_to_expire(UnixTime::now())?;
+        if first.end < self.newest_validity().end { Some(first) } else { None }
     }
 
     /// Checks the files for changes immediately.

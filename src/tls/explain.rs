@@ -219,7 +219,7 @@ fn refusal(alert: Alert, peer: Peer<'_>) -> String {
         Peer::Server(_) => "let the server accept calls without a client certificate",
         Peer::Gateway => "pass a client certificate that it trusts with --cert-file and --key-file",
         Peer::Member => {
-            "add the issuer of cluster.tls.certificate_chain_file to the member's chain"
+            "use a certificate from the member's authority, or cross-sign yours with it"
         }
     };
     advise(fault, fix)

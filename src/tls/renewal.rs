@@ -5,18 +5,22 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, Error};
 
-use super::material::Material;
+use super::material::{Material, parse};
 use super::trust::Trust;
 use beegate_model::event;
 
 /// After this many seconds without a handshake, a member counts as gone. Each probe makes one.
 const MEMBER_MEMORY: u64 = 600;
+/// The same for warnings, which should end soon after the restart that they ask for.
+const WARNING_MEMORY: u64 = 60;
+/// More earlier versions are kept only if members present them.
 const EARLIER_MAX: usize = 3;
 
 /// What the files of `[cluster.tls]` held at one time.
@@ -36,6 +40,12 @@ impl Version {
     fn replaces(&self, earlier: &Self, now: UnixTime) -> bool {
         accepts(&self.trust, earlier.chain(), now) && accepts(&earlier.trust, self.chain(), now)
     }
+
+    /// This version, trusting nothing but its own certificate.
+    fn without_authorities(&self) -> Self {
+        let own = self.chain().iter().take(1).cloned().collect();
+        Self { material: self.material.clone(), trust: Trust::new(own) }
+    }
 }
 
 /// A member, as of our latest handshake with it.
@@ -48,6 +58,10 @@ struct Member {
 }
 
 impl Member {
+    fn presents(&self, version: &Version) -> bool {
+        self.chain.first() == version.chain().first()
+    }
+
     /// Whether connections succeed in both directions with this version alone.
     fn works_with(&self, version: &Version, now: UnixTime) -> bool {
         accepts(&self.trust, version.chain(), now) && accepts(&version.trust, &self.chain, now)
@@ -66,14 +80,25 @@ pub(super) struct Renewal {
 impl Renewal {
     /// Adds what the files hold now.
     pub fn add(&mut self, version: Arc<Version>, now: UnixTime) {
-        self.versions.retain(|earlier| !version.replaces(earlier, now));
-        if self.versions.len() > EARLIER_MAX {
-            // The oldest stays, for brokers that have never restarted.
-            self.versions.remove(1);
-        }
-        if !self.versions.is_empty() {
+        if self.versions.last().is_some_and(|previous| !version.replaces(previous, now)) {
             let hint = "the previous certificate stays in use until the brokers have restarted";
             event!(Warn, "tls_renewal_pending", table = "cluster.tls", hint = quoted(hint));
+        }
+        for earlier in std::mem::take(&mut self.versions) {
+            if !version.replaces(&earlier, now) {
+                self.versions.push(earlier);
+            } else if earlier.chain().first().is_some_and(|own| !version.trust.lists(own)) {
+                // The authority vouches for it only until it expires, and brokers may run longer.
+                self.versions.push(Arc::new(earlier.without_authorities()));
+            }
+        }
+        if self.versions.len() > EARLIER_MAX {
+            let is_used = |earlier| self.members.values().any(|member| member.presents(earlier));
+            // The oldest stays, for brokers that have never restarted.
+            let unused = (1..self.versions.len()).find(|&index| !is_used(&self.versions[index]));
+            if let Some(index) = unused {
+                self.versions.remove(index);
+            }
         }
         self.versions.push(version);
     }
@@ -112,7 +137,9 @@ impl Renewal {
         let Some(newest) = self.versions.pop() else { return };
         self.versions.retain(|earlier| {
             let depends = |member: &Member| {
-                accepts(&earlier.trust, &member.chain, now) && !member.works_with(&newest, now)
+                member.presents(earlier)
+                    || (accepts(&earlier.trust, &member.chain, now)
+                        && !member.works_with(&newest, now))
             };
             // Meeting a gateway that keeps both says nothing about brokers that are out of reach.
             let is_listed = earlier.chain().first().is_some_and(|own| chain.contains(own));
@@ -133,6 +160,21 @@ impl Renewal {
         self.versions.iter().max_by_key(|version| {
             members.iter().filter(|member| accepts(&member.trust, version.chain(), now)).count()
         })
+    }
+
+    /// The validity of the first certificate to expire, of those that members present or get.
+    pub fn first_to_expire(&self, now: UnixTime) -> Option<Range<i64>> {
+        let mut validities =
+            Vec::from_iter(self.version_for(None, now).map(|it| it.material.validity()));
+        for member in self.members.values() {
+            if now.as_secs() < member.met_at.as_secs() + WARNING_MEMORY
+                && let Some(Ok(certificate)) = member.chain.first().map(parse)
+            {
+                let dates = certificate.validity();
+                validities.push(dates.not_before.timestamp()..dates.not_after.timestamp());
+            }
+        }
+        validities.into_iter().min_by_key(|validity| validity.end)
     }
 
     /// What to present to `host`. Like a broker's chain, it has all that we trust. Otherwise

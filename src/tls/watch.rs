@@ -2,7 +2,7 @@
 //!
 //! A thread compares their content every few seconds. Modification times are not enough: they are
 //! coarse, and mounted secrets are swapped by symlink. Files that do not match may be in the middle
-//! of a replacement, so a problem is logged, once, only if the next check still finds it.
+//! of a replacement, so a problem is logged only from the second check that finds it.
 
 use std::collections::BTreeMap;
 use std::fmt;

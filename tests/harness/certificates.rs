@@ -8,6 +8,7 @@ use rcgen::{
 /// A certificate authority.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
+    name: String,
     /// The CA certificate in PEM.
     pub certificate: String,
 }
@@ -24,15 +25,15 @@ impl Authority {
     /// Creates a self-signed CA with this common name.
     pub fn new(name: &str) -> Self {
         let key = KeyPair::generate().expect("a key");
-        let mut params = params(name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![
-            KeyUsagePurpose::KeyCertSign,
-            KeyUsagePurpose::DigitalSignature,
-            KeyUsagePurpose::CrlSign,
-        ];
+        let params = authority_params(name);
         let certificate = params.self_signed(&key).expect("a certificate").pem();
-        Self { issuer: Issuer::new(params, key), certificate }
+        Self { issuer: Issuer::new(params, key), name: name.to_owned(), certificate }
+    }
+
+    /// The certificate of another authority as signed by this one, in PEM.
+    pub fn cross_sign(&self, other: &Self) -> String {
+        let signed = authority_params(&other.name).signed_by(other.issuer.key(), &self.issuer);
+        signed.expect("a certificate").pem()
     }
 
     /// Issues a certificate for `localhost` with this common name.
@@ -72,6 +73,17 @@ impl Authority {
         let certificate = params.signed_by(&key, &self.issuer).expect("a certificate");
         Issued { chain: certificate.pem(), key: key.serialize_pem() }
     }
+}
+
+fn authority_params(name: &str) -> CertificateParams {
+    let mut params = params(name);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![
+        KeyUsagePurpose::KeyCertSign,
+        KeyUsagePurpose::DigitalSignature,
+        KeyUsagePurpose::CrlSign,
+    ];
+    params
 }
 
 fn params(name: &str) -> CertificateParams {

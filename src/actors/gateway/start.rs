@@ -122,9 +122,6 @@ async fn start_on(
     let runtimes = shared.spawner().other_cluster_runtimes().await;
     let joined = topology::join(&shared.config(), member).await?;
     let Joined { endpoint, messenger, membership, tls, .. } = &joined;
-    if let Some(tls) = tls.clone() {
-        shared.metrics().tls().add("cluster", move || tls.validity());
-    }
     let ours = Some(membership.clone());
     let paths = Paths::default();
     let topology = topology::start(&shared, membership.clone(), messenger.clone(), paths.clone());
@@ -132,6 +129,10 @@ async fn start_on(
     let leader_hint = Arc::new(move |hint: LeaderHint| hints.send(hint));
     let connector = Connector { endpoint: endpoint.clone(), leader_hint, membership: ours };
     let (gateway, jobs) = assemble(&shared, connector, messenger.clone(), &paths);
+    if let Some(tls) = tls.clone() {
+        gateway.set_cluster_tls(tls.clone());
+        shared.metrics().tls().add("cluster", move || tls.validity());
+    }
     let cluster = Cluster {
         membership: membership.clone(),
         #[cfg(test)]

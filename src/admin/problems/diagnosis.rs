@@ -1,5 +1,6 @@
 //! Collects the facts, periodically and for each request, and publishes the problems.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -170,7 +171,8 @@ impl Diagnosis {
             may_wait: gateway.config().workers.may_wait.clone(),
             fleet: gateway.fleet().view(),
             gateways,
-            certificates: gateway.metrics().tls().validities(),
+            certificates: self.certificates(),
+            members_certificate: gateway.cluster_tls().and_then(|tls| tls.older_validity()),
             actors: gateway.actors_of(|kind| kind != "session"),
             rest_api_error: self.rest_api.error.lock().clone().or(api_error),
             provider_error: self.identity_provider.error.lock().clone().or(key_error),
@@ -182,6 +184,15 @@ impl Diagnosis {
             unprobed_address: gateway.unprobed_address(),
             awaits_job_rules: !gateway.workers().has_rules() && !gateway.view().brokers.is_empty(),
         }
+    }
+
+    fn certificates(&self) -> Vec<(&'static str, Range<i64>)> {
+        let mut certificates = self.gateway.metrics().tls().validities();
+        // The metric has the certificate that members get, which may have been renewed already.
+        certificates.retain(|(listener, _)| *listener != "cluster");
+        certificates
+            .extend(self.gateway.cluster_tls().map(|tls| ("cluster", tls.newest_validity())));
+        certificates
     }
 
     fn cluster(&self, physical_tenant: Arc<str>) -> Option<Cluster> {

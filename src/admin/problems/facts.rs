@@ -41,6 +41,8 @@ pub(super) struct Facts {
     pub(super) gateways: Vec<MemberOutcome>,
     /// When the certificate of each listener is valid, in seconds since the epoch.
     pub(super) certificates: Vec<(&'static str, Range<i64>)>,
+    /// Likewise for an older one that members still use.
+    pub(super) members_certificate: Option<Range<i64>>,
     pub(super) actors: Vec<ActorSnapshot>,
     pub(super) rest_api_error: Option<String>,
     pub(super) provider_error: Option<String>,
@@ -73,6 +75,8 @@ pub(super) struct Finding {
     pub(super) subject: String,
     pub(super) summary: String,
     pub(super) evidence: String,
+    /// Replaces the next step of its kind.
+    pub(super) next_step: Option<&'static str>,
     pub(super) job_type: Option<String>,
     pub(super) job_error: Option<String>,
     /// How long it has lasted, if the facts show that.
@@ -83,7 +87,17 @@ impl Finding {
     pub(super) fn new(kind: Kind, subject: &str, summary: String, evidence: String) -> Self {
         let (subject, age) = (subject.to_owned(), Millis(0));
         let severity = kind.definition().severity;
-        Self { kind, severity, subject, summary, evidence, job_type: None, job_error: None, age }
+        Self {
+            kind,
+            severity,
+            subject,
+            summary,
+            evidence,
+            next_step: None,
+            job_type: None,
+            job_error: None,
+            age,
+        }
     }
 
     /// Without observed harm, a finding is only a notice.

@@ -1,6 +1,7 @@
 //! The rules about this gateway, the services that it depends on, and its fleet.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::calls::{PROVIDER_DOWN, REST_API_DOWN};
 use super::facts::{Facts, Finding, list};
@@ -39,15 +40,15 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
         found.extend(error.clone().map(|error| Finding::new(kind, "", summary.into(), error)));
     }
     for (listener, validity) in &facts.certificates {
-        let [start, end] = [validity.start, validity.end].map(|seconds| Millis(seconds * 1_000));
-        if end - facts.wall < CERTIFICATE_WARNING {
-            let verb = if end > facts.wall { "expires soon" } else { "has expired" };
-            let summary = format!("The certificate of {listener}.tls {verb}");
-            let evidence = format!("Its end is {}.", iso_time(end));
-            let finding = Finding::new(Kind::CertificateExpiring, listener, summary, evidence);
-            // Short-lived certificates are renewed after two thirds of their life, or earlier.
-            found.push(finding.harmful_if((end - facts.wall).0 < (end - start).0 / 4));
-        }
+        let name = format!("The certificate of {listener}.tls");
+        found.extend(expiring(listener, &name, validity, facts.wall));
+    }
+    if let Some(validity) = &facts.members_certificate
+        && let Some(finding) =
+            expiring("members", "An older certificate that members use", validity, facts.wall)
+    {
+        let next_step = Some("Restart the brokers. They read new certificates only at startup.");
+        found.push(Finding { next_step, ..finding });
     }
     found.extend(facts.actors.iter().filter_map(stuck));
     found.extend(restarted(&facts.actors));
@@ -64,6 +65,18 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
         let summary = "The gateways run different versions".into();
         found.push(Finding::new(Kind::VersionsDiffer, "", summary, evidence));
     }
+}
+
+fn expiring(subject: &str, name: &str, validity: &Range<i64>, now: Millis) -> Option<Finding> {
+    let [start, end] = [validity.start, validity.end].map(|seconds| Millis(seconds * 1_000));
+    if end - now >= CERTIFICATE_WARNING {
+        return None;
+    }
+    let verb = if end > now { "expires soon" } else { "has expired" };
+    let (summary, evidence) = (format!("{name} {verb}"), format!("Its end is {}.", iso_time(end)));
+    let finding = Finding::new(Kind::CertificateExpiring, subject, summary, evidence);
+    // Short-lived certificates are renewed after two thirds of their life, or earlier.
+    Some(finding.harmful_if((end - now).0 < (end - start).0 / 4))
 }
 
 fn stuck(actor: &ActorSnapshot) -> Option<Finding> {

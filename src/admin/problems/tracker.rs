@@ -103,6 +103,7 @@ impl Tracked {
 
     fn problem(&self, facts: &Facts) -> Problem {
         let Definition { name, next_step, .. } = self.finding.kind.definition();
+        let next_step = self.finding.next_step.unwrap_or(next_step);
         Problem {
             kind: name.to_owned(),
             severity: self.finding.severity,

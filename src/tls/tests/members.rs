@@ -49,12 +49,14 @@ fn gateways_work_with_each_broker_throughout_a_rolling_restart() {
     let (root, next_root) = (Cert::self_signed("root", ca), Cert::self_signed("next", ca));
     let (first, second) = (root.issue("member", plain), root.issue("member", plain));
     let foreign = next_root.issue("member", plain);
+    let cross = root.reissue(&next_root, plain);
     for (what, old, new, old_stays_trusted) in [
         ("no authority", vec![&first], vec![&second], false),
         ("self-signed", vec![&root], vec![&next_root], false),
         ("the same authority", vec![&first, &root], vec![&second, &root], true),
         ("an authority is added", vec![&first], vec![&second, &root], true),
         ("an authority is left out", vec![&first, &root], vec![&second], false),
+        ("cross-signed", vec![&first, &root], vec![&foreign, &cross, &root], true),
         ("another authority", vec![&first, &root], vec![&foreign, &next_root], false),
     ] {
         let gateways = [1, 2].map(|host| Member::start(host, &old));
@@ -143,9 +145,7 @@ fn a_member_that_has_left_keeps_the_old_certificate_trusted_for_ten_minutes() {
     let [old, new] = ["old", "new"].map(|name| Cert::self_signed(name, plain));
     let (mut renewal, host) = (Renewal::default(), IpAddr::from([127, 0, 0, 1]));
     for cert in [&old, &new] {
-        let Issued { chain, key } = chain(&[cert]);
-        let material = Material::new(chain.as_bytes(), key.as_bytes(), at(0)).unwrap();
-        renewal.add(Arc::new(Version { material, trust: Trust::new(vec![cert.der()]) }), at(0));
+        load(&mut renewal, &[cert], at(0));
     }
     // No broker has shown yet that it has restarted.
     renewal.met("gateway".into(), host, &[new.der(), old.der()], at(0));
@@ -153,5 +153,83 @@ fn a_member_that_has_left_keeps_the_old_certificate_trusted_for_ten_minutes() {
     for (seconds, is_trusted) in [(599, true), (600, false)] {
         renewal.met("restarted".into(), host, &[new.der()], at(seconds));
         assert_eq!(renewal.verify(&old.der(), &[], at(seconds)).is_ok(), is_trusted);
+    }
+}
+
+const HOST: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
+fn start_of(year: i32) -> UnixTime {
+    let seconds = date_time_ymd(year, 1, 1).unix_timestamp();
+    UnixTime::since_unix_epoch(Duration::from_secs(seconds.try_into().unwrap()))
+}
+
+fn until(year: i32) -> impl FnOnce(&mut CertificateParams) {
+    move |params| params.not_after = date_time_ymd(year, 1, 1)
+}
+
+fn load(renewal: &mut Renewal, files: &[&Cert], now: UnixTime) {
+    let Issued { chain, key } = chain(files);
+    let material = Material::new(chain.as_bytes(), key.as_bytes(), now).unwrap();
+    let trust = Trust::new(files.iter().map(|cert| cert.der()).collect());
+    renewal.add(Arc::new(Version { material, trust }), now);
+}
+
+#[test]
+fn an_earlier_certificate_outlives_its_end_only_while_a_member_presents_it() {
+    let (before, after) = (start_of(2099), start_of(2101));
+    let root = Cert::self_signed("root", ca);
+    let [old, stranger] = [(); 2].map(|()| root.issue("member", until(2100)));
+    let (new, mut renewal) = (root.issue("member", plain), Renewal::default());
+    load(&mut renewal, &[&old, &root], before);
+    load(&mut renewal, &[&new, &root], before);
+    for now in [before, after] {
+        renewal.met("running".into(), HOST, &[old.der(), root.der()], now);
+        renewal.met("restarted".into(), HOST, &[new.der(), root.der()], now);
+        assert_eq!(renewal.verify(&old.der(), &[root.der()], now), Ok(()));
+        assert_eq!(renewal.certificate_for(HOST, now).unwrap().cert[0], new.der());
+    }
+    for other in [stranger, old.issue("member", plain)] {
+        assert!(renewal.verify(&other.der(), &[old.der(), root.der()], after).is_err());
+    }
+    renewal.met("running".into(), HOST, &[new.der(), root.der()], after);
+    assert!(renewal.verify(&old.der(), &[root.der()], after).is_err());
+}
+
+#[test]
+fn brokers_from_many_renewals_all_stay_trusted() {
+    let (root, mut renewal) = (Cert::self_signed("root", ca), Renewal::default());
+    let all = [(); 6].map(|()| root.issue("member", until(2100)));
+    for (broker, cert) in all.iter().enumerate() {
+        load(&mut renewal, &[cert, &root], start_of(2099));
+        renewal.met(broker.to_string(), HOST, &[cert.der(), root.der()], start_of(2099));
+    }
+    for cert in all {
+        assert_eq!(renewal.verify(&cert.der(), &[], start_of(2101)), Ok(()));
+    }
+}
+
+#[test]
+fn an_earlier_certificate_keeps_no_withdrawn_authority_trusted() {
+    let [root, withdrawn] = ["root", "withdrawn"].map(|name| Cert::self_signed(name, ca));
+    let old = [&root.issue("member", plain), &root, &withdrawn];
+    let (gateway, broker) = (Member::start(1, &old), Member::start(2, &old));
+    assert_eq!(logged(|| gateway.renew(&[&root.issue("member", plain), &root])), "tls_reloaded");
+    assert!(gateway.works_with(&broker));
+    assert_eq!(gateway.calls(&Member::start(3, &[&withdrawn.issue("member", plain)])), None);
+}
+
+#[test]
+fn an_older_certificate_is_reported_from_the_renewal_until_the_restart() {
+    let root = Cert::self_signed("root", ca);
+    let (old, new) = (root.issue("member", until(2100)), root.issue("member", plain));
+    for (old, new) in [(vec![&old], vec![&new]), (vec![&old, &root], vec![&new, &root])] {
+        let gateway = Member::start(1, &old);
+        let older_end = || gateway.tls.older_validity().map(|validity| validity.end);
+        assert!(gateway.works_with(&Member::start(2, &old)));
+        assert_eq!(older_end(), None);
+        gateway.renew(&new);
+        assert_eq!(older_end(), Some(date_time_ymd(2100, 1, 1).unix_timestamp()));
+        assert!(gateway.works_with(&Member::start(2, &new)));
+        assert_eq!(older_end(), None);
     }
 }

@@ -1,5 +1,7 @@
 //! TLS between gateway and broker.
 
+use std::time::UNIX_EPOCH;
+
 use beegate::net::{DialError, EndpointOptions};
 use beegate::tls::ClusterTls;
 use beegate::wire::Address;
@@ -46,4 +48,42 @@ async fn gateway_and_broker_require_tls() {
         let error = dial(&address, Some(&foreign)).await.expect_err("not trusted");
         assert!(matches!(error, DialError::Tls { .. }), "{error}");
     }
+}
+
+#[tokio::test]
+async fn after_a_renewal_the_advice_is_to_restart_the_brokers() {
+    let (authority, files) = (Authority::new("authority"), tempfile::tempdir().expect("a folder"));
+    let now = rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed().expect("after 1970");
+    put(
+        &files,
+        &authority.issue_with("member", |it| it.not_after = now + Duration::from_hours(72)),
+    );
+    let fixture = Fixture::start(|config| {
+        require_tls(config, &files);
+        for port in [&mut config.grpc.tls, &mut config.rest.tls, &mut config.admin.tls] {
+            port.enabled = false;
+        }
+        config.cluster.tls.enabled = true;
+        // Like Camunda's brokers, this one keeps the files of its start.
+        config.cluster.tls.reload_interval = Duration::ZERO;
+    })
+    .await;
+    let admin = fixture.open_admin();
+    let expect_advice = async |expected: &str| {
+        let mut retry = Retry::default();
+        loop {
+            let report = crate::http::get(admin, "/problems").await.json();
+            let problems = report["problems"].as_array().expect("a list").iter();
+            let expiring = problems.filter(|problem| problem["kind"] == "certificate_expiring");
+            let advice = Vec::from_iter(expiring.map(|problem| problem["next_step"].clone()));
+            if advice == [expected] {
+                return;
+            }
+            retry.pause(&format!("{advice:?} becomes {expected}")).await;
+        }
+    };
+    expect_advice("Renew it. beegate loads the new files without a restart.").await;
+    put(&files, &authority.issue("member"));
+    fixture.gateway.cluster_tls().expect("TLS between members").reload();
+    expect_advice("Restart the brokers. They read new certificates only at startup.").await;
 }

@@ -1,6 +1,7 @@
 //! The renewal of a certificate that a gateway shares with a broker, which reads it only at startup.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -12,16 +13,39 @@ use super::{SETTINGS, jobs_are_pushed, membership};
 use crate::cache;
 use crate::gateway::{Backend, Gateway};
 
-/// The gateway works before and after the broker's restart, with the authority in the file or not.
+/// The name of a version of the files, its issuer, and what follows the certificate in its chain.
+type Step<'a> = (&'a str, &'a Authority, &'a str);
+
+/// Renews with the authority in the file or not, and then changes the authority as the manual says.
 pub fn check(version: &Version, binary: &Path) -> Result<()> {
-    let (folder, authority) = (tempfile::tempdir()?, Authority::new("cluster"));
+    let (old, new) = (Authority::new("cluster"), Authority::new("next"));
+    let renewals = [
+        ("first", &old, ""),
+        ("without-authority", &old, ""),
+        ("adding-authority", &old, &old.certificate),
+        ("with-authority", &old, &old.certificate),
+    ];
+    // Without an authority, two brokers would refuse each other.
+    roll(version, binary, 1, &renewals)?;
+    let change: [Step<'_>; 3] = [
+        ("old-authority", &old, &old.certificate),
+        ("cross-signed", &new, &(old.cross_sign(&new) + &old.certificate)),
+        ("new-authority", &new, &new.certificate),
+    ];
+    roll(version, binary, 2, &change)
+}
+
+/// All members work with each other before, during and after a rolling restart for each step.
+fn roll(version: &Version, binary: &Path, brokers: u16, steps: &[Step<'_>]) -> Result<()> {
+    let folder = tempfile::tempdir()?;
     let [chain, key] = ["chain", "key"].map(|name| folder.path().join(name).display().to_string());
-    let renew = |appended: &str| {
+    let renew = |(_, authority, appended): Step<'_>| {
         let issued = authority.issue("member");
         fs::write(&chain, issued.chain + appended).and_then(|()| fs::write(&key, issued.key))
     };
-    renew("")?;
-    let mut peers = Peers::start_with(version, 1, false, &[("chain", &chain), ("key", &key)])?;
+    renew(steps[0])?;
+    let mut peers =
+        Peers::start_with(version, brokers, false, &[("chain", &chain), ("key", &key)])?;
     peers.control("routing 1 1")?;
     let tls = [
         "cluster.tls.enabled=true",
@@ -34,19 +58,20 @@ pub fn check(version: &Version, binary: &Path) -> Result<()> {
     let (behind, log) = (Backend::Cluster(&peers.contact_points), cache()?.join("peers-tls.log"));
     let gateway = Gateway::start(binary, behind, &[SETTINGS, &tls].concat(), log)?;
     let reloads = || gateway.log_text().matches("event=tls_reloaded").count();
-    for (name, appended) in [
-        ("without-authority", ""),
-        ("adding-authority", &authority.certificate),
-        ("with-authority", &authority.certificate),
-    ] {
-        let before = reloads();
-        renew(appended)?;
+    for &step in &steps[1..] {
+        let (name, before) = (step.0.to_owned(), reloads());
+        renew(step)?;
         xtask::until("the gateway reloads", TIMEOUT, || Ok(reloads() > before))?;
-        works(&mut peers, &gateway, &format!("{name}-old")).context(name)?;
-        let mark = peers.mark();
-        peers.control("restart 0")?;
-        peers.wait_for("member", mark, |event| event[1] == "MEMBER_ADDED").context(name)?;
-        works(&mut peers, &gateway, &format!("{name}-new")).context(name)?;
+        works(&mut peers, &gateway, &format!("{name}-old")).context(name.clone())?;
+        for broker in (0..brokers).rev() {
+            let (mark, name) = (peers.mark(), format!("{name}-{broker}"));
+            // This waits until the restarted broker has reached the other.
+            peers.control(&format!("restart {broker}")).context(name.clone())?;
+            peers
+                .wait_for("member", mark, |event| event[1] == "MEMBER_ADDED")
+                .context(name.clone())?;
+            works(&mut peers, &gateway, &name).context(name)?;
+        }
     }
     let log = gateway.stop_and_read()?;
     anyhow::ensure!(!log.contains("member's certificate"), "the gateway refused the broker: {log}");
@@ -56,6 +81,9 @@ pub fn check(version: &Version, binary: &Path) -> Result<()> {
 fn works(peers: &mut Peers, gateway: &Gateway, job_type: &str) -> Result<()> {
     // Open connections would hide a refused certificate.
     peers.control(&format!("connect {}", gateway.internal))?;
+    for broker in peers.contact_points.clone().iter().skip(1) {
+        peers.control(&format!("connect {}", broker.parse::<SocketAddr>()?.port()))?;
+    }
     membership::wait_for_leaders(gateway, "/v2/topology", 1)?;
     let mut client = Client::connect(gateway.grpc, gateway.rest)?;
     // The topology may still show the broker from before its restart.
