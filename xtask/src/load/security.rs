@@ -49,6 +49,7 @@ impl Security {
         std::fs::write(&key, issued.key)?;
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(authority.certificate.as_bytes())?)?;
+        #[allow(deprecated, reason = "the gateway uses ring too")]
         let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
 
         let signer = Signer::rsa("k", tokens::RSA_1, "RS256");
