@@ -76,6 +76,11 @@ final class Peer {
           .setTlsEnabled(true)
           .setCertificateChain(new File(System.getProperty("peer.chain")))
           .setPrivateKey(new File(System.getProperty("peer.key")));
+      // Each restart of a renewal waits for a removal, but handshakes can be slow.
+      config.setProtocolConfig(new SwimMembershipProtocolConfig()
+          .setProbeInterval(Duration.ofMillis(250))
+          .setProbeTimeout(Duration.ofSeconds(5))
+          .setFailureTimeout(Duration.ofSeconds(1)));
     }
     if (layout.zoned()) {
       // This cluster is for restarts, and each waits until the others have removed the member.
