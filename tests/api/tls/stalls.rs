@@ -164,7 +164,7 @@ async fn stall_http1(mut stream: Stream, port: Port, stall: Stall) {
     const CHUNKED: &str = "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n";
     if stall == LaterHead {
         // A complete chunked body leaves the connection open.
-        let first = post(port.path(), &format!("{CHUNKED}0\r\n\r\n"));
+        let first = post(port.path(), &format!("{CHUNKED}1\r\n}}\r\n0\r\n\r\n"));
         stream.write_all(first.as_bytes()).await.expect("writes");
         stream.read_u8().await.expect("a response");
     }
