@@ -10,6 +10,7 @@ use socket2::{Domain, Socket, Type};
 use tokio::net::TcpStream;
 
 use beegate_model::event;
+use beegate_runtime::os::require_free_port;
 
 /// The listen backlog.
 const BACKLOG: i32 = 2048;
@@ -53,6 +54,7 @@ pub(crate) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
 }
 
 fn listen(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
+    require_free_port(address)?;
     let protocol = Some(socket2::Protocol::TCP);
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, protocol)?;
     // On Windows, this would take over a port on which another program listens.

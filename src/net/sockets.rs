@@ -20,6 +20,7 @@ mod system {
     use tokio::runtime::Handle;
 
     use beegate_runtime::dns::Names;
+    use beegate_runtime::os::require_free_port;
 
     /// Idle time before the kernel probes a silent peer.
     const TCP_KEEP_ALIVE: Duration = Duration::from_secs(60);
@@ -43,6 +44,7 @@ mod system {
     /// # Errors
     /// No address can be bound.
     pub async fn listen(candidates: &[SocketAddr]) -> io::Result<TcpListener> {
+        candidates.iter().copied().try_for_each(require_free_port)?;
         let listener = bind(candidates).await?;
         let socket = SockRef::from(&listener);
         socket.listen(BACKLOG)?;

@@ -1,9 +1,11 @@
-//! What differs between Unix and Windows: signals, files and child processes.
+//! What differs between operating systems: signals, files, ports and child processes.
 
+mod ports;
 mod signal;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod system;
 
+pub use ports::require_free_port;
 pub use signal::Signal;
 pub use system::*;

@@ -15,7 +15,7 @@ use crate::commands::dev::{DevArguments, Urls};
 use crate::error::{BAD_CONFIGURATION, execute};
 use crate::output::{json_line, print, printable, warn};
 use beegate_config::{Config, Loaded};
-use beegate_runtime::os::{Signal, Signals};
+use beegate_runtime::os::{Signal, Signals, require_free_port};
 
 /// Faults are applied one at a time, so a silent connection must not hold up the next for long.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,10 +36,12 @@ pub fn run(arguments: &DevArguments, loaded: &Loaded) -> ExitCode {
 async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), ClusterError> {
     let mut signals = Signals::watch(Signal::ENDING)?;
     let address = control_address(&loaded.config);
-    let listener = TcpListener::bind(address).await.map_err(|error| {
+    let cannot_listen = |error: io::Error| {
         let advice = "if another cluster runs, --port-offset 10 moves all ports by 100";
         ClusterError::Refused(format!("cannot listen on {address}: {error}; {advice}"))
-    })?;
+    };
+    require_free_port(address).map_err(cannot_listen)?;
+    let listener = TcpListener::bind(address).await.map_err(cannot_listen)?;
     let (brokers, gateways) = (arguments.brokers.unwrap_or(1), arguments.gateways.unwrap_or(1));
     let mut cluster = Cluster::new(loaded, brokers, gateways, listener.local_addr()?)?;
     if let Some(warning) = loaded.config.open_to_the_network() {
