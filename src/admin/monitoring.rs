@@ -201,6 +201,12 @@ async fn handle(
     {
         return response;
     }
+    if monitoring.broker.is_some()
+        && broker.is_none()
+        && let Some(refusal) = testing::refusal(&request)
+    {
+        return refusal;
+    }
     let time = |change| match broker {
         Some(broker) => Some((broker.time)(change)),
         None => (change == Time::Read).then(|| {

@@ -85,6 +85,25 @@ pub(super) fn of<'a>(
         .filter(|_| is_direct || proxies.client_of(peer, lines).is_some_and(is_local))
 }
 
+/// The response to a client that may not control the broker, if this request would.
+pub(super) fn refusal(request: &HttpRequest) -> Option<HttpResponse> {
+    let controls = match path(request)? {
+        "/actuator/cluster/purge" | "/actuator/idle" => true,
+        "/actuator/clock" | "/actuator/clock/add" | "/actuator/clock/pin" => {
+            !request.method().is_safe()
+        }
+        _ => false,
+    };
+    if !controls {
+        return None;
+    }
+    let message = "Only callers on loopback may control the embedded broker, and a call through a \
+                   container's published port is not on loopback. Run the tests with \
+                   `beegate test -- COMMAND`, or against `beegate dev` on their own machine";
+    let body = json!({ "message": message });
+    Some(HttpResponse::Forbidden().content_type(ACTUATOR).body(body.to_string()))
+}
+
 /// The response to an operation that the broker could not store.
 pub(super) fn not_stored(reason: &str) -> HttpResponse {
     let body = json!({ "message": format!("Nothing was changed, because {reason}") });

@@ -4,6 +4,22 @@ use super::*;
 use crate::requests::response;
 
 #[tokio::test]
+async fn a_caller_from_outside_learns_why_it_may_not_control_the_broker() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", service("p"))]);
+    let from_outside = |line| {
+        let request = dev.request("monitoring", line, json!({"offsetMilli": 1}));
+        response(request.header("x-forwarded-for", "203.0.113.9"))
+    };
+    for line in ["POST /actuator/cluster/purge", "POST /actuator/clock/add", "GET /actuator/idle"] {
+        let (status, body) = from_outside(line).await;
+        assert_eq!(status, 403, "{line}");
+        assert_has(&body.to_string(), &["loopback", "beegate test"]);
+    }
+    assert_eq!(from_outside("GET /actuator/clock").await.0, 200);
+    dev.ok("start p");
+}
+
+#[tokio::test]
 async fn the_clock_ends_with_9999() {
     const LAST: i64 = 253_402_300_799_999;
     let (dev, folder) = Dev::with(&[("p.bpmn", service("p"))]);
