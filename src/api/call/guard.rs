@@ -61,7 +61,7 @@ impl Guard {
             other => other,
         };
         let access = access.inspect_err(|refusal| {
-            refused::record(&self.gateway, *refusal, authorization.unwrap_or_default(), peer);
+            refused::record(&self.gateway, refusal, authorization.unwrap_or_default(), peer);
             let frontend = match self.frontend {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",

@@ -7,7 +7,7 @@ use beegate_auth::{Claimant, Refusal};
 use beegate_request_log::{Blame, current, note};
 use beegate_runtime::clock::wall;
 
-pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: Option<IpAddr>) {
+pub(super) fn record(gateway: &Gateway, refusal: &Refusal, header: &[u8], peer: Option<IpAddr>) {
     let (failures, now) = (gateway.failures(), gateway.now());
     match refusal {
         Refusal::NoKeys | Refusal::Tenants => {
@@ -24,7 +24,7 @@ pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: O
     let Some(name) = known.or(names.first()) else { return };
     // Some clients renew their token only after it was refused.
     let cause = if known.is_some() && !is_expired { Cause::Revoked } else { Cause::Refused };
-    let refusal = if is_expired { Refusal::Expired } else { refusal };
+    let refusal = if is_expired { &Refusal::Expired } else { refusal };
     let address = current(|call| call?.forwarded_for).or(peer);
     let from = address.map(|address| format!(", from {address}")).unwrap_or_default();
     note(|note| note.blame = Blame::Counted);

@@ -51,9 +51,9 @@ impl<'a> Token<'a> {
         if token.len() > TOKEN_MAX {
             return Err(Refusal::Malformed("too long"));
         }
-        let incomplete = Refusal::Malformed("fewer than three parts");
-        let (signed, signature) = token.rsplit_once('.').ok_or(incomplete)?;
-        let (header, claims) = signed.split_once('.').ok_or(incomplete)?;
+        let incomplete = || Refusal::Malformed("fewer than three parts");
+        let (signed, signature) = token.rsplit_once('.').ok_or_else(incomplete)?;
+        let (header, claims) = signed.split_once('.').ok_or_else(incomplete)?;
         let header: Header = json(header.as_bytes(), "header")?;
         let claims = json(claims.as_bytes(), "claims")?;
         if header.crit.is_some() {

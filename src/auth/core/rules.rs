@@ -3,7 +3,8 @@
 use super::jwt::Claims;
 use super::principal::PrincipalClaims;
 use super::refusal::Refusal;
-use beegate_config::ClaimPath;
+use beegate_config::{ClaimPath, SecretUrl};
+use beegate_model::text::shortened;
 use beegate_model::{Millis, Subject};
 
 /// Requirements on claims.
@@ -42,8 +43,8 @@ impl Rules {
     /// Checks the claims of a token with a valid signature. `wall` is the wall-clock time.
     ///
     /// # Errors
-    /// [`Refusal::Expired`] and [`Refusal::Claims`]. A token without `exp` is refused, because it
-    /// would be valid forever.
+    /// [`Refusal::Expired`], [`Refusal::Claims`] and [`Refusal::Issuer`]. A token without `exp` is
+    /// refused, because it would be valid forever.
     pub fn check(&self, claims: &Claims, wall: Millis) -> Result<Verified, Refusal> {
         let expires = claims.expiry()?.ok_or(Refusal::Claims("exp is missing"))? + self.skew;
         if expires <= wall {
@@ -60,7 +61,11 @@ impl Rules {
         if let Some(issuer) = &self.issuer
             && claims.string("iss") != Some(issuer)
         {
-            return Err(Refusal::Claims("iss names another issuer"));
+            let found = shortened(claims.string("iss").unwrap_or_default());
+            let (found, issuer) = (found.escape_debug(), SecretUrl::from(issuer));
+            let text =
+                format!("the token's issuer is '{found}', but authentication.issuer is '{issuer}'");
+            return Err(Refusal::Issuer(text.into()));
         }
         // A token without the claim has no tenants.
         let tenants = self.tenants_claim.as_ref().map(|path| {

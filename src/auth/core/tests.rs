@@ -168,7 +168,7 @@ fn a_token_for_another_purpose_is_refused() {
     }
     let refusal = Refusal::Malformed("typ is not that of an access token");
     for typ in ["logout+jwt", "application/Logout+JWT", "secevent+jwt", "dc+sd-jwt"] {
-        assert_eq!(outcome(typ), Err(refusal), "{typ}");
+        assert_eq!(outcome(typ), Err(refusal.clone()), "{typ}");
     }
 }
 
@@ -210,7 +210,8 @@ fn audience_issuer_and_times_are_checked() {
     assert!(verify(&rsa().token(&claims()), &key(&rsa()), &strict).is_ok());
     let other_issuer = Rules { issuer: Some("https://idp/".to_owned()), ..rules() };
     let refused = verify(&rsa().token(&claims()), &key(&rsa()), &other_issuer);
-    assert_eq!(refused, Err(Refusal::Claims("iss names another issuer")));
+    let text = "the token's issuer is 'https://idp', but authentication.issuer is 'https://idp/'";
+    assert_eq!(refused, Err(Refusal::Issuer(text.into())));
 }
 
 #[test]

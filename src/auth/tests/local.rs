@@ -34,9 +34,13 @@ async fn a_certificate_replaces_only_absent_credentials_and_only_if_that_is_allo
             config.authentication.accept_certificates = is_allowed;
             let authenticator = start(&config);
             for (header, client, expected) in [
-                (None, None, Err(absent)),
-                (None, Some(certificate()), if is_allowed { Ok(WORKER) } else { Err(absent) }),
-                (Some(wrong), Some(certificate()), Err(refusal)),
+                (None, None, Err(absent.clone())),
+                (
+                    None,
+                    Some(certificate()),
+                    if is_allowed { Ok(WORKER) } else { Err(absent.clone()) },
+                ),
+                (Some(wrong), Some(certificate()), Err(refusal.clone())),
                 (Some(right), Some(certificate()), Ok("demo")),
             ] {
                 let header = header.map(str::as_bytes);

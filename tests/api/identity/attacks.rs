@@ -44,7 +44,6 @@ fn forged(provider: &Provider) -> Vec<(&'static str, String, &'static str)> {
         ("signed with another key", other.token(&valid), signature),
         ("another audience", with("aud", json!("another")), claim),
         ("no audience", with("aud", Value::Null), claim),
-        ("another issuer", with("iss", json!("https://elsewhere")), claim),
         ("expired", with("exp", json!(now() - 1)), "the token has expired"),
         ("not yet valid", with("nbf", json!(now() + 600)), claim),
         ("no expiry", with("exp", Value::Null), claim),
@@ -83,4 +82,24 @@ async fn forged_tokens_are_refused_on_both_frontends() {
     let fetches = provider.requests("/keys") - before;
     let allowed = started.elapsed().as_secs() / 10 + 1;
     assert!(fetches as u64 <= allowed, "{fetches} fetches, {allowed} allowed");
+}
+
+#[tokio::test]
+async fn the_refusal_of_another_issuer_names_both_only_if_the_signature_is_valid() {
+    let (fixture, provider) = guarded(oidc).await;
+    let mut inside = claims("good");
+    inside["iss"] = json!("http://keycloak\n");
+    let token = signer().token(&inside);
+    let text = format!(
+        r"the token's issuer is 'http://keycloak\n', but authentication.issuer is '{}/realm'",
+        provider.url
+    );
+    let refused = fixture.topology(&token).await.unwrap_err();
+    assert_eq!((refused.code(), refused.message()), (Code::Unauthenticated, text.as_str()));
+    let refused = fixture.get("/v2/topology", &token).await;
+    assert_eq!((refused.status, &refused.json()["detail"]), (401, &json!(text)));
+
+    let forged = Signer::rsa("k1", RSA_2, "RS256").token(&inside);
+    let refused = fixture.get("/v2/topology", &forged).await;
+    assert_eq!(refused.json()["detail"], "the token signature is invalid");
 }

@@ -33,17 +33,17 @@ const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json;
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 /// A 401, or a 503 if the credentials could not be checked.
-pub(in crate::http) fn problem(refusal: Refusal) -> Problem {
+pub(in crate::http) fn problem(refusal: &Refusal) -> Problem {
     let (status, title) = match refusal.is_unavailable() {
         true => (StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable"),
         false => (StatusCode::UNAUTHORIZED, "Unauthorized"),
     };
-    Problem::new(status, title, refusal.rest_detail())
+    Problem::new(status, title, refusal.rest_detail().to_owned())
 }
 
 /// The response to a refused request.
 pub(in crate::http) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResponse {
-    let mut response = problem(*refusal).response(path);
+    let mut response = problem(refusal).response(path);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, PROBLEM);
     if refusal.is_unavailable() {
