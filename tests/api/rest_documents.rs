@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use beegate::config::{Config, DocumentStore};
+use beegate::config::{CamundaVersion, Config, DocumentStore};
 use harness::{TEST_TIMEOUT, web};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -112,6 +112,21 @@ async fn documents_over_a_limit_are_refused() {
         assert_eq!(full.status, 507, "{full:?}");
         let detail = full.json()["detail"].to_string();
         assert!(detail.contains("documents.max_total_size"), "{detail}");
+    }
+}
+
+#[tokio::test]
+async fn a_document_without_a_name_or_a_type_has_those_that_the_schema_requires() {
+    let fixture =
+        Fixture::start(|config| config.broker.camunda_version = CamundaVersion::V8_10).await;
+    for (path, part, at) in [
+        ("/v2/documents", "name=\"file\"; filename=\"\"", ""),
+        ("/v2/documents/batch", "name=\"files\"", "/createdDocuments/0"),
+    ] {
+        let response = upload(path, &[format!("{part}\r\n\r\nx")]).send(fixture.rest).await.json();
+        let stored = response.pointer(at).expect("a document");
+        assert_eq!(stored["metadata"]["fileName"], stored["documentId"].as_str().expect("an id"));
+        assert_eq!(stored["metadata"]["contentType"], "application/octet-stream");
     }
 }
 

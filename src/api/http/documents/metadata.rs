@@ -104,14 +104,14 @@ impl Metadata {
         text(&self.content_type) + text(&self.file_name) + more.sum::<usize>()
     }
 
-    /// Writes the fields, including `size`.
-    pub(super) fn write(&self, o: &mut Object<'_>, size: u64) {
+    /// Writes the fields, including `size`. As in Camunda, a document without a name has its id.
+    pub(super) fn write(&self, o: &mut Object<'_>, id: &str, size: u64) {
         if let Some(text) = &self.content_type {
             o.string("contentType", text);
+        } else if o.complete() {
+            o.string("contentType", "application/octet-stream");
         }
-        if let Some(text) = &self.file_name {
-            o.string("fileName", text);
-        }
+        o.string("fileName", self.file_name.as_deref().unwrap_or(id));
         if let Some(expiry) = &self.expires_at {
             o.string("expiresAt", &expiry.text);
         }
