@@ -82,11 +82,14 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
     };
     let evidence = format!("{count} in the last minute. Example: {detail}");
     let age = if is_persistent { PERSISTENT } else { Millis(0) };
-    let finding = Finding {
+    let mut finding = Finding {
         job_error: private.clone(),
         age,
         ..Finding::new(kind, subject, summary, evidence)
     };
+    if kind == Kind::TooLarge && subject.contains("/documents") {
+        finding.next_step = "Send smaller documents, or raise documents.max_document_size.";
+    }
     let is_harmless =
         matches!(cause, Cause::WaitEnded | Cause::LoggedWarning | Cause::LoggedReminder)
             || (*cause == Cause::Limit && !is_frequent && !is_persistent);

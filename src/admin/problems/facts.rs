@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::kinds::Kind;
+use super::kinds::{Definition, Kind};
 use crate::backlog::Incident;
 use crate::history::Calls;
 use beegate_actors::gateway::{Failure, LeaderStatus, LimitUsage, MemberOutcome};
@@ -45,6 +45,8 @@ pub(super) struct Facts {
     pub(super) members_certificate: Option<Range<i64>>,
     pub(super) actors: Vec<ActorSnapshot>,
     pub(super) rest_api_error: Option<String>,
+    /// Whether the mode relies on a REST API that verifies no credentials.
+    pub(super) is_api_unprotected: bool,
     pub(super) provider_error: Option<String>,
     /// Why the gateway is not set up to count jobs.
     pub(super) without_job_counts: Option<&'static str>,
@@ -75,8 +77,7 @@ pub(super) struct Finding {
     pub(super) subject: String,
     pub(super) summary: String,
     pub(super) evidence: String,
-    /// Replaces the next step of its kind.
-    pub(super) next_step: Option<&'static str>,
+    pub(super) next_step: &'static str,
     pub(super) job_type: Option<String>,
     pub(super) job_error: Option<String>,
     /// How long it has lasted, if the facts show that.
@@ -86,18 +87,9 @@ pub(super) struct Finding {
 impl Finding {
     pub(super) fn new(kind: Kind, subject: &str, summary: String, evidence: String) -> Self {
         let (subject, age) = (subject.to_owned(), Millis(0));
-        let severity = kind.definition().severity;
-        Self {
-            kind,
-            severity,
-            subject,
-            summary,
-            evidence,
-            next_step: None,
-            job_type: None,
-            job_error: None,
-            age,
-        }
+        let Definition { severity, next_step, .. } = kind.definition();
+        let (job_type, job_error) = (None, None);
+        Self { kind, severity, subject, summary, evidence, next_step, job_type, job_error, age }
     }
 
     /// Without observed harm, a finding is only a notice.

@@ -27,6 +27,12 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     let without_rules = facts.awaits_job_rules.then(|| {
         "It has just joined the cluster, and another gateway may have pauses or limits.".to_owned()
     });
+    if facts.is_api_unprotected {
+        let summary = "The cluster's REST API is unprotected".into();
+        let evidence = "It accepts requests without credentials, so it cannot verify any.".into();
+        let next_step = "Protect the cluster's API, or choose another authentication.mode.";
+        found.push(Finding { next_step, ..Finding::new(Kind::RestApiDown, "", summary, evidence) });
+    }
     for (kind, summary, error) in [
         (Kind::JobRulesAwaited, "Jobs wait until the gateway has the job rules", &without_rules),
         (Kind::RestartNeeded, "Changed settings need a restart", &waiting),
@@ -47,7 +53,7 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
         && let Some(finding) =
             expiring("members", "An older certificate that members use", validity, facts.wall)
     {
-        let next_step = Some("Restart the brokers. They read new certificates only at startup.");
+        let next_step = "Restart the brokers. They read new certificates only at startup.";
         found.push(Finding { next_step, ..finding });
     }
     found.extend(facts.actors.iter().filter_map(stuck));

@@ -1,5 +1,7 @@
 //! Stages every kind of problem, and healthy workloads, in simulated time.
 
+mod advice;
+
 use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
 
@@ -552,14 +554,6 @@ fn a_small_share_of_failures_is_a_warning_that_no_notice_hides() {
     });
     assert_eq!(kinds(&problems), ["quota_exceeded", "calls_failing"]);
     assert_eq!(problems[1].severity, Severity::Warning);
-}
-
-#[test]
-fn a_refused_handshake_brings_its_own_next_step() {
-    let problems = Gateway::new().after(15, |stage| {
-        stage.facts.rest_api_error = Some("api:443: it expired (fix: renew it)".into());
-    });
-    assert_eq!(problems[0].next_step, "To fix the TLS handshake, renew it.");
 }
 
 #[test]

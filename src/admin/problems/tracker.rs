@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Finding};
-use super::kinds::{Definition, Kind, RESTART};
+use super::kinds::{Kind, RESTART};
 use super::{calls, cluster, gateways, incidents, jobs, shares};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
@@ -102,10 +102,9 @@ impl Tracked {
     }
 
     fn problem(&self, facts: &Facts) -> Problem {
-        let Definition { name, next_step, .. } = self.finding.kind.definition();
-        let next_step = self.finding.next_step.unwrap_or(next_step);
+        let Finding { kind, next_step, .. } = self.finding;
         Problem {
-            kind: name.to_owned(),
+            kind: kind.definition().name.to_owned(),
             severity: self.finding.severity,
             subject: self.finding.subject.clone(),
             job_type: self.finding.job_type.clone(),
