@@ -65,7 +65,9 @@ fn on_dashboard() -> BTreeSet<String> {
             _ => {}
         }
     }
-    let dashboard = serde_json::from_str(&repository("deploy/grafana/beegate.json")).expect("JSON");
+    let text = repository("deploy/grafana/beegate.json");
+    assert!(!text.contains("allValue"), "a wildcard would also select other programs");
+    let dashboard = serde_json::from_str(&text).expect("JSON");
     let mut found = Vec::new();
     expressions(&dashboard, &mut found);
     assert!(found.len() > 20, "{found:?}");
