@@ -10,7 +10,13 @@ WORKDIR /beegate
 COPY . .
 ARG BEEGATE_COMMIT
 ARG TARGETARCH
-RUN cargo xtask package --out /packages \
+# With PGO=true, the binary is profile-guided like a release's, and is compiled twice.
+ARG PGO=false
+RUN if [ "$PGO" = true ]; then \
+        cargo xtask package --out /packages; \
+    else \
+        cargo xtask package --no-pgo --out /packages; \
+    fi \
     && mkdir -p "/unpacked/$TARGETARCH" \
     && tar -xzf /packages/*.tar.gz --strip-components=1 -C "/unpacked/$TARGETARCH"
 
