@@ -1,6 +1,7 @@
 # An alternative configuration for orchestration.yaml if the chart uses OIDC: beegate verifies tokens
 # itself, so commands do not depend on the cluster's REST API. With multi-tenancy, keep mode
-# "cluster" instead, which leaves tenants to the brokers.
+# "cluster" instead, which leaves tenants to the brokers. Keep it too if tokens have several issuers:
+# without a frontend URL, the chart's Keycloak names the address at which it was called.
 #
 #   kubectl apply -f deploy/kubernetes/orchestration-oidc.yaml   # after the other two files
 ---
@@ -30,6 +31,7 @@ data:
     username_claim = "preferred_username"
     client_id_claim = "client_id"
     prefer_username_claim = false
+    groups_claim = ""
 
     # A dead worker raises an alert only with [workers.backlog]: see docs/concepts/workers.md.
 
