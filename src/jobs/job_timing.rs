@@ -41,6 +41,12 @@ const _: () = assert!(2 * COLLECT_AFTER.0 + PEER_TIMEOUT.0 < RESULT_FORWARDING.0
 pub const FIRST_POLL_WAIT: Millis = Millis(2_000);
 /// A poll also counts for a stream that opens up to this much later, or one job timeout later.
 pub const POLLER_MEMORY: Millis = Millis(60_000);
+/// An idle worker that has not polled for this long has stopped polling, as the Go client's can.
+pub const POLLER_SILENCE: Millis = Millis(60_000);
+/// The same until its backlog is empty. Streamed jobs revive the Go client's polls, but only briefly.
+pub const POLLER_SILENCE_AGAIN: Millis = Millis(1_000);
+/// The longest time between two checks of that.
+pub const POLLER_CHECK: Millis = Millis(5_000);
 /// How often the other gateways are reminded of a worker that polls.
 pub const POLLER_REMINDER: Millis = Millis(5_000);
 /// How long a poll for a stream waits. Then the gateway decides again whether to poll.

@@ -1,6 +1,7 @@
 //! Tests of the registry's invariants.
 
 mod polls;
+mod stopped;
 
 use super::brokers::{REFRESH, RETRY, REVIEW};
 use super::*;
