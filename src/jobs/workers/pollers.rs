@@ -1,54 +1,17 @@
 //! The workers that poll for themselves, at any gateway of the fleet.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
-use serde::{Deserialize, Serialize};
 
-use super::observations::Calls;
-use super::table::{Row, Table, id};
+use super::observations::{Busy, Calls};
+use super::poll::{PollSize, PollerId};
+use super::table::{Row, Table};
 use crate::job_timing::POLLER_REMINDER;
-use beegate_model::{ActivateJobs, DEFAULT_TENANT, Millis};
+use beegate_model::Millis;
 
 /// How many of the latest pollers are remembered at least. Each takes a few hundred bytes.
 const POLLERS_MIN: usize = 100_000;
-
-/// What a worker's polls and its stream have in common. They may use different connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PollerId(u64);
-
-impl PollerId {
-    /// For the worker with this id. The default tenant has several spellings, so it is left out.
-    pub(super) fn new(worker: u64, tenants: &[String]) -> Self {
-        let is_named = |tenant: &&String| !tenant.is_empty() && *tenant != DEFAULT_TENANT;
-        Self(id(&(worker, tenants.iter().filter(is_named).collect::<BTreeSet<_>>())))
-    }
-}
-
-/// What a poll's maximum says about its worker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum PollSize {
-    /// A long poll asks for as many jobs as its worker has room for.
-    FreeCapacity(usize),
-    /// A poll that does not wait, like the Node SDK's beside its stream, just fetches a batch.
-    Batch,
-}
-
-impl PollSize {
-    /// The size of this poll.
-    #[must_use]
-    pub fn of(poll: &ActivateJobs) -> Self {
-        if poll.request_timeout_ms < 0 {
-            return Self::Batch;
-        }
-        Self::FreeCapacity(poll.max_jobs.max(1).unsigned_abs() as usize)
-    }
-}
-
-/// Counts the jobs that a worker may be running: each holds a reference.
-pub(super) type Busy = Arc<()>;
 
 #[derive(Debug, Default)]
 struct Poller {
