@@ -17,7 +17,7 @@ use crate::history::History;
 use crate::leaders;
 use crate::listing::{Listing, job_type_of, name_of};
 use beegate_actors::gateway::{Gateway, MemberOutcome, Report};
-use beegate_auth::{Authenticator, Protection};
+use beegate_auth::Authenticator;
 use beegate_config::{Config, LiveConfig};
 use beegate_logging::Warning;
 use beegate_metrics::Exposition;
@@ -175,9 +175,7 @@ impl Diagnosis {
             members_certificate: gateway.cluster_tls().and_then(|tls| tls.older_validity()),
             actors: gateway.actors_of(|kind| kind != "session"),
             rest_api_error: self.rest_api.error.lock().clone().or(api_error),
-            is_api_unprotected: authenticator.is_some_and(|checker| {
-                checker.is_enforcing() && checker.protection() == Some(Protection::Open)
-            }),
+            is_api_unprotected: authenticator.is_some_and(Authenticator::relies_on_open_api),
             provider_error: self.identity_provider.error.lock().clone().or(key_error),
             without_job_counts: backlog.obstacle().filter(|_| !components.is_dev),
             backlog_error: backlog.failure(),
