@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use beegate::config::{CamundaVersion, Config, DocumentStore};
+use beegate::config::{Config, DocumentStore, Keys};
 use harness::{TEST_TIMEOUT, web};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -117,8 +117,9 @@ async fn documents_over_a_limit_are_refused() {
 
 #[tokio::test]
 async fn a_document_without_a_name_or_a_type_has_those_that_the_schema_requires() {
-    let fixture =
-        Fixture::start(|config| config.broker.camunda_version = CamundaVersion::V8_10).await;
+    let mut config = config();
+    config.rest.keys = Keys::String;
+    let fixture = Fixture::without_brokers(config);
     for (path, part, at) in [
         ("/v2/documents", "name=\"file\"; filename=\"\"", ""),
         ("/v2/documents/batch", "name=\"files\"", "/createdDocuments/0"),
