@@ -13,7 +13,7 @@ use beegate::api::descriptors::sessions_max;
 use beegate::api::fleet::Fleet;
 use beegate::api::grpc::{GrpcServer, proto};
 use beegate::api::http::{DocumentStore, Listening};
-use beegate::api::limits::{flood, frame_guard, frames, goaway, streams};
+use beegate::api::limits::{flood, frame_guard, frames, goaway};
 use beegate::api::server::{Server, ServerHandle};
 use beegate::api::{admin, lifecycle};
 

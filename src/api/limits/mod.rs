@@ -2,10 +2,9 @@
 //!
 //! [`frame_guard`] sits between the socket and the HTTP/2 library and passes each frame header to
 //! [`flood`], which enforces rate limits. [`frames`] and [`flood`] are sans-IO. How long a
-//! connection may live is decided by its session actor. [`streams`] is only for other programs.
+//! connection may live is decided by its session actor.
 
 pub mod flood;
 pub mod frame_guard;
 pub mod frames;
 pub mod goaway;
-pub mod streams;
