@@ -266,11 +266,18 @@ async fn polls_streams_and_unused_connections_outlast_the_limits() {
         let mut jobs = grpc.activate_jobs(poll).await.expect("a response").into_inner();
         assert_eq!(jobs.message().await.expect("no error"), None);
     };
+    let mut idle = gateway.connect(Rest, Http1).await;
+    idle.write_all(post("/nothing", "\r\n").as_bytes()).await.expect("writes");
+    idle.read_u8().await.expect("a response");
+    idle.write_all(b"\r\n").await.expect("writes");
     let http1_poll = async {
-        let rest = format!("Connection: close\r\nContent-Length: {}\r\n\r\n{POLL}", POLL.len());
-        let stream = gateway.connect(Rest, Http1).await;
-        let response = rest_after(stream, post(ACTIVATION, &rest).as_bytes()).await;
-        assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
+        // A line break after the body does not begin another request.
+        let rest = format!("Content-Length: {}\r\n\r\n{POLL}\r\n", POLL.len());
+        let mut stream = gateway.connect(Rest, Http1).await;
+        stream.write_all(post(ACTIVATION, &rest).as_bytes()).await.expect("writes");
+        let mut status = [0; 12];
+        stream.read_exact(&mut status).await.expect("a response");
+        assert_eq!(String::from_utf8_lossy(&status), "HTTP/1.1 200");
     };
     let http2_poll = async {
         let mut client = gateway.http2(Rest).await;
@@ -281,6 +288,9 @@ async fn polls_streams_and_unused_connections_outlast_the_limits() {
     };
     soon(async { tokio::join!(grpc_poll, http1_poll, http2_poll) }).await;
     assert!(!stream.is_finished(), "{:?}", stream.await);
+    let last = post("/nothing", "Connection: close\r\n\r\n");
+    let response = soon(rest_after(idle, last.as_bytes())).await;
+    assert!(response.contains("HTTP/1.1 404 "), "{response}");
     for (port, mut client) in unused {
         let sent = client.send_request(http2_post(port, "/nothing"), true);
         let (response, _) = sent.unwrap_or_else(|error| panic!("{port:?}: {error}"));

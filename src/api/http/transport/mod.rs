@@ -4,5 +4,6 @@ pub(super) mod accept;
 pub(super) mod cancellation;
 pub(super) mod connection;
 pub(super) mod framing;
+mod line_breaks;
 pub(super) mod socket;
 mod upgrade;

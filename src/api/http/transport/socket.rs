@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection::{Connection, HalfClose};
+use super::line_breaks::LineBreaks;
 
 /// A bidirectional byte stream.
 pub(super) trait Bytes: AsyncRead + AsyncWrite + Unpin {}
@@ -110,9 +111,10 @@ impl AsyncWrite for ClientIo {
 /// The start of the response that actix-http sends on a header timeout, without calling a handler.
 const TIMEOUT: &[u8] = b"HTTP/1.1 408 ";
 
-/// Detects the 408 responses that actix-http sends by itself.
+/// Detects the 408 responses that actix-http sends by itself, and prevents those for line breaks.
 pub(super) struct Timeouts<T> {
     inner: T,
+    line_breaks: LineBreaks,
     own: Rc<Cell<u32>>,
     on_timeout: Box<dyn FnMut()>,
 }
@@ -120,7 +122,7 @@ pub(super) struct Timeouts<T> {
 impl<T> Timeouts<T> {
     /// Calls `on_timeout` for each 408 response that is not counted in `own`.
     pub(super) fn new(inner: T, own: Rc<Cell<u32>>, on_timeout: Box<dyn FnMut()>) -> Self {
-        Self { inner, own, on_timeout }
+        Self { inner, line_breaks: LineBreaks::default(), own, on_timeout }
     }
 }
 
@@ -130,7 +132,18 @@ impl<T: AsyncRead + Unpin> AsyncRead for Timeouts<T> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_read(cx, buffer)
+        let before = buffer.filled().len();
+        // Returning without bytes would signal the end of the input.
+        while buffer.filled().len() == before {
+            ready!(Pin::new(&mut self.inner).poll_read(cx, buffer))?;
+            let read = &mut buffer.filled_mut()[before..];
+            if read.is_empty() {
+                break;
+            }
+            let kept = self.line_breaks.remove(read);
+            buffer.set_filled(before + kept);
+        }
+        Poll::Ready(Ok(()))
     }
 }
 
