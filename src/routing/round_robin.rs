@@ -28,9 +28,18 @@ impl RoundRobin {
         view: &ClusterView,
         admits: impl Fn(PartitionId) -> bool,
     ) -> Option<(PartitionId, u64)> {
+        let turns = view.active_partition_count();
+        if turns == 0 {
+            return None;
+        }
+        // Other threads take turns meanwhile, so asking the counter again could miss a partition.
+        let first = self.next.fetch_add(1, Relaxed);
         let mut fallback = None;
-        for _ in 0..view.active_partition_count() {
-            let turn = self.next.fetch_add(1, Relaxed);
+        for skipped in 0..turns {
+            if skipped > 0 {
+                self.next.fetch_add(1, Relaxed);
+            }
+            let turn = first.wrapping_add(skipped);
             let candidate = view.nth_active_partition(turn)?;
             if view.has_leader(candidate) {
                 if admits(candidate) {
@@ -63,6 +72,16 @@ mod tests {
         let view = led_by(&[Some(0), Some(0), Some(0)]);
         let picked = picks(&RoundRobin::default(), &view, 4);
         assert_eq!(picked, [Some(1), Some(2), Some(3), Some(1)]);
+    }
+
+    #[test]
+    fn picks_of_other_threads_hide_no_partition() {
+        let (view, ring) = (led_by(&[Some(0), Some(0)]), RoundRobin::default());
+        let picked = ring.pick(&view, |partition| {
+            picks(&ring, &view, 1);
+            partition.0 == 2
+        });
+        assert_eq!(picked, Some((PartitionId(2), 1)));
     }
 
     #[test]
