@@ -3,6 +3,7 @@
 use beegate::api::grpc::proto as pb;
 use pb::gateway_client::GatewayClient;
 use serde_json::json;
+use tonic::codec::CompressionEncoding;
 
 use crate::dev_process::{Dev, Folder, script, service};
 use crate::process::{beegate, creation};
@@ -14,7 +15,7 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
     let folder = Folder::new();
     folder.write("task.bpmn", &service("task"));
     folder.write("quick.bpmn", &script("quick", "1"));
-    let arguments = ["dev", "--ephemeral", "--seed", folder.path()];
+    let arguments = ["dev", "--ephemeral", "--seed", folder.path(), "--set=grpc.compression=true"];
     let mut dev = Dev::of(beegate().args(arguments).env("RUST_LOG", format!("debug/{EVENT}")));
     let offloads = |count| (0..count).for_each(|_| drop(dev.process.err.until(EVENT)));
     let address = format!("http://{}", dev.address("grpc"));
@@ -40,8 +41,13 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
             request: Some(creation("quick", variables.to_string())),
             ..Default::default()
         };
-        grpc.create_process_instance_with_result(request).await.expect("completes");
+        grpc.create_process_instance_with_result(request.clone()).await.expect("completes");
         offloads(2 * each);
+        // Compression is a step of its own.
+        let mut gzip = grpc.clone().accept_compressed(CompressionEncoding::Gzip);
+        let result = gzip.create_process_instance_with_result(request).await.expect("completes");
+        assert!(result.into_inner().variables.len() > bytes);
+        offloads(3 * each);
 
         let mut body = json!({"processDefinitionId": "task", "variables": variables});
         dev.post("process-instances", body.clone()).await;

@@ -19,8 +19,9 @@ use tonic::{Code, Status};
 
 use super::framing;
 use super::transport::ClientSocket;
-use crate::call::unread;
+use crate::call::{offload_if_large, unread};
 use beegate_actors::gateway::ActiveCall;
+use beegate_error::GatewayError;
 use beegate_metrics::grpc::RunningCall;
 use beegate_request_log::{self as request_log, Blame, Call, Note};
 
@@ -157,7 +158,8 @@ impl Response {
         mut messages: Bytes,
     ) -> Result<(), Stop> {
         if self.gzip {
-            messages = framing::gzipped(&messages).into();
+            // Boxed, so that other calls do not carry its state.
+            messages = Box::pin(compress(messages)).await?;
         }
         self.entry.add_response_bytes(messages.len());
         if let Some(counted) = self.counted.as_ref().filter(|counted| counted.streams()) {
@@ -259,6 +261,12 @@ pub async fn unless<T>(
         sent = sending => sent,
         status = stop() => Err(status.into()),
     }
+}
+
+async fn compress(messages: Bytes) -> Result<Bytes, Status> {
+    offload_if_large(messages.len(), move || Ok(framing::gzipped(&messages).into()))
+        .await
+        .map_err(|error: GatewayError| Status::new(error.grpc_code(), error.to_string()))
 }
 
 async fn window(body: &mut SendStream<Bytes>, most: usize) -> Result<usize, Stop> {
