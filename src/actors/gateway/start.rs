@@ -87,7 +87,8 @@ impl Gateway {
         fatal: Fatal,
     ) -> Result<(Gateway, Shutdown), StartError> {
         install_panic_hook();
-        start_on(Shared::new(config, metrics, Spawner::here(), fatal), member).await
+        let spawner = Spawner::here(config.threads.data);
+        start_on(Shared::new(config, metrics, spawner, fatal), member).await
     }
 
     /// Starts the data path over a fixed view, without gossip, for benchmarks and tests.
@@ -151,8 +152,9 @@ async fn start_on(
 fn create_shared(config: Config, metrics: metrics::Registry, fatal: Fatal) -> io::Result<Shared> {
     install_panic_hook();
     let config::Threads { grpc, http, data } = config.threads;
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let data = match data.max(grpc).max(http) {
-        0 => Spawner::default_data_arbiters(),
+        0 => Spawner::default_data_arbiters(cores),
         configured => configured,
     };
     let spawner = Spawner::start(data)?;

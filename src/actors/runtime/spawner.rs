@@ -1,7 +1,7 @@
 //! The threads that actors run on.
 //!
-//! There is one data arbiter per core. Each has client connections, their sessions, a dispatcher
-//! and leader connections, so a command stays on one thread from the client to the broker and back.
+//! Each data arbiter has client connections, their sessions, a dispatcher and leader connections,
+//! so a command stays on one thread from the client to the broker and back.
 //! Cluster arbiters handle messages from other members, mainly pushed jobs. The first of them is
 //! the control arbiter (topology, management), and on a small machine it is the only one.
 //!
@@ -32,6 +32,9 @@ const DATA_PER_CLUSTER: usize = 2;
 /// Data arbiters that do not count towards that ratio. A second cluster arbiter makes jobs cross
 /// threads more often.
 const DATA_UNCOUNTED: usize = 4;
+/// The most data arbiters unless more are configured. Each has an actor for every partition and its
+/// own sockets to the brokers, and a container without a CPU limit sees all cores of its node.
+const DEFAULT_DATA_MAX: usize = 8;
 /// A job stream's id has one byte for the index of its arbiter.
 const CLUSTER_MAX: usize = 256;
 
@@ -154,11 +157,11 @@ impl Spawner {
     }
 
     /// Starts no threads: all actors run on the caller's [`LocalSet`](tokio::task::LocalSet), and
-    /// must be started there.
+    /// must be started there. It stands for `data` (at least one) data threads.
     #[must_use]
-    pub fn here() -> Self {
+    pub fn here(data: usize) -> Self {
         let here = Executor::Here(CancellationToken::new());
-        Self::new(vec![here.clone()], here.clone(), vec![here], None)
+        Self::new(vec![here.clone()], here.clone(), vec![here; data.max(1)], None)
     }
 
     fn new(
@@ -173,10 +176,10 @@ impl Spawner {
         Self { inner: Arc::new(inner) }
     }
 
-    /// The number of data arbiters if none is configured: one per core.
+    /// The number of data arbiters if none is configured.
     #[must_use]
-    pub fn default_data_arbiters() -> usize {
-        std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get)
+    pub fn default_data_arbiters(cores: usize) -> usize {
+        cores.min(DEFAULT_DATA_MAX)
     }
 
     /// The control arbiter.
