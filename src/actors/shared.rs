@@ -30,7 +30,7 @@ use beegate_model::{
 };
 use beegate_request_log::RequestLog;
 use beegate_routing::failures::Failures;
-use beegate_routing::{QueueTime, RetryPolicy};
+use beegate_routing::{PartitionHealth, QueueTime, RetryPolicy};
 use beegate_runtime::clock::Clock;
 
 /// Receives the jobs of an activation whose poll was abandoned, so that they are returned to their
@@ -85,6 +85,7 @@ struct Inner {
     requests: Arc<RequestMetrics>,
     /// The limit of commands in flight to each partition, over all connections.
     budgets: Mutex<BTreeMap<PartitionId, Budget>>,
+    health: Mutex<BTreeMap<PartitionId, Arc<PartitionHealth>>>,
     view: ArcSwap<ClusterView>,
     late_jobs: OnceLock<LateJobs>,
     view_listeners: RwLock<Vec<Listener<Arc<ClusterView>>>>,
@@ -162,6 +163,7 @@ impl Shared {
             group,
             requests,
             budgets: Mutex::default(),
+            health: Mutex::default(),
             view: ArcSwap::default(),
             late_jobs: OnceLock::new(),
             view_listeners: RwLock::default(),
@@ -275,6 +277,11 @@ impl Shared {
         let mut budgets = self.inner.budgets.lock();
         let new = || self.admission().budget(Limit::PerPartition).another();
         budgets.entry(id).or_insert_with(new).clone()
+    }
+
+    /// What all threads know about a partition's leader.
+    pub(super) fn partition_health(&self, id: PartitionId) -> Arc<PartitionHealth> {
+        Arc::clone(self.inner.health.lock().entry(id).or_default())
     }
 
     /// The totals of what clients have open.

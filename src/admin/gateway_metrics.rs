@@ -194,6 +194,10 @@ fn partitions(connections: &BTreeMap<u16, LeaderStatus>, limit: usize, out: &mut
     family("beegate_partition_connected", gauge, help, &|leader| leader.is_connected().into());
     let help = "Moving average of a partition leader's response time.";
     family("beegate_partition_latency_seconds", gauge, help, &|leader| leader.latency_ms / 1e3);
+    let help = "Whether round robin skips a partition.";
+    family("beegate_partition_ejected", gauge, help, &|leader| {
+        leader.ejected_since.is_some().into()
+    });
     let mut counter = |name, help, count: fn(&LeaderStatus) -> u64| {
         family(name, Kind::Counter, help, &|leader| count(leader) as f64);
     };
@@ -209,6 +213,8 @@ fn partitions(connections: &BTreeMap<u16, LeaderStatus>, limit: usize, out: &mut
     counter("beegate_partition_connects_total", help, |leader| leader.connects);
     let help = "Connections lost to a partition's leader.";
     counter("beegate_partition_losses_total", help, |leader| leader.losses);
+    let help = "Times that a leader stopped responding.";
+    counter("beegate_partition_ejections_total", help, |leader| leader.ejections);
     let help = "Probes of an ejected leader.";
     counter("beegate_partition_probes_total", help, |leader| leader.probes);
 }

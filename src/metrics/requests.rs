@@ -16,8 +16,6 @@ use beegate_model::{CommandKind, ErrorCode, PartitionId};
 const LATENCY: &str = "zeebe_gateway_request_latency";
 const REQUESTS: &str = "zeebe_gateway_total_requests_total";
 const FAILURES: &str = "zeebe_gateway_failed_requests_total";
-const EJECTED: &str = "beegate_partition_ejected";
-const EJECTIONS: &str = "beegate_partition_ejections_total";
 
 /// Requests of all partitions, in the families of the JVM gateway (monitoring §4).
 #[derive(Debug, Default)]
@@ -28,9 +26,6 @@ pub struct RequestMetrics {
 #[derive(Debug, Default)]
 struct Partition {
     rows: PerThread<Rows>,
-    /// The number of connections that have ejected the partition's leader.
-    ejected: AtomicU64,
-    ejections: AtomicU64,
 }
 
 /// One row for each kind of command that occurred.
@@ -47,7 +42,6 @@ struct Row {
 /// The counters of one partition, held by its leader connection.
 #[derive(Clone, Debug)]
 pub struct PartitionRequests {
-    partition: Arc<Partition>,
     rows: Local<Rows>,
 }
 
@@ -83,7 +77,7 @@ impl RequestMetrics {
         let rows = Arc::clone(
             partition.rows.local_or(|| Rows([const { OnceLock::new() }; CommandKind::ALL.len()])),
         );
-        PartitionRequests { partition, rows }
+        PartitionRequests { rows }
     }
 
     /// A snapshot by partition and request type.
@@ -141,17 +135,6 @@ impl PartitionRequests {
         }
         row.requests.fetch_add(1, Relaxed);
     }
-
-    /// Records that one connection ejected the partition from round robin because its leader does
-    /// not respond, or restored it.
-    pub fn set_ejected(&self, ejected: bool) {
-        let Partition { ejected: connections, ejections, .. } = &*self.partition;
-        if !ejected {
-            connections.fetch_sub(1, Relaxed);
-        } else if connections.fetch_add(1, Relaxed) == 0 {
-            ejections.fetch_add(1, Relaxed);
-        }
-    }
 }
 
 /// A visitor of each series and its labels.
@@ -159,7 +142,7 @@ type Visit<'a> = dyn FnMut(&[(&str, &str)], &RequestCounts) + 'a;
 
 impl Source for RequestMetrics {
     fn expose(&self, out: &mut Exposition) {
-        let (counts, partitions) = (self.counts(), self.partitions.lock().clone());
+        let counts = self.counts();
         let each = |visit: &mut Visit<'_>| {
             for (id, rows) in &counts {
                 let id = id.to_string();
@@ -178,16 +161,6 @@ impl Source for RequestMetrics {
                 out.sample(FAILURES, &[labels, &[("error", *error)]].concat(), count);
             }
         });
-        out.family(EJECTED, Kind::Gauge, "Whether round robin skips a partition.");
-        for (id, requests) in &partitions {
-            let ejected = u8::from(requests.ejected.load(Relaxed) > 0);
-            out.sample(EJECTED, &[("partition", &id.to_string())], ejected);
-        }
-        out.family(EJECTIONS, Kind::Counter, "Times that a leader stopped responding.");
-        for (id, requests) in &partitions {
-            let ejections = requests.ejections.load(Relaxed);
-            out.sample(EJECTIONS, &[("partition", &id.to_string())], ejections);
-        }
     }
 }
 
@@ -239,9 +212,6 @@ mod tests {
         let code = ErrorCode::ResourceExhausted;
         let exhausted = GatewayError::Broker { code, message: String::new() };
         partition.ended(CommandKind::FailJob, latency, Some(&exhausted));
-        // Two connections eject it in turn, both restore it, and one ejects it again.
-        let changes = [true, true, false, false, true];
-        changes.into_iter().for_each(|ejected| partition.set_ejected(ejected));
         let counts = metrics.counts();
         assert_eq!((counts.len(), counts[0].0, counts[0].1.len()), (1, PartitionId(2), 2));
         let mut all = RequestCounts::default();
@@ -255,8 +225,6 @@ mod tests {
         metrics.expose(&mut out);
         let text = out.finish();
         for line in [
-            "beegate_partition_ejected{partition=\"2\"} 1",
-            "beegate_partition_ejections_total{partition=\"2\"} 2",
             "zeebe_gateway_total_requests_total{partition=\"2\",requestType=\"JOB#COMPLETE\"} 1",
             "zeebe_gateway_failed_requests_total\
              {partition=\"2\",requestType=\"JOB#FAIL\",error=\"TIMEOUT\"} 1",

@@ -9,12 +9,7 @@ use crate::ticket::Ticket;
 use beegate_error::GatewayError;
 use beegate_limits::permits::HoldPermits;
 use beegate_model::{ClusterView, Millis};
-use beegate_routing::{Awaited, HoldQueue, Place};
-
-/// How many released commands a leader has to respond to at a time, over all threads.
-const WINDOW: usize = 32;
-/// The smallest share of one thread in that.
-const MIN_THREAD_WINDOW: usize = 4;
+use beegate_routing::{Awaited, HoldQueue, Place, Windows};
 
 /// The held commands of one dispatcher.
 pub(super) struct Holding {
@@ -39,9 +34,9 @@ pub(super) struct HeldCommand {
 }
 
 impl Holding {
-    pub fn new(data_threads: usize) -> Self {
+    pub fn new(windows: Arc<Windows>) -> Self {
         Self {
-            queue: HoldQueue::new((WINDOW / data_threads).max(MIN_THREAD_WINDOW)),
+            queue: HoldQueue::new(windows),
             pauses: BTreeMap::new(),
             outages: BTreeMap::new(),
             sweeping: false,

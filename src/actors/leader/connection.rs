@@ -16,7 +16,7 @@ use crate::ticket::Ticket;
 use beegate_error::GatewayError;
 use beegate_metrics::messaging::Outcome;
 use beegate_model::{ClusterView, CommandKind, Millis, Route};
-use beegate_routing::health::{End, PING_AFTER};
+use beegate_routing::health::PING_AFTER;
 use beegate_routing::{Concurrency, versions};
 use beegate_runtime::clock::iso_duration;
 
@@ -36,6 +36,12 @@ pub(super) struct OpenConnection {
     opened: Millis,
     mux: Rc<Mux>,
     slot: Slot,
+}
+
+impl Drop for OpenConnection {
+    fn drop(&mut self) {
+        self.mux.health.retire();
+    }
 }
 
 impl OpenConnection {
@@ -179,7 +185,7 @@ impl OpenConnection {
             request.count(Outcome::Timeout);
             let (ticket, began) = (&request.ticket, request.started_at);
             if request.written.is_some() {
-                mux.health.ended(ticket.command().kind, now, End::TimedOut);
+                mux.health.timed_out(ticket.command().kind, began, now);
             }
             mux.partition.gauges.timeouts.fetch_add(1, Relaxed);
             // The first attempt gets the full timeout, later ones the remainder.
@@ -206,7 +212,7 @@ impl OpenConnection {
         for id in table.ids_where(abandoned) {
             let abandoned_request = table.orphan(id, now, note);
             if let Some(Request { ticket, written: Some(_), .. }) = abandoned_request {
-                self.mux.health.ended(ticket.command().kind, now, End::Abandoned);
+                self.mux.health.ended(ticket.command().kind);
             }
         }
         let gauges = &self.mux.partition.gauges;

@@ -83,8 +83,7 @@ impl LeaderConnection {
             );
         }
         self.partition.gauges.losses.fetch_add(1, Relaxed);
-        // The connection attempts probe the broker, so commands need not.
-        self.partition.set_health(Some(Fault::Unreachable), true);
+        self.partition.set_fault(Some(Fault::Unreachable));
         self.partition.leader_lost(target, &error.to_string());
         self.last_error = Some(error.to_string());
         self.state = State::BackingOff(error);

@@ -8,7 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::status::{Concurrency, ConnectionStatus, LeaderStatus};
 use crate::runtime::cell::Observe;
 use beegate_model::Millis;
-use beegate_routing::{CircuitBreaker, Throttle};
+use beegate_routing::{CircuitBreaker, PartitionHealth, Throttle};
 
 /// The minimum interval between two hints to the topology.
 const HINT_INTERVAL: Millis = Millis(100);
@@ -39,8 +39,9 @@ pub(super) struct Gauges {
 
 impl Gauges {
     /// `max` is the partition's configured limit, which the adaptive one may lower.
-    pub fn new(max: usize) -> Self {
-        Self { throttle: Throttle::new(max), ..Self::default() }
+    pub fn new(max: usize, health: &Arc<PartitionHealth>) -> Self {
+        let breaker = Arc::new(CircuitBreaker::new(health));
+        Self { breaker, throttle: Throttle::new(max), ..Self::default() }
     }
 
     pub fn connection(&self) -> MutexGuard<'_, Option<ConnectionStatus>> {
@@ -72,7 +73,7 @@ impl Observe for Gauges {
         let read = |counter: &AtomicU64| counter.load(Relaxed);
         let connection = self.connection().clone();
         let ejected = self.breaker.ejected();
-        let (ejections, probes) = self.breaker.counts();
+        let (ejections, probes) = self.breaker.partition().counts();
         let (lowered, refused) = self.throttle.counts();
         LeaderStatus {
             concurrency: Concurrency {

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 
 use super::partition::Partition;
 use beegate_model::{CommandKind, Millis};
-use beegate_routing::health::{End, is_prompt};
+use beegate_routing::health::is_prompt;
 use beegate_routing::{FailureDetector, Fault};
 
 /// The health check of one connection.
@@ -16,9 +16,9 @@ pub(super) struct HealthCheck {
 }
 
 impl HealthCheck {
-    /// Marks the partition as healthy, because a connection was just established.
+    /// Clears the fault of the previous connection. A stall of the partition remains.
     pub fn new(partition: &Partition, now: Millis) -> Self {
-        partition.set_health(None, false);
+        partition.set_fault(None);
         Self {
             detector: RefCell::new(FailureDetector::new(now)),
             partition: partition.clone(),
@@ -33,16 +33,27 @@ impl HealthCheck {
         }
     }
 
-    /// Records the outcome of a sent command.
-    pub fn ended(&self, kind: CommandKind, now: Millis, end: End) {
+    /// Records that a sent command is no longer pending.
+    pub fn ended(&self, kind: CommandKind) {
         if is_prompt(kind) {
-            self.note(|detector| detector.ended(now, end));
+            self.note(FailureDetector::ended);
         }
     }
 
-    /// Records a reply to a command that had already ended.
-    pub fn responded_late(&self, now: Millis) {
-        self.note(|detector| detector.responded(now));
+    /// Like [`Self::ended`], for a command that reached its deadline.
+    pub fn timed_out(&self, kind: CommandKind, sent: Millis, now: Millis) {
+        if is_prompt(kind) && !self.retired.get() && self.detector.borrow().is_working(now) {
+            self.partition.health().timed_out(sent, now);
+        }
+        self.ended(kind);
+    }
+
+    /// Records a response, even to a command that had already ended.
+    pub fn responded(&self, now: Millis) {
+        self.detector.borrow_mut().responded(now);
+        if !self.retired.get() {
+            self.partition.gauges.breaker.responded(now);
+        }
     }
 
     /// Records received bytes.
@@ -59,7 +70,13 @@ impl HealthCheck {
     /// Updates the verdict. Returns whether to send a heartbeat.
     pub fn check(&self, now: Millis) -> bool {
         self.note(|detector| detector.check(now));
-        !self.retired.get() && self.detector.borrow_mut().take_ping(now)
+        if self.retired.get() {
+            return false;
+        }
+        if let Some(since) = self.detector.borrow().overdue_since(now) {
+            self.partition.health().waited(since, now);
+        }
+        self.detector.borrow_mut().take_ping(now)
     }
 
     /// When [`HealthCheck::check`] is next due.
@@ -74,7 +91,9 @@ impl HealthCheck {
 
     /// Stops publishing the partition's health.
     pub fn retire(&self) {
-        self.retired.set(true);
+        if !self.retired.replace(true) {
+            self.partition.gauges.breaker.set_waiting(false);
+        }
     }
 
     pub fn is_retired(&self) -> bool {
@@ -85,10 +104,12 @@ impl HealthCheck {
         let mut detector = self.detector.borrow_mut();
         let before = detector.fault();
         change(&mut detector);
-        let after = detector.fault();
-        // The healthy case costs only this comparison.
-        if (before.is_some() || after.is_some()) && !self.retired.get() {
-            self.partition.set_health(after, detector.is_waiting());
+        if self.retired.get() {
+            return;
+        }
+        self.partition.gauges.breaker.set_waiting(detector.is_waiting());
+        if detector.fault() != before {
+            self.partition.set_fault(detector.fault());
         }
     }
 }

@@ -38,7 +38,7 @@ use crate::ticket::{Holder, Ticket};
 use beegate_error::{GatewayError, Limit};
 use beegate_limits::budget::Budget;
 use beegate_model::{Millis, PartitionId};
-use beegate_routing::health::{HealthLog, PING_AFTER};
+use beegate_routing::health::PING_AFTER;
 use beegate_routing::{CircuitBreaker, Throttle};
 
 use connection::OpenConnection;
@@ -105,7 +105,6 @@ pub struct LeaderConnection {
     /// The error of the last of them.
     last_error: Option<String>,
     generation: u64,
-    health_log: HealthLog,
     next_sweep: Option<Millis>,
     alarm: Alarm,
 }
@@ -132,7 +131,8 @@ pub(super) fn start(
     thread: usize,
     pool: Pool,
 ) -> LeaderHandle {
-    let gauges = Arc::new(Gauges::new(shared.admission().budget(Limit::PerPartition).limit()));
+    let limit = shared.admission().budget(Limit::PerPartition).limit();
+    let gauges = Arc::new(Gauges::new(limit, &shared.partition_health(id)));
     let (breaker, throttle) = (Arc::clone(&gauges.breaker), Arc::clone(&gauges.throttle));
     let observed: Arc<Gauges> = Arc::clone(&gauges);
     let labels = [vec![("partition", id.to_string())], of_thread(thread)].concat();
@@ -164,7 +164,6 @@ impl LeaderConnection {
             failures: 0,
             last_error: None,
             generation: 0,
-            health_log: HealthLog::default(),
             next_sweep: None,
             alarm: Alarm::default(),
         }
@@ -212,7 +211,8 @@ impl LeaderConnection {
             self.fail_pending(&no_leader(self.partition.id));
             // A partition that no longer exists must not stay in the alerts.
             if view.partition(self.partition.id.0.into()).is_none() {
-                self.partition.set_health(None, false);
+                self.partition.health().set_leader(None, self.now());
+                self.partition.set_fault(None);
             }
             return self.publish();
         };
@@ -222,13 +222,14 @@ impl LeaderConnection {
             State::Idle => true,
         };
         if moved {
+            self.partition.health().set_leader(Some((found.broker, found.term)), self.now());
             if self.last_dialed.as_ref() != Some(&found) {
                 self.failures = 0;
             }
             let cause = format!("broker {} leads in term {}", found.broker, found.term);
             self.retire(cause, context);
             if self.failures == 0 {
-                self.partition.set_health(None, false);
+                self.partition.set_fault(None);
             }
             self.dial(context);
         } else {

@@ -24,7 +24,7 @@ use beegate_model::{CommandKind, ErrorCode, Millis};
 use beegate_net::{FramedWriter, counted_as};
 use beegate_routing::QueueTime;
 use beegate_routing::concurrency::{Concurrency, Feedback};
-use beegate_routing::health::{End, is_prompt};
+use beegate_routing::health::is_prompt;
 use beegate_runtime::clock::instant;
 use beegate_wire::frame::Status;
 use beegate_wire::sbe::ExecuteCommandRequest;
@@ -166,14 +166,15 @@ impl Mux {
                 request.count(counted_as(status));
                 gauges.received.fetch_add(1, Relaxed);
                 let kind = request.ticket.command().kind;
-                self.health.ended(kind, now, End::Responded);
+                self.health.responded(now);
+                self.health.ended(kind);
                 let response = interpret(kind, &self.subject, &self.target, status, payload);
                 self.confirm(&response);
                 self.settle(request, response);
             }
             Completion::Orphan((kind, started_at)) => {
                 gauges.late.fetch_add(1, Relaxed);
-                self.health.responded_late(now);
+                self.health.responded(now);
                 if kind == CommandKind::ActivateJobs {
                     let response = interpret(kind, &self.subject, &self.target, status, payload);
                     if let Ok(reply) = response {

@@ -12,7 +12,7 @@ use crate::ticket::{CommandResult, Ticket};
 use beegate_error::GatewayError;
 use beegate_metrics::requests::PartitionRequests;
 use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId, event};
-use beegate_routing::{Fault, Next};
+use beegate_routing::{Fault, Next, PartitionHealth};
 use beegate_runtime::clock::instant;
 
 /// One attempt to send a command over a connection.
@@ -91,18 +91,20 @@ impl Partition {
         (self.connector.leader_hint)(LeaderHint { group, target, evidence });
     }
 
-    /// Publishes the leader's fault, if any. See
-    /// [`CircuitBreaker::set`](beegate_routing::CircuitBreaker::set) for `busy`.
-    pub fn set_health(&self, fault: Option<Fault>, busy: bool) {
-        if self.gauges.breaker.set(self.shared.clock().now(), fault, busy) {
-            self.requests.set_ejected(fault.is_some());
-        }
+    /// What all threads know about the leader.
+    pub fn health(&self) -> &PartitionHealth {
+        self.gauges.breaker.partition()
+    }
+
+    /// Publishes the fault of this thread's connection, if any.
+    pub fn set_fault(&self, fault: Option<Fault>) {
+        self.gauges.breaker.set_fault(fault, self.shared.clock().now());
     }
 
     /// Logs that the partition is ejected or restored.
     pub fn log_health(&self) {
         let partition = self.id;
-        match self.gauges.breaker.ejected() {
+        match self.health().ejected() {
             Some((fault, _)) => {
                 event!(Warn, "partition_ejected", partition, cause = fault.name());
             }

@@ -19,9 +19,9 @@ pub struct LeaderStatus {
     pub health: &'static str,
     /// When the leader was ejected; `None` while it is healthy.
     pub ejected_since: Option<Millis>,
-    /// Times that the leader was ejected.
+    /// Times that the leader was ejected, on all threads.
     pub ejections: u64,
-    /// Probes of an ejected leader.
+    /// Probes of an ejected leader, by all threads.
     pub probes: u64,
     /// The connection; `None` until the actor has run.
     pub connection: Option<ConnectionStatus>,
@@ -131,8 +131,6 @@ impl LeaderStatus {
             self.health = other.health;
             self.ejected_since = other.ejected_since;
         }
-        self.ejections += other.ejections;
-        self.probes += other.probes;
         self.in_flight += other.in_flight;
         self.waiting_for_connection += other.waiting_for_connection;
         self.abandoned += other.abandoned;

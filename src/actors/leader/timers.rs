@@ -113,13 +113,13 @@ impl LeaderConnection {
             State::Dialing | State::BackingOff(_) => false,
         };
         let waits = !self.pending.is_empty() || !self.retiring.is_empty();
-        connected && !waits && self.health_log.is_settled(&self.partition.gauges.breaker)
+        connected && !waits && self.partition.health().is_logged()
     }
 
     /// Removes abandoned requests.
     pub(super) fn sweep(&mut self) {
         let now = self.now();
-        if self.health_log.should_log(&self.partition.gauges.breaker, now) {
+        if self.partition.health().should_log(now) {
             self.partition.log_health();
         }
         self.pending.retain(|ticket| !ticket.is_abandoned());

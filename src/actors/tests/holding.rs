@@ -130,13 +130,12 @@ async fn held_commands_are_released_gradually_and_completions_first() {
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(patient(), view(1, &[None]));
     let session = session(&gateway);
-    let commands = std::iter::repeat_n(message(), 50).chain(std::iter::repeat_n(completion(), 16));
+    let commands = std::iter::repeat_n(message(), 50).chain(std::iter::repeat_n(completion(), 32));
     let calls: Vec<Call> = commands.map(|command| call(&session, command)).collect();
-    reaches(&gateway, "beegate_held_commands", "1", 66).await;
+    reaches(&gateway, "beegate_held_commands", "1", 82).await;
     gateway.publish(view(2, &[Some(&broker.address)]));
-    // Each of the two threads has half of the window.
     let mut window = Vec::new();
-    while window.len() < 16 {
+    while window.len() < 32 {
         window.push(harness::soon(arrived.recv()).await.unwrap());
     }
     let completes = CommandKind::CompleteJob.intent();

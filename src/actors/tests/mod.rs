@@ -15,6 +15,7 @@ mod path;
 mod polls;
 mod procedures;
 mod releases;
+mod threads;
 
 use std::time::Duration;
 

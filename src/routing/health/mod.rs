@@ -2,15 +2,14 @@
 //!
 //! A broker that is frozen or cut off keeps its connections open, so no error occurs. Each leader
 //! connection therefore reports what it sends and receives to a [`FailureDetector`]. The result
-//! goes into a [`CircuitBreaker`], which the dispatcher consults for commands that any partition
+//! goes into a circuit [`breaker`], which the dispatcher consults for commands that any partition
 //! can execute. A command that needs this particular partition is never held back.
 //!
 //! Invariants: a fault lasts until evidence refutes it, not until the pending commands time out;
 //! commands that wait for a process to end never cause a fault, and neither does a late check,
-//! because then this process had no time to read; an ejected partition gets one probe per
-//! [`PROBE_INTERVAL`], and none while an earlier command is pending.
+//! because then this process had no time to read.
 
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering::Relaxed};
+pub mod breaker;
 
 use beegate_model::{CommandKind, Millis};
 
@@ -48,9 +47,6 @@ pub enum Fault {
 }
 
 impl Fault {
-    const ALL: [Self; 5] =
-        [Self::Unreachable, Self::Silent, Self::Stuck, Self::TimingOut, Self::Suspected];
-
     /// Its name in the admin API.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -70,17 +66,6 @@ pub fn is_prompt(kind: CommandKind) -> bool {
     kind != CommandKind::CreateProcessInstanceWithResult
 }
 
-/// How a prompt command left the connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
-    /// With a response from the broker, successful or not.
-    Responded,
-    /// At its deadline.
-    TimedOut,
-    /// The caller stopped waiting.
-    Abandoned,
-}
-
 /// The state of one connection.
 #[derive(Clone, Debug)]
 pub struct FailureDetector {
@@ -90,7 +75,6 @@ pub struct FailureDetector {
     waiting_since: Millis,
     received: Millis,
     responded: Millis,
-    timeouts: u32,
     pinged: bool,
     suspected: bool,
     fault: Option<Fault>,
@@ -107,7 +91,6 @@ impl FailureDetector {
             waiting_since: now,
             received: now,
             responded: now,
-            timeouts: 0,
             pinged: false,
             suspected: false,
             fault: None,
@@ -123,35 +106,21 @@ impl FailureDetector {
         self.waiting = self.waiting.saturating_add(1);
     }
 
-    /// A pending prompt command ended.
-    pub fn ended(&mut self, now: Millis, end: End) {
+    /// A pending prompt command ended, with or without a response.
+    pub fn ended(&mut self) {
         self.waiting = self.waiting.saturating_sub(1);
-        match end {
-            End::Responded => self.responded(now),
-            End::TimedOut => {
-                self.timeouts = self.timeouts.saturating_add(1);
-                if self.timeouts >= TIMEOUTS {
-                    self.fault.get_or_insert(Fault::TimingOut);
-                }
-            }
-            End::Abandoned => {}
-        }
     }
 
     /// A response arrived, possibly after its command timed out.
     pub fn responded(&mut self, now: Millis) {
         self.responded = now;
-        self.timeouts = 0;
-        self.fault = None;
     }
 
     /// Bytes were received.
     pub fn received(&mut self, now: Millis) {
         self.received = now;
         self.pinged = false;
-        if matches!(self.fault, Some(Fault::Silent | Fault::Suspected)) {
-            self.fault = None;
-        }
+        self.fault = None;
     }
 
     /// Records whether gossip suspects the leader.
@@ -166,7 +135,7 @@ impl FailureDetector {
         self.suspected = suspected;
     }
 
-    /// Checks for silence and missing responses.
+    /// Checks for silence.
     pub fn check(&mut self, now: Millis) {
         // A suspicion may be confirmed by a more specific fault.
         if self.waiting == 0 || !matches!(self.fault, None | Some(Fault::Suspected)) {
@@ -180,12 +149,23 @@ impl FailureDetector {
             self.deferred = Some(due);
             return;
         }
-        let silent = now >= self.quiet_since() + SILENCE;
-        self.fault = Some(if silent { Fault::Silent } else { Fault::Stuck });
+        self.fault = Some(Fault::Silent);
     }
 
     fn fault_due(&self) -> Millis {
-        (self.quiet_since() + SILENCE).min(self.no_response_since() + STUCK)
+        self.quiet_since() + SILENCE
+    }
+
+    /// Whether a missing response is the partition's fault, and not the connection's.
+    pub fn is_working(&self, now: Millis) -> bool {
+        self.fault.is_none() && now < self.fault_due()
+    }
+
+    /// Since when a working connection has been waiting for a response, if that is unusually long.
+    pub fn overdue_since(&self, now: Millis) -> Option<Millis> {
+        let since = self.responded.max(self.waiting_since);
+        let is_overdue = self.is_waiting() && now >= since + PING_AFTER;
+        (is_overdue && self.is_working(now)).then_some(since)
     }
 
     /// Whether a heartbeat is due. If so, it counts as sent.
@@ -223,84 +203,11 @@ impl FailureDetector {
     fn quiet_since(&self) -> Millis {
         self.received.max(self.waiting_since)
     }
-
-    fn no_response_since(&self) -> Millis {
-        self.responded.max(self.waiting_since)
-    }
-}
-
-/// Ejects a partition whose leader has a fault, and lets probes through to it. The leader
-/// connection writes it, and dispatchers on any thread read it. The fields are independent, so no
-/// lock is needed.
-#[derive(Debug, Default)]
-pub struct CircuitBreaker {
-    /// 0 if there is no fault, otherwise one more than its index in [`Fault::ALL`].
-    fault: AtomicU8,
-    since: AtomicI64,
-    /// Whether a pending command already serves as a probe.
-    busy: AtomicBool,
-    next_probe: AtomicI64,
-    ejections: AtomicU64,
-    probes: AtomicU64,
-}
-
-impl CircuitBreaker {
-    /// Updates the fault. `busy` means that a command is pending. Returns `true` if the partition
-    /// was ejected or restored.
-    pub fn set(&self, now: Millis, fault: Option<Fault>, busy: bool) -> bool {
-        self.busy.store(busy, Relaxed);
-        let index = |fault| Fault::ALL.iter().position(|other| *other == fault);
-        let code = fault.and_then(index).map_or(0, |at| at as u8 + 1);
-        let before = self.fault.load(Relaxed);
-        if before == 0 && code != 0 {
-            self.since.store(now.0, Relaxed);
-            self.next_probe.store((now + PROBE_INTERVAL).0, Relaxed);
-            self.ejections.fetch_add(1, Relaxed);
-        }
-        self.fault.store(code, Relaxed);
-        (before == 0) != (code == 0)
-    }
-
-    /// Whether the partition takes part in round robin.
-    #[must_use]
-    pub fn is_healthy(&self) -> bool {
-        self.fault.load(Relaxed) == 0
-    }
-
-    /// Whether to send a command that another partition could also execute. While the partition is
-    /// ejected, a caller that gets `true` is the probe and must send its command.
-    pub fn admits(&self, now: Millis) -> bool {
-        if self.is_healthy() {
-            return true;
-        }
-        let due = self.next_probe.load(Relaxed);
-        if self.busy.load(Relaxed) || now.0 < due {
-            return false;
-        }
-        let next = (now + PROBE_INTERVAL).0;
-        let won = self.next_probe.compare_exchange(due, next, Relaxed, Relaxed).is_ok();
-        self.probes.fetch_add(u64::from(won), Relaxed);
-        won
-    }
-
-    /// Why the partition is ejected, and since when.
-    #[must_use]
-    pub fn ejected(&self) -> Option<(Fault, Millis)> {
-        let code = usize::from(self.fault.load(Relaxed));
-        let fault = *Fault::ALL.get(code.checked_sub(1)?)?;
-        Some((fault, Millis(self.since.load(Relaxed))))
-    }
-
-    /// How often the partition was ejected, and how many probes were let through.
-    #[must_use]
-    pub fn counts(&self) -> (u64, u64) {
-        (self.ejections.load(Relaxed), self.probes.load(Relaxed))
-    }
 }
 
 /// Debounces log messages about a partition's health: one line for each lasting change.
 #[derive(Debug, Default)]
-pub struct HealthLog {
+struct HealthLog {
     /// Whether the last line said that the partition is ejected.
     logged_ejected: bool,
     /// The time since which the state has differed, and the number of ejections at that time.
@@ -308,15 +215,8 @@ pub struct HealthLog {
 }
 
 impl HealthLog {
-    /// Whether the last logged state is the current one.
-    #[must_use]
-    pub fn is_settled(&self, breaker: &CircuitBreaker) -> bool {
-        breaker.is_healthy() != self.logged_ejected
-    }
-
-    /// Whether the partition's state should be logged now.
-    pub fn should_log(&mut self, breaker: &CircuitBreaker, now: Millis) -> bool {
-        let (ejected, times) = (!breaker.is_healthy(), breaker.counts().0);
+    /// Whether to log the state of a partition that was ejected this many `times`.
+    fn should_log(&mut self, ejected: bool, times: u64, now: Millis) -> bool {
         if ejected == self.logged_ejected {
             self.since = None;
             return false;

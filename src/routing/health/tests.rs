@@ -1,4 +1,4 @@
-//! Tests of the failure detector and circuit breaker, including random schedules.
+//! Tests of the failure detector, including random schedules.
 
 use proptest::prelude::*;
 use proptest::test_runner::FileFailurePersistence::WithSource;
@@ -7,7 +7,7 @@ use super::*;
 
 const START: Millis = Millis(1_000_000);
 
-fn at(millis: i64) -> Millis {
+pub(super) fn at(millis: i64) -> Millis {
     START + Millis(millis)
 }
 
@@ -26,10 +26,11 @@ fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
     detector.check(at(5_999));
     assert_eq!(detector.fault(), None);
     detector.check(at(6_000));
+    assert_eq!(detector.overdue_since(at(6_000)), None, "the partition may be healthy");
     assert_eq!(detector.fault(), Some(Fault::Silent));
     assert_eq!(detector.next_check(), None);
     // A timeout is not a sign of life.
-    detector.ended(at(20_000), End::TimedOut);
+    detector.ended();
     detector.check(at(20_000));
     assert_eq!(detector.fault(), Some(Fault::Silent));
     detector.received(at(60_000));
@@ -37,7 +38,7 @@ fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
 }
 
 #[test]
-fn a_broker_that_responds_only_to_heartbeats_is_stuck() {
+fn a_broker_that_responds_only_to_heartbeats_is_overdue() {
     let mut detector = FailureDetector::new(at(0));
     detector.sent(at(0));
     for tick in 1..=12 {
@@ -46,26 +47,9 @@ fn a_broker_that_responds_only_to_heartbeats_is_stuck() {
         detector.check(at(tick * 401));
         assert_eq!(detector.fault(), None, "{tick}");
     }
-    detector.check(at(5_000));
-    assert_eq!(detector.fault(), Some(Fault::Stuck));
-    detector.received(at(5_001));
-    assert_eq!(detector.fault(), Some(Fault::Stuck), "only a response clears it");
-    detector.ended(at(5_002), End::Responded);
-    assert_eq!(detector.fault(), None);
-}
-
-#[test]
-fn only_consecutive_timeouts_eject() {
-    let mut detector = FailureDetector::new(at(0));
-    let mut end = |end| {
-        detector.sent(at(0));
-        detector.ended(at(100), end);
-        detector.fault()
-    };
-    let ends = [End::TimedOut, End::TimedOut, End::Responded, End::TimedOut, End::TimedOut];
-    assert!(ends.into_iter().all(|each| end(each).is_none()));
-    assert_eq!(end(End::Abandoned), None, "an abandoned command is not a fault");
-    assert_eq!(end(End::TimedOut), Some(Fault::TimingOut));
+    assert_eq!(detector.overdue_since(at(5_000)), Some(at(0)));
+    detector.ended();
+    assert_eq!(detector.overdue_since(at(5_000)), None);
 }
 
 #[test]
@@ -85,22 +69,6 @@ fn a_suspicion_lasts_until_input_arrives_or_gossip_clears_it() {
 }
 
 #[test]
-fn an_open_breaker_admits_one_probe_per_interval_unless_one_is_pending() {
-    let breaker = CircuitBreaker::default();
-    assert!(breaker.admits(at(0)) && breaker.admits(at(0)));
-    assert!(breaker.set(at(0), Some(Fault::Silent), true));
-    assert!(!breaker.set(at(1), Some(Fault::Stuck), true), "it was already ejected");
-    assert_eq!(breaker.ejected(), Some((Fault::Stuck, at(0))));
-    assert!(!breaker.admits(at(5_000)), "a command is pending");
-    breaker.set(at(5_000), Some(Fault::Stuck), false);
-    assert!(breaker.admits(at(5_000)));
-    assert!(!breaker.admits(at(5_999)));
-    assert!(breaker.admits(at(6_000)));
-    assert!(breaker.set(at(6_001), None, false));
-    assert_eq!((breaker.ejected(), breaker.counts()), (None, (1, 2)));
-}
-
-#[test]
 fn commands_that_wait_for_a_process_to_end_are_not_prompt() {
     assert!(!is_prompt(CommandKind::CreateProcessInstanceWithResult));
     assert!(is_prompt(CommandKind::CreateProcessInstance) && is_prompt(CommandKind::ActivateJobs));
@@ -109,17 +77,16 @@ fn commands_that_wait_for_a_process_to_end_are_not_prompt() {
 #[derive(Clone, Debug)]
 enum Step {
     Send,
-    End(End),
+    End { responded: bool },
     Receive,
     Suspect(bool),
     Pass(i64),
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let end = prop_oneof![Just(End::Responded), Just(End::TimedOut), Just(End::Abandoned)];
     let step = prop_oneof![
         3 => Just(Step::Send),
-        2 => end.prop_map(Step::End),
+        2 => any::<bool>().prop_map(|responded| Step::End { responded }),
         1 => Just(Step::Receive),
         1 => any::<bool>().prop_map(Step::Suspect),
         3 => (0i64..2_500).prop_map(Step::Pass),
@@ -144,18 +111,18 @@ proptest! {
                     waiting += 1;
                     detector.sent(at(now));
                 }
-                Step::End(end) if waiting > 0 => {
+                Step::End { responded } if waiting > 0 => {
                     waiting -= 1;
-                    if end == End::Responded {
+                    if responded {
                         last_byte = now;
                         detector.received(at(now));
                     }
-                    detector.ended(at(now), end);
-                    if end == End::Responded {
+                    detector.ended();
+                    if responded {
                         prop_assert_eq!(detector.fault(), None);
                     }
                 }
-                Step::End(_) => {}
+                Step::End { .. } => {}
                 Step::Receive => {
                     last_byte = now;
                     detector.received(at(now));
@@ -198,23 +165,7 @@ proptest! {
             prop_assert_eq!(detector.fault(), None);
             now += latency;
             detector.received(at(now));
-            detector.ended(at(now), End::Responded);
-        }
-    }
-
-    #[test]
-    fn probes_are_rare(pauses in proptest::collection::vec(0i64..700, 0..100)) {
-        let breaker = CircuitBreaker::default();
-        breaker.set(at(0), Some(Fault::Stuck), false);
-        let (mut now, mut last) = (0, 0);
-        for pause in pauses {
-            now += pause;
-            if breaker.admits(at(now)) {
-                prop_assert!(now - last >= PROBE_INTERVAL.0);
-                last = now;
-            } else {
-                prop_assert!(now - last < PROBE_INTERVAL.0);
-            }
+            detector.ended();
         }
     }
 }
@@ -225,6 +176,7 @@ fn a_late_check_lets_pending_input_be_read_first() {
     detector.sent(at(0));
     detector.check(at(1_500));
     assert_eq!(detector.fault(), None, "this process slept");
+    assert!(!detector.is_working(at(1_500)), "nor is the partition blamed");
     assert_eq!(detector.next_check(), Some(at(400)), "checks again at once");
     let mut silent = detector.clone();
     detector.received(at(1_501));
@@ -235,34 +187,12 @@ fn a_late_check_lets_pending_input_be_read_first() {
 }
 
 #[test]
-fn only_lasting_changes_are_logged() {
-    let (breaker, mut report) = (CircuitBreaker::default(), HealthLog::default());
-    let mut lines = Vec::new();
-    for second in 0..100 {
-        let now = at(second * 1_000);
-        // It flaps for a minute, then stays ejected, and recovers at the end.
-        let ejected = match second {
-            0..60 => second % 2 == 0,
-            60..80 => true,
-            _ => false,
-        };
-        breaker.set(now, ejected.then_some(Fault::Silent), false);
-        if report.should_log(&breaker, now) {
-            lines.push((second, breaker.is_healthy()));
-            assert!(report.is_settled(&breaker));
-        }
-    }
-    assert_eq!(lines, [(63, false), (83, true)]);
-}
-
-#[test]
 fn a_leader_that_keeps_responding_is_not_stuck_although_a_command_waits() {
     let mut detector = FailureDetector::new(at(0));
     detector.sent(at(0));
     for now in (0..60_000).step_by(500).map(at) {
         detector.received(now);
         detector.responded(now);
-        detector.check(now);
-        assert_eq!(detector.fault(), None);
+        assert_eq!(detector.overdue_since(now), None);
     }
 }

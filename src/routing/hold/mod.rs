@@ -7,14 +7,19 @@
 //!
 //! Invariants: each command leaves exactly once; none is released at or after its deadline, or
 //! while there is no leader; higher classes leave first, and within a class the oldest, also after
-//! a failed attempt; at most `window` released commands per partition are outstanding.
+//! a failed attempt; the outstanding commands of all threads fit into their partition's window.
+
+mod place;
+mod window;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::Arc;
 
-use beegate_model::{Class, ClusterView, Millis, PartitionId};
+use beegate_model::{Class, Millis};
+
+pub use place::{Awaited, Place};
+pub use window::Windows;
 
 /// The time between two releases, unless the leader refuses them.
 pub const STEP: Millis = Millis(10);
@@ -24,52 +29,11 @@ const STEP_MAX: Millis = Millis(250);
 /// turn out to be unreachable.
 pub const SETTLE: Millis = Millis(1_000);
 
-/// The partition whose leader a command waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Awaited {
-    /// Only this one can execute it.
-    Partition(PartitionId),
-    /// Any active partition can.
-    Any,
-}
-
-impl Awaited {
-    /// Whether the view has a leader for it.
-    #[must_use]
-    pub fn has_leader(self, view: &ClusterView) -> bool {
-        match self {
-            Self::Partition(id) => view.has_leader(id),
-            Self::Any => (0..view.active_partition_count())
-                .filter_map(|turn| view.nth_active_partition(turn))
-                .any(|id| view.has_leader(id)),
-        }
-    }
-}
-
-impl fmt::Display for Awaited {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Partition(id) => write!(f, "{id}"),
-            Self::Any => f.write_str("any"),
-        }
-    }
-}
-
-/// A command's position in the order of release. It keeps it over all its attempts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
-    class: Reverse<Class>,
-    number: u64,
-    /// When the outage that it waits for began.
-    pub since: Millis,
-    /// When it stops waiting.
-    pub until: Millis,
-}
-
 /// A part of the window, which a released command occupies until this is dropped.
 #[derive(Debug)]
 pub struct Slot {
     _window: Arc<()>,
+    _lane: Arc<()>,
 }
 
 /// The output of [`HoldQueue::poll`].
@@ -88,12 +52,11 @@ pub enum HoldEvent<T> {
     },
 }
 
-/// Held commands, by partition. One timer serves them all.
+/// The held commands of one thread, by partition. One timer serves them all.
 #[derive(Debug)]
 pub struct HoldQueue<T> {
     lanes: BTreeMap<Awaited, Lane<T>>,
-    window: usize,
-    places: u64,
+    windows: Arc<Windows>,
 }
 
 /// The commands of one partition. It exists for the duration of a pause.
@@ -101,8 +64,8 @@ pub struct HoldQueue<T> {
 struct Lane<T> {
     waiting: BTreeMap<Place, T>,
     deadlines: BTreeSet<(Millis, Place)>,
-    /// Each [`Slot`] is a clone.
-    window: Arc<()>,
+    /// Each [`Slot`] has a clone.
+    slots: Arc<()>,
     /// The earliest time of the next release; `None` if that is as soon as there is a leader.
     next_step: Option<Millis>,
     /// The time of the last release to the current leader, until a command is held again.
@@ -114,10 +77,10 @@ struct Lane<T> {
 }
 
 impl<T> HoldQueue<T> {
-    /// An empty queue that keeps at most `window` released commands per partition outstanding.
+    /// An empty queue that releases its commands through these windows.
     #[must_use]
-    pub fn new(window: usize) -> Self {
-        Self { lanes: BTreeMap::new(), window, places: 0 }
+    pub fn new(windows: Arc<Windows>) -> Self {
+        Self { lanes: BTreeMap::new(), windows }
     }
 
     /// The number of held commands.
@@ -133,9 +96,8 @@ impl<T> HoldQueue<T> {
     }
 
     /// The place of a command that is held for the first time.
-    pub fn new_place(&mut self, class: Class, since: Millis, until: Millis) -> Place {
-        self.places += 1;
-        Place { class: Reverse(class), number: self.places, since, until }
+    pub fn new_place(&self, class: Class, since: Millis, until: Millis) -> Place {
+        Place { class: Reverse(class), number: self.windows.next_number(), since, until }
     }
 
     /// Begins or prolongs a pause, for a command that found no leader but cannot be held.
@@ -181,7 +143,7 @@ impl<T> HoldQueue<T> {
                 lane.idle_since = None;
                 return true;
             }
-            lane.release(self.window, now, &mut events);
+            lane.release(&self.windows, awaited, now, &mut events);
             let ended = lane.idle_since.filter(|&since| since + SETTLE <= now);
             events.extend(ended.map(|at| HoldEvent::Resumed { awaited, at }));
             ended.is_none()
@@ -203,7 +165,7 @@ impl<T> Lane<T> {
         Self {
             waiting: BTreeMap::new(),
             deadlines: BTreeSet::new(),
-            window: Arc::new(()),
+            slots: Arc::new(()),
             next_step: None,
             released_at: None,
             backoff: None,
@@ -228,7 +190,7 @@ impl<T> Lane<T> {
 
     /// The number of released commands without a response. The lane's own reference is not a slot.
     fn outstanding(&self) -> usize {
-        Arc::strong_count(&self.window) - 1
+        Arc::strong_count(&self.slots) - 1
     }
 
     /// How many commands the backoff lets go. It ends when the leader has accepted the last one.
@@ -244,13 +206,20 @@ impl<T> Lane<T> {
         }
     }
 
-    fn release(&mut self, window: usize, now: Millis, events: &mut Vec<HoldEvent<T>>) {
+    fn release(
+        &mut self,
+        windows: &Windows,
+        awaited: Awaited,
+        now: Millis,
+        events: &mut Vec<HoldEvent<T>>,
+    ) {
         if self.next_step.is_none_or(|step| step <= now) {
-            let room = window.saturating_sub(self.outstanding());
-            for _ in 0..room.min(self.allowance(now)) {
+            let allowance = self.allowance(now);
+            let next = self.waiting.keys().copied().take(allowance);
+            for _window in windows.take(awaited, next, now) {
                 let Some((place, command)) = self.waiting.pop_first() else { break };
                 self.deadlines.remove(&(place.until, place));
-                let slot = Slot { _window: Arc::clone(&self.window) };
+                let slot = Slot { _window, _lane: Arc::clone(&self.slots) };
                 events.push(HoldEvent::Released(command, slot));
                 self.released_at = Some(now);
             }

@@ -4,6 +4,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
+use beegate_model::PartitionId;
 use harness::views::led_by;
 
 const ONE: Awaited = Awaited::Partition(PartitionId(1));
@@ -25,7 +26,7 @@ fn released<T>(events: Vec<HoldEvent<T>>) -> (Vec<T>, Vec<Slot>) {
 
 #[test]
 fn completions_leave_first_and_the_rest_follows_as_the_leader_responds() {
-    let mut queue = HoldQueue::new(2);
+    let mut queue = HoldQueue::new(Windows::new(2));
     hold(&mut queue, "message", ONE, Class::Creation);
     hold(&mut queue, "cancellation", ONE, Class::Progress);
     let first = hold(&mut queue, "completion 1", ONE, Class::Completion);
@@ -53,7 +54,8 @@ fn completions_leave_first_and_the_rest_follows_as_the_leader_responds() {
 /// The times at which 20 commands are sent to a leader that refuses them until `resumed_at`. It
 /// responds to the commands that it accepts only if `responds`.
 fn attempts(resumed_at: i64, responds: bool) -> Vec<i64> {
-    let (mut queue, mut times, mut running) = (HoldQueue::new(32), Vec::new(), Vec::new());
+    let (mut queue, mut times, mut running) =
+        (HoldQueue::new(Windows::new(32)), Vec::new(), Vec::new());
     for _ in 0..20 {
         let place = queue.new_place(Class::Completion, Millis(0), Millis(5_000));
         queue.hold(place, ONE, place, Millis(0));
@@ -80,7 +82,7 @@ fn a_paused_partition_gets_one_command_at_growing_intervals_and_then_all() {
 
 #[test]
 fn a_slow_command_does_not_stop_the_attempts_of_others() {
-    let mut queue = HoldQueue::new(8);
+    let mut queue = HoldQueue::new(Windows::new(8));
     hold(&mut queue, "slow", ONE, Class::Creation);
     let place = hold(&mut queue, "refused", ONE, Class::Creation);
     let (_, mut slots) = released(queue.poll(Millis(10), |_| true));
@@ -91,7 +93,7 @@ fn a_slow_command_does_not_stop_the_attempts_of_others() {
 
 #[test]
 fn a_new_leader_gets_a_full_window_at_once() {
-    let mut queue = HoldQueue::new(8);
+    let mut queue = HoldQueue::new(Windows::new(8));
     let places = [(); 2].map(|()| hold(&mut queue, (), ONE, Class::Creation));
     drop(queue.poll(Millis(10), |_| true));
     places.into_iter().for_each(|place| queue.hold((), ONE, place, Millis(11)));
@@ -103,7 +105,7 @@ fn a_new_leader_gets_a_full_window_at_once() {
 
 #[test]
 fn a_leader_that_is_lost_again_leaves_no_timer_and_delays_no_other_partition() {
-    let mut queue = HoldQueue::new(8);
+    let mut queue = HoldQueue::new(Windows::new(8));
     hold(&mut queue, (), ONE, Class::Creation);
     hold(&mut queue, (), TWO, Class::Creation);
     drop(queue.poll(Millis(10), |awaited| awaited == ONE));
@@ -116,7 +118,7 @@ fn a_leader_that_is_lost_again_leaves_no_timer_and_delays_no_other_partition() {
 
 #[test]
 fn a_pause_ends_once_although_its_leader_is_announced_too_early() {
-    let mut queue = HoldQueue::new(8);
+    let mut queue = HoldQueue::new(Windows::new(8));
     let place = hold(&mut queue, (), ONE, Class::Completion);
     assert_eq!(released(queue.poll(Millis(250), |_| true)).0.len(), 1);
     queue.hold((), ONE, place, Millis(260));
@@ -222,7 +224,7 @@ fn each_command_leaves_once_in_order_and_in_time() {
         let mut world = World {
             random,
             window,
-            queue: HoldQueue::new(window),
+            queue: HoldQueue::new(Windows::new(window)),
             leaders: BTreeSet::new(),
             held: BTreeSet::new(),
             outstanding: Vec::new(),
@@ -247,7 +249,7 @@ fn each_command_leaves_once_in_order_and_in_time() {
 
 #[test]
 fn a_pause_without_held_commands_ends_too() {
-    let mut queue = HoldQueue::<()>::new(8);
+    let mut queue = HoldQueue::<()>::new(Windows::new(8));
     queue.begin_pause(ONE, Millis(0));
     assert_eq!(queue.next_due(), Some(STEP));
     assert!(queue.poll(STEP, |_| true).is_empty());
@@ -256,11 +258,40 @@ fn a_pause_without_held_commands_ends_too() {
 
 #[test]
 fn the_backoff_starts_anew_after_an_accepted_command() {
-    let mut queue = HoldQueue::new(1);
+    let mut queue = HoldQueue::new(Windows::new(1));
     let places = [(); 2].map(|()| hold(&mut queue, (), ONE, Class::Creation));
     for (place, now) in places.into_iter().zip([10, 40].map(Millis)) {
         assert_eq!(queue.poll(now, |_| true).len(), 1);
         queue.hold((), ONE, place, now);
         assert_eq!(queue.poll(now + Millis(20), |_| true).len(), 1);
     }
+}
+
+#[test]
+fn threads_share_a_window_and_the_order_of_release() {
+    let windows = Windows::new(2);
+    let mut queues = [(); 2].map(|()| HoldQueue::new(Arc::clone(&windows)));
+    for (thread, command) in [(0, "a"), (0, "b"), (1, "c"), (0, "d"), (1, "e"), (0, "f")] {
+        hold(&mut queues[thread], command, ONE, Class::Creation);
+    }
+    hold(&mut queues[1], "completion", ONE, Class::Completion);
+    let mut step = |now| {
+        let events = queues.iter_mut().flat_map(|queue| queue.poll(Millis(now), |_| true));
+        released(events.collect()).0
+    };
+    assert_eq!(step(10), ["a", "b"], "one thread can fill the window");
+    assert_eq!(step(20), ["completion", "c"], "although the other thread asks first");
+    assert_eq!(step(30), ["d", "e"]);
+}
+
+#[test]
+fn a_thread_that_stops_asking_does_not_block_the_window() {
+    let windows = Windows::new(1);
+    let [mut stopped, mut running] = [(); 2].map(|()| HoldQueue::new(Arc::clone(&windows)));
+    hold(&mut stopped, "a", ONE, Class::Creation);
+    hold(&mut stopped, "b", ONE, Class::Creation);
+    hold(&mut running, "c", ONE, Class::Creation);
+    assert_eq!(released(stopped.poll(Millis(10), |_| true)).0, ["a"]);
+    assert!(running.poll(Millis(50), |_| true).is_empty());
+    assert_eq!(released(running.poll(Millis(60), |_| true)).0, ["c"]);
 }

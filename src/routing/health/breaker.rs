@@ -1,0 +1,263 @@
+//! Ejects a partition whose leader has a fault, and lets probes through to it.
+//!
+//! Each data thread has its own connection to the leader, with a [`CircuitBreaker`]. A fault of that
+//! connection ejects the partition only for its thread. A *stall* ([`Fault::Stuck`] or
+//! [`Fault::TimingOut`]) is a fault of the partition, so [`PartitionHealth`] judges it from the
+//! commands of all threads.
+//!
+//! Invariants: only a response or a new leader ends a stall, and nothing from before that counts
+//! towards the next one; a partition gets one probe per [`PROBE_INTERVAL`], and none while a command
+//! is pending on a thread that has ejected it; a healthy call takes no lock, and writes only to
+//! its own thread's `Connection`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
+
+use parking_lot::Mutex;
+
+use super::{Fault, HealthLog, PROBE_INTERVAL, STUCK, TIMEOUTS};
+use beegate_model::{BrokerId, Millis};
+
+/// A fault, and since when it has ejected the partition.
+pub type Ejection = (Fault, Millis);
+
+/// What all threads know about the leader of one partition.
+#[derive(Debug, Default)]
+pub struct PartitionHealth {
+    /// Whether [`State::stall`] is set, for reading without the lock.
+    is_stalled: AtomicBool,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The broker and its term.
+    leader: Option<(BrokerId, i64)>,
+    connections: Vec<(Arc<Connection>, Option<Ejection>)>,
+    stall: Option<Ejection>,
+    evidence: Evidence,
+    next_probe: Millis,
+    ejections: u64,
+    probes: u64,
+    log: HealthLog,
+}
+
+/// The signs of a stall.
+#[derive(Debug, Default)]
+struct Evidence {
+    /// The last response or change of leader.
+    start: Millis,
+    /// Timeouts of commands that were sent since then.
+    timeouts: u32,
+    /// The latest period in which some thread was always waiting for a response.
+    waited_from: Millis,
+    waited_until: Millis,
+}
+
+/// What one thread records without the lock. Others read it only when they suspect a fault.
+#[derive(Debug, Default)]
+struct Connection {
+    has_fault: AtomicBool,
+    is_waiting: AtomicBool,
+    responded: AtomicI64,
+}
+
+impl State {
+    /// The stall, or else the fault of any connection.
+    fn ejected(&self) -> Option<Ejection> {
+        self.stall.or_else(|| self.connections.iter().find_map(|(_, fault)| *fault))
+    }
+
+    /// Must be called before a fault is stored.
+    fn begin_ejection(&mut self, now: Millis) {
+        if self.ejected().is_none() {
+            self.ejections += 1;
+            self.next_probe = now + PROBE_INTERVAL;
+        }
+    }
+
+    /// Discards the evidence if any thread has had a response since it was collected.
+    fn current_evidence(&mut self) -> &mut Evidence {
+        for (connection, _) in &self.connections {
+            let responded = Millis(connection.responded.load(Relaxed));
+            if responded > self.evidence.start {
+                self.evidence = Evidence { start: responded, ..Evidence::default() };
+            }
+        }
+        &mut self.evidence
+    }
+
+    fn take_probe(&mut self, now: Millis) -> bool {
+        let is_probing = self.connections.iter().any(|(connection, fault)| {
+            (self.stall.is_some() || fault.is_some()) && connection.is_waiting.load(Relaxed)
+        });
+        if is_probing || now < self.next_probe {
+            return false;
+        }
+        self.next_probe = now + PROBE_INTERVAL;
+        self.probes += 1;
+        true
+    }
+}
+
+impl PartitionHealth {
+    /// Records the current leader and its term.
+    pub fn set_leader(&self, leader: Option<(BrokerId, i64)>, now: Millis) {
+        let mut state = self.state.lock();
+        if state.leader != leader {
+            state.leader = leader;
+            self.end_stall(&mut state, now);
+        }
+    }
+
+    /// Records that a working connection has been waiting for a response from `since` until `now`.
+    pub fn waited(&self, since: Millis, now: Millis) {
+        let mut state = self.state.lock();
+        let evidence = state.current_evidence();
+        let since = since.max(evidence.start);
+        if !(evidence.waited_from..=evidence.waited_until).contains(&since) {
+            evidence.waited_from = since;
+        }
+        evidence.waited_until = now;
+        if now >= evidence.waited_from + STUCK {
+            self.begin_stall(&mut state, Fault::Stuck, now);
+        }
+    }
+
+    /// Records that a command timed out on a working connection.
+    pub fn timed_out(&self, sent: Millis, now: Millis) {
+        let mut state = self.state.lock();
+        let evidence = state.current_evidence();
+        if sent >= evidence.start {
+            evidence.timeouts = evidence.timeouts.saturating_add(1);
+        }
+        if evidence.timeouts >= TIMEOUTS {
+            self.begin_stall(&mut state, Fault::TimingOut, now);
+        }
+    }
+
+    fn begin_stall(&self, state: &mut State, fault: Fault, now: Millis) {
+        state.begin_ejection(now);
+        state.stall.get_or_insert((fault, now));
+        self.is_stalled.store(true, Relaxed);
+    }
+
+    fn end_stall(&self, state: &mut State, now: Millis) {
+        state.evidence = Evidence { start: now, ..Evidence::default() };
+        state.stall = None;
+        self.is_stalled.store(false, Relaxed);
+    }
+
+    /// Like [`CircuitBreaker::admits`], for a thread that has no connection yet.
+    pub fn admits(&self, now: Millis) -> bool {
+        !self.is_stalled.load(Relaxed) || self.state.lock().take_probe(now)
+    }
+
+    /// Why the partition is ejected on some thread, and since when.
+    pub fn ejected(&self) -> Option<Ejection> {
+        self.state.lock().ejected()
+    }
+
+    /// How often the partition was ejected, and how many probes were let through.
+    pub fn counts(&self) -> (u64, u64) {
+        let state = self.state.lock();
+        (state.ejections, state.probes)
+    }
+
+    /// Whether the last logged state is the current one.
+    pub fn is_logged(&self) -> bool {
+        let state = self.state.lock();
+        state.log.logged_ejected == state.ejected().is_some()
+    }
+
+    /// Whether the caller should log the partition's state now.
+    pub fn should_log(&self, now: Millis) -> bool {
+        let mut state = self.state.lock();
+        let (ejected, ejections) = (state.ejected().is_some(), state.ejections);
+        state.log.should_log(ejected, ejections, now)
+    }
+}
+
+/// The health of a partition for one data thread. Its leader connection writes it, and its
+/// dispatcher reads it.
+#[derive(Debug)]
+pub struct CircuitBreaker {
+    partition: Arc<PartitionHealth>,
+    connection: Arc<Connection>,
+    /// Its position in [`State::connections`].
+    index: usize,
+}
+
+impl Default for CircuitBreaker {
+    fn default() -> Self {
+        Self::new(&Arc::default())
+    }
+}
+
+impl CircuitBreaker {
+    /// Adds a thread to the partition.
+    pub fn new(partition: &Arc<PartitionHealth>) -> Self {
+        let connection = Arc::default();
+        let connections = &mut partition.state.lock().connections;
+        connections.push((Arc::clone(&connection), None));
+        Self { partition: Arc::clone(partition), connection, index: connections.len() - 1 }
+    }
+
+    /// The state that all threads share.
+    pub fn partition(&self) -> &PartitionHealth {
+        &self.partition
+    }
+
+    /// Sets the fault of this thread's connection.
+    pub fn set_fault(&self, fault: Option<Fault>, now: Millis) {
+        let mut state = self.partition.state.lock();
+        if fault.is_some() {
+            state.begin_ejection(now);
+        }
+        let (_, own) = &mut state.connections[self.index];
+        let since = own.map_or(now, |(_, since)| since);
+        *own = fault.map(|fault| (fault, since));
+        self.connection.has_fault.store(fault.is_some(), Relaxed);
+    }
+
+    /// Records whether a command is pending, which serves as a probe.
+    pub fn set_waiting(&self, is_waiting: bool) {
+        self.connection.is_waiting.store(is_waiting, Relaxed);
+    }
+
+    /// Records a response, possibly after its command timed out.
+    pub fn responded(&self, now: Millis) {
+        self.connection.responded.store(now.0, Relaxed);
+        if self.partition.is_stalled.load(Relaxed) {
+            self.partition.end_stall(&mut self.partition.state.lock(), now);
+        }
+    }
+
+    /// Whether the partition takes part in round robin.
+    pub fn is_healthy(&self) -> bool {
+        !self.connection.has_fault.load(Relaxed) && !self.partition.is_stalled.load(Relaxed)
+    }
+
+    /// Whether to send a command that another partition could also execute. While the partition is
+    /// ejected, a caller that gets `true` is the probe and must send its command.
+    pub fn admits(&self, now: Millis) -> bool {
+        if self.is_healthy() {
+            return true;
+        }
+        // Connection attempts probe an unreachable broker, so commands need not.
+        !matches!(self.ejected(), Some((Fault::Unreachable, _)))
+            && self.partition.state.lock().take_probe(now)
+    }
+
+    /// Why the partition is ejected on this thread, and since when.
+    pub fn ejected(&self) -> Option<Ejection> {
+        let state = self.partition.state.lock();
+        match state.connections[self.index] {
+            (_, own @ Some((Fault::Unreachable, _))) => own,
+            (_, own) => state.stall.or(own),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,48 @@
+//! What a held command waits for, and when it is its turn.
+
+use std::cmp::Reverse;
+use std::fmt;
+
+use beegate_model::{Class, ClusterView, Millis, PartitionId};
+
+/// The partition whose leader a command waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Awaited {
+    /// Only this one can execute it.
+    Partition(PartitionId),
+    /// Any active partition can.
+    Any,
+}
+
+impl Awaited {
+    /// Whether the view has a leader for it.
+    #[must_use]
+    pub fn has_leader(self, view: &ClusterView) -> bool {
+        match self {
+            Self::Partition(id) => view.has_leader(id),
+            Self::Any => (0..view.active_partition_count())
+                .filter_map(|turn| view.nth_active_partition(turn))
+                .any(|id| view.has_leader(id)),
+        }
+    }
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Partition(id) => write!(f, "{id}"),
+            Self::Any => f.write_str("any"),
+        }
+    }
+}
+
+/// A command's position in the order of release. It keeps it over all its attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub(super) class: Reverse<Class>,
+    pub(super) number: u64,
+    /// When the outage that it waits for began.
+    pub since: Millis,
+    /// When it stops waiting.
+    pub until: Millis,
+}
