@@ -212,6 +212,10 @@ impl Fixture {
             let actors = self.gateway.actors_of(|other| other == kind);
             assert!(!actors.is_empty() || kind == "session", "no actor is a {kind}");
             for actor in actors {
+                // The first thread's actor reports the totals of such a kind.
+                if actor.observed.is_null() && actor.labels.contains_key("thread") {
+                    continue;
+                }
                 for name in counts {
                     match actor.observed[name].as_u64() {
                         None => panic!("{} has no count {name}: {}", actor.name, actor.observed),

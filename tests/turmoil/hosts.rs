@@ -65,8 +65,14 @@ impl SharedState {
     }
 }
 
+thread_local! {
+    /// The data threads of each gateway in the simulation that this thread runs.
+    pub static DATA_THREADS: Cell<usize> = const { Cell::new(1) };
+}
+
 pub fn config() -> Config {
     let mut config = Config::defaults();
+    config.threads.data = DATA_THREADS.get();
     // The broker has a host of its own.
     config.broker.enabled = false;
     config.broker.node_id = 0;

@@ -116,6 +116,7 @@ pub fn run(seed: u64, faults: u64) -> Outcome {
 /// A network without hosts.
 pub fn simulation(seed: u64) -> Sim<'static> {
     random::seed(seed);
+    hosts::DATA_THREADS.set([2, 1, 16, 8][(seed % 4) as usize]);
     let epoch = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
     turmoil::Builder::new()
         .rng_seed(seed)

@@ -37,7 +37,9 @@ pub fn record(
     folder: &Path,
 ) -> Result<History> {
     let shape = Shape { brokers: BROKERS, partitions: PARTITIONS, ports };
-    let mut cluster = Cluster::start(binary, settings, &shape, folder)?;
+    let threads = [2, 16, 1, 8][(seed % 4) as usize];
+    let settings = [&[format!("threads.data={threads}")], settings].concat();
+    let mut cluster = Cluster::start(binary, &settings, &shape, folder)?;
     // The clients have a thread of their own, because faults block this one.
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
