@@ -68,6 +68,7 @@ pub use sections::workers::{Backlog, JobRule, Workers};
 pub use sources::layers::{Layers, Loaded, Preset};
 pub use sources::loader::Loader;
 pub use sources::ports::bind_error;
+pub use sources::project::ProjectRelease;
 pub use url::{HttpUrl, UrlError};
 pub use value::duration::parse as parse_duration;
 pub use value::lacks_unit;

@@ -25,6 +25,7 @@ mod neighbours;
 mod page;
 mod pressure;
 mod processes;
+mod project_release;
 mod proxy;
 mod reload;
 mod requests;

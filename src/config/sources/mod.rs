@@ -11,6 +11,7 @@ mod mode;
 pub(crate) mod non_empty;
 mod otel;
 pub(crate) mod ports;
+pub(crate) mod project;
 mod ranks;
 mod refusals;
 

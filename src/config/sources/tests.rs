@@ -223,10 +223,8 @@ fn bare_numbers_are_milliseconds_bytes_or_fractions() {
     assert_eq!(config.drain.delay, Duration::from_millis(1500));
     assert_eq!((config.rest.max_body_size, config.tracing.sampling), (5_000_000, 0.0));
     assert!(message(&file("drain.delay = -1")).contains("`-1` is not a duration"));
-    // As numbers, these would be 8.1 and 16.
-    for text in ["broker.camunda_version = 8.10", "fleet.secret = 0x10"] {
-        assert!(message(&file(text)).contains("must be a string"), "{text}");
-    }
+    // As a number, this would be 16.
+    assert!(message(&file("fleet.secret = 0x10")).contains("must be a string"));
 }
 
 #[test]

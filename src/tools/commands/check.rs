@@ -13,7 +13,7 @@ use crate::features::{DRY_RUN, feel_error, needs_broker, unknown_functions};
 use crate::output::hints::file_hint;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::models::{self, Model};
-use beegate_config::{CamundaVersion, Loaded, Loader, Source};
+use beegate_config::{CamundaVersion, ConfigError, Loaded, Loader, Source};
 use beegate_model::Release;
 use beegate_operations::outline::{ConnectorExpression, Outline};
 use beegate_runtime::clock::Clock;
@@ -91,7 +91,13 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
         }
     };
     let resources = models.iter().map(|model| (model.name.clone(), model.content.to_vec()));
-    let version = version(arguments, loader);
+    let version = match version(arguments, loader, &models) {
+        Ok(version) => version,
+        Err(error) => {
+            warn(error);
+            return ExitCode::from(BAD_CONFIGURATION);
+        }
+    };
     let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
     let errors = models.iter().flat_map(|model| connector_errors(&model.file(), &model.outline()));
@@ -146,16 +152,20 @@ pub(super) fn unknown_calls(
     unknown_functions(&outline.text, release).into_iter().map(located).collect()
 }
 
-/// The release to check against. Models can be checked even if the configuration is invalid.
-fn version(arguments: &CheckArguments, loader: &Loader) -> CamundaVersion {
-    match loader.load_for_client() {
-        Ok(loaded) => loaded.config.broker.camunda_version,
-        Err(error) => {
-            warn(format!("warning: ignoring the configuration: {error}"));
-            let named = serde_json::from_value(json!(arguments.camunda));
-            named.unwrap_or(CamundaVersion::Unset)
-        }
+/// The release to check against. With `--camunda`, the configuration need not be valid.
+fn version(
+    arguments: &CheckArguments,
+    loader: &Loader,
+    models: &[Model],
+) -> Result<CamundaVersion, ConfigError> {
+    if let Ok(named) = serde_json::from_value(json!(arguments.camunda)) {
+        return Ok(named);
     }
+    let mut paths = arguments.files.clone();
+    paths.extend(models.iter().map(|model| model.path.clone()));
+    let release = loader.project_release(&paths)?;
+    crate::project::print_source(&release, arguments.json);
+    Ok(release.version)
 }
 
 #[cfg(test)]

@@ -43,6 +43,7 @@ use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
 use beegate_config::Loader;
 use beegate_model::Release;
+use beegate_runtime::os::NULL_DEVICE;
 use broker::Broker;
 use cases::Case;
 use coverage::Coverage;
@@ -126,19 +127,19 @@ pub(crate) fn run(arguments: &TestArguments, loader: &Loader) -> ExitCode {
         return CallError::Failed("tests purge their broker, so it has no --data".to_owned())
             .report();
     }
-    // It stops after the runtime, which has then closed the connections to it.
-    let broker = match Broker::start(loader) {
-        Ok(broker) => broker,
+    // The broker stops after the runtime, which has then closed the connections to it.
+    let (broker, project) = match start(arguments, loader) {
+        Ok(both) => both,
         Err(error) => return error.report(),
     };
     execute(async {
         if !arguments.command.is_empty() {
-            return run_command(arguments, &broker).await;
+            return run_command(arguments, &broker, &project).await;
         }
         if broker.needs_credentials().await {
             return Err(CallError::Failed(NO_CREDENTIALS.to_owned()));
         }
-        let (project, mut workers) = (arguments.project()?, None);
+        let mut workers = None;
         if !arguments.worker.is_empty() {
             workers =
                 Some(Workers::start(&broker, &arguments.worker, arguments.worker_timeout).await?);
@@ -151,9 +152,31 @@ pub(crate) fn run(arguments: &TestArguments, loader: &Loader) -> ExitCode {
     })
 }
 
-async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitCode, CallError> {
+/// Reads the project, and starts a broker of its release.
+fn start(arguments: &TestArguments, loader: &Loader) -> Result<(Broker, Project), CallError> {
     let project = arguments.project()?;
-    let (code, observer) = command::run(broker, &project, &arguments.command).await?;
+    let mut loader = loader.clone();
+    if loader.file.is_none() {
+        let mut paths = arguments.paths.clone();
+        let models = project.models.iter().filter(|file| file.is_named && !file.is_excluded);
+        paths.extend(models.map(|file| file.model.path.clone()));
+        paths.extend(project.files.iter().map(|file| file.path.clone()));
+        let release = loader.project_release(&paths);
+        let release = release.map_err(|error| CallError::Failed(error.to_string()))?;
+        crate::project::print_source(&release, arguments.json);
+        loader.overrides.extend(release.settings);
+        // The broker would look in the working directory, which may be another project's.
+        loader.file = Some(NULL_DEVICE.into());
+    }
+    Ok((Broker::start(&loader)?, project))
+}
+
+async fn run_command(
+    arguments: &TestArguments,
+    broker: &Broker,
+    project: &Project,
+) -> Result<ExitCode, CallError> {
+    let (code, observer) = command::run(broker, project, &arguments.command).await?;
     if broker.needs_credentials().await {
         warn(format!("no coverage and no check of the models: {NO_CREDENTIALS}"));
         observer.warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
@@ -171,7 +194,7 @@ async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitC
         ));
     }
     let mut warnings = &observer.warnings | &observer.hits.warnings;
-    let checked = Suite::new(broker, &project, None).check_models().await;
+    let checked = Suite::new(broker, project, None).check_models().await;
     warnings.extend(optional(checked, "cannot check the models").into_iter().flatten());
     warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;

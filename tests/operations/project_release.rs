@@ -1,0 +1,110 @@
+//! How `check`, `test` and `dev` find the release that a project names.
+
+use std::path::Path;
+
+use crate::dev_process::{Folder, script};
+use crate::process::{beegate, run};
+
+const V8_8: &str = "[broker]\ncamunda_version = '8.8'";
+const V8_9: &str = "[broker]\ncamunda_version = '8.9'";
+const FOREIGN: &str = "title = 'Site'\nbroker = 'amqp'\n[rest]\nreject_unknown_fields = 3";
+const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data', new_key = 1 }
+    cluster.initial_contact_points = '127.0.0.1:1'\nauthentication.mode = 'basic'";
+const CASES: &str = r#"{"testCases": [{"name": "starts", "instructions": [{
+    "type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": {"processDefinitionId": "p"}
+}]}]}"#;
+
+/// Folders, each with the content of its `config.toml`.
+type Files = &'static [(&'static str, &'static str)];
+/// The release and the place that chose it, or a part of the error.
+type Outcome = Result<(&'static str, &'static str), &'static str>;
+
+/// The files, the working directory, the arguments of both commands, and their outcome.
+#[rustfmt::skip]
+const TABLE: &[(Files, &str, &str, Outcome)] = &[
+    // Where it looks. The project's files are in a/models.
+    (&[("a", V8_8)], ".", "a", Ok(("8.8", "in a/config.toml:2"))),
+    (&[("a", V8_8)], ".", ".", Ok(("8.8", "in a/config.toml:2"))),
+    (&[("a", V8_8), (".", V8_9)], ".", "a/models/p.bpmn a/models", Ok(("8.8", "in a/config.toml"))),
+    (&[("a", V8_8), ("b", "camunda_version = 1")], "b", "../a", Ok(("8.8", "repo/a/config.toml"))),
+    (&[("b", V8_8)], "b", "../a", Ok(("8.8", "in config.toml:2"))),
+    (&[("a", FOREIGN), (".", V8_8)], "a/models", ".", Ok(("8.8", "repo/config.toml:2"))),
+    (&[("a", "{{ template }} # camunda_version"), ("..", V8_8)], "a", ".", Ok(("8.10", ""))),
+    (&[("a", V8_8), ("b", V8_9)], ".", "a b", Err("differs from a/config.toml")),
+    (&[("a", V8_8), ("b", V8_9)], ".", "a b --set broker.camunda_version=8.7", Ok(("8.7", ""))),
+    // What it reads.
+    (&[("a", PRODUCTION)], "a", ".", Ok(("8.8", "in config.toml:1"))),
+    (&[("a", "broker.camunda_version = 8.8")], "a", ".", Ok(("8.8", "in config.toml:1"))),
+    (&[("a", "broker.camunda_version = 8.10")], "a", ".", Ok(("8.10", "in config.toml:1"))),
+    (&[("a", "broker.camunda_version = '8.8.3'")], "a", ".", Ok(("8.8", "in config.toml:1"))),
+    // What it refuses.
+    (&[("a", "[broker]\ncamunda_version = 8.1")], "a", ".", Err("config.toml:2")),
+    (&[("a", "[broker]\ncamunda_version = 8")], "a", ".", Err("config.toml:2")),
+    (&[("a", "[broker]\ncamunda_version = '8.88'")], "a", ".", Err("config.toml:2")),
+    (&[("a", "[broker]\ncamunda_version = '8.8")], "a", ".", Err("config.toml:2")),
+    (&[("a", "camunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
+    (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
+    (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
+    (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("write `camunda_version`")),
+];
+
+/// Runs a command in a new repository. Returns its exit code and all of its output.
+fn run_in(files: Files, directory: &str, arguments: &[&str]) -> (i32, String) {
+    let folder = Folder::new();
+    folder.write("repo/.git/HEAD", "");
+    folder.write("repo/a/models/p.bpmn", &script("p", "1"));
+    folder.write("repo/a/models/p.test.json", CASES);
+    for (place, content) in files {
+        folder.write(&format!("repo/{place}/config.toml"), content);
+    }
+    let directory = Path::new(folder.path()).join("repo").join(directory);
+    let (code, out, err) = run(beegate().current_dir(&directory).args(arguments));
+    assert!(!directory.join("data").exists());
+    (code, (out + &err).replace('\\', "/"))
+}
+
+#[test]
+fn check_and_test_find_the_same_release() {
+    for (files, directory, arguments, outcome) in TABLE {
+        for command in ["check", "test"] {
+            let line = format!("{command} {arguments}");
+            let (code, output) = run_in(files, directory, &Vec::from_iter(line.split(' ')));
+            let context = format!("`{line}` in {directory} with {files:?}: {output}");
+            match outcome {
+                Ok((release, place)) => {
+                    assert_eq!(code, 0, "{context}");
+                    assert!(output.contains(&format!("for Camunda {release}")), "{context}");
+                    assert!(output.contains(place), "{context}");
+                    assert_eq!(
+                        output.contains("using the release"),
+                        !place.is_empty(),
+                        "{context}"
+                    );
+                }
+                Err(error) => assert!(code == 2 && output.contains(error), "{context}"),
+            }
+        }
+    }
+}
+
+#[test]
+fn the_release_comes_with_its_exceptions_and_nothing_else() {
+    const CONFIG: &str = "rest.reject_unknown_fields = false
+        [broker]\ncamunda_version = 8.8\nconditions_in_file_order = true\npartitions = 77";
+    let settings = [
+        ("broker.camunda_version", "8.8"),
+        ("broker.conditions_in_file_order", "true"),
+        ("rest.reject_unknown_fields", "false"),
+    ];
+    let folder = Folder::new();
+    folder.write("config.toml", CONFIG);
+    let release = beegate::config::Loader::default().project_release(&[folder.path().into()]);
+    assert_eq!(release.unwrap().settings, settings.map(|(key, value)| (key.into(), value.into())));
+
+    for (directory, option) in [("a", "--ephemeral"), ("a/models", "--json")] {
+        let (_, printed) = run_in(&[("a", CONFIG)], directory, &["--print-config", "dev", option]);
+        assert!(printed.contains("camunda_version = \"8.8\""), "{printed}");
+        assert!(printed.contains("reject_unknown_fields = false"), "{printed}");
+        assert!(!printed.contains("partitions = 77"), "{printed}");
+    }
+}
