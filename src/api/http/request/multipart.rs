@@ -8,6 +8,8 @@ use actix_web::http::header::{
     CONTENT_DISPOSITION, CONTENT_TYPE, ContentDisposition, DispositionParam, DispositionType,
     HeaderMap, HeaderValue,
 };
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
@@ -103,8 +105,26 @@ fn read(value: &[u8]) -> Result<Names, MultipartError> {
         }
         _ => None,
     });
-    let file_name = extended.or_else(|| disposition.get_filename().map(str::to_owned));
+    let decoded = |name: &str| encoded_words(name).unwrap_or_else(|| name.to_owned());
+    let file_name = extended.or_else(|| disposition.get_filename().map(decoded));
     Ok(Names { name: name.to_owned(), file_name })
+}
+
+/// Decodes a name that consists of encoded words (RFC 2047), as .NET writes names outside ASCII.
+fn encoded_words(name: &str) -> Option<String> {
+    let mut bytes = Vec::new();
+    for word in name.split(' ') {
+        let (_charset, rest) = word.strip_prefix("=?")?.strip_suffix("?=")?.split_once('?')?;
+        match rest.split_once('?')? {
+            ("B" | "b", encoded) => bytes.extend(BASE64_STANDARD.decode(encoded).ok()?),
+            ("Q" | "q", encoded) => {
+                let escaped = encoded.replace('%', "%25").replace('=', "%").replace('_', " ");
+                bytes.extend(percent_encoding::percent_decode_str(&escaped));
+            }
+            _ => return None,
+        }
+    }
+    Some(text(&bytes).into_owned())
 }
 
 #[cfg(test)]
@@ -129,6 +149,21 @@ mod tests {
         let latin_1 = b"filename*=ISO-8859-1''gr%FC%DFe.bpmn";
         assert_eq!(file_name(latin_1).as_deref(), Some("grüße.bpmn"));
         assert_eq!(file_name(b"").as_deref(), None);
+    }
+
+    #[test]
+    fn encoded_words_are_decoded_and_other_names_are_kept() {
+        let read = |name: &str| file_name(format!("filename=\"{name}\"").as_bytes());
+        for (written, name) in [
+            ("=?utf-8?B?UHLDvGZ1bmcuYnBtbg==?=", "Prüfung.bpmn"),
+            ("=?UTF-8?b?5LiW?= =?UTF-8?B?LmRtbg==?=", "世.dmn"),
+            ("=?ISO-8859-1?Q?Pr=FCfung_%41.bpmn?=", "Prüfung %41.bpmn"),
+        ] {
+            assert_eq!(read(written).as_deref(), Some(name));
+        }
+        for name in ["=?utf-8?B?*?=", "=?utf-8?X?YQ==?=", "a =?utf-8?B?YQ==?=", "=?="] {
+            assert_eq!(read(name).as_deref(), Some(name));
+        }
     }
 
     #[test]
