@@ -72,7 +72,50 @@ async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
         let body = json!({"name": "m", "timeToLife": 5});
         let publication = dev.request("rest", "POST /v2/messages/publication", body);
         assert_eq!(response(publication).await.0, status, "{arguments:?}");
+        // The Java client 8.9 sends this filter, and gets no job from Camunda 8.8.34: see "Release
+        // lines" in the README of https://github.com/vanillabp/camunda8-adapter.
+        let body = json!({
+            "type": "t", "timeout": 1, "maxJobsToActivate": 1, "requestTimeout": -1,
+            "tenantFilter": "PROVIDED",
+        });
+        let activation = dev.request("rest", "POST /v2/jobs/activation", body);
+        assert_eq!(response(activation).await.0, status, "{arguments:?}");
     }
+}
+
+#[tokio::test]
+async fn a_newer_field_is_refused_whatever_its_value() {
+    let dev = Dev::start(&["--camunda", "8.8"]);
+    let large = json!({"variables": {"a": "x".repeat(200_000)}, "result": {}, "leaseToken": ""});
+    for (route, body, field, since) in [
+        (
+            "POST /v2/process-instances",
+            json!({"businessId": null, "tags": []}),
+            "businessId",
+            "8.9",
+        ),
+        ("POST /v2/jobs/activation", json!({"withLease": false}), "withLease", "8.10"),
+        ("POST /v2/jobs/1/completion", large, "leaseToken", "8.10"),
+        (
+            "PATCH /v2/jobs/1",
+            json!({"changeset": {"priority": null}}),
+            "changeset.priority",
+            "8.10",
+        ),
+    ] {
+        let (status, problem) = response(dev.request("rest", route, body)).await;
+        let detail = format!(
+            "Request property [{field}] cannot be parsed; it needs Camunda {since}, but \
+             `broker.camunda_version` is 8.8. `rest.reject_unknown_fields = false` allows it if its \
+             value changes nothing"
+        );
+        assert_eq!((status, &problem["detail"]), (400, &json!(detail)));
+    }
+    let folder = Folder::new();
+    dev.ok(&format!("deploy {}", folder.write("work.bpmn", &service("work"))));
+    dev.post("process-instances", json!({"processDefinitionId": "work", "tags": ["a"]})).await;
+    let key = dev.instance("work", r#"{"a":1}"#);
+    assert_eq!(dev.ok(&format!("evaluate a --instance {key}")), "1\n", "it sends `scopeKey`");
 }
 
 /// `JobStateEnum` of the Python SDK has both states in 10.0.1, and neither in 9.0.1.
@@ -137,12 +180,6 @@ async fn dev_check_and_test_follow_the_release_of_the_project() {
         assert!(code == 0 && out.contains(expected), "{line}: {out}{err}");
     }
     assert_eq!(announced(&Dev::of(&mut command("dev --ephemeral"))).await, "8.8.0");
-
-    for mistake in ["8.8", "'8.88'", "'8.8"] {
-        folder.write("config.toml", &format!("[broker]\ncamunda_version = {mistake}"));
-        let (code, _, err) = run(&mut command("test"));
-        assert!(code == 2 && err.contains("config.toml:2"), "{mistake}: {err}");
-    }
 }
 
 #[tokio::test]

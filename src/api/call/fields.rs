@@ -37,6 +37,7 @@ pub(crate) const RESULT: Field<JobResult> = field("result", Release::V8_8);
 pub(crate) const TENANT_FILTER: Field<Symbol> = field("tenantFilter", Release::V8_9);
 pub(crate) const WITH_LEASE: Field<bool> = field("withLease", Release::V8_10);
 pub(crate) const LEASE_TOKEN: Field<String> = field("jobLeaseToken", Release::V8_10);
+pub(crate) const LEASE_TOKEN_ALIAS: Field<String> = Field { name: "leaseToken", ..LEASE_TOKEN };
 pub(crate) const PRIORITY: Field<i32> = field("priority", Release::V8_10);
 pub(crate) const BUSINESS_ID: Field<String> = field("businessId", Release::V8_10);
 

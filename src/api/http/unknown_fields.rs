@@ -8,7 +8,7 @@ use super::json::UnknownField;
 use super::problem::Problem;
 use crate::call::CallKind;
 use beegate_config::Config;
-use beegate_model::{CommandKind, event};
+use beegate_model::{CommandKind, Release, event};
 
 /// How many different fields are logged. Clients choose the names.
 const LOGGED_MAX: usize = 256;
@@ -34,12 +34,28 @@ pub(super) struct Circumstances {
 #[derive(Debug)]
 pub(super) struct UnknownFields {
     rejects: bool,
+    /// The release that the embedded broker follows. In front of a cluster there is none.
+    release: Option<Release>,
     logged: Mutex<BTreeSet<String>>,
 }
 
 impl UnknownFields {
     pub(super) fn new(config: &Config) -> Self {
-        Self { rejects: config.rest.reject_unknown_fields, logged: Mutex::default() }
+        let release =
+            if config.has_own_brokers() { config.broker.camunda_version.release() } else { None };
+        Self { rejects: config.rest.reject_unknown_fields, release, logged: Mutex::default() }
+    }
+
+    /// Refuses a field that is unknown to the embedded broker's release, whatever its value.
+    pub(super) fn check_release(&self, path: &str, since: Release) -> Result<(), Problem> {
+        match self.release {
+            Some(release) if self.rejects && release < since => Err(Problem::bad_request(format!(
+                "Request property [{path}] cannot be parsed; it needs Camunda {since}, but \
+                 `broker.camunda_version` is {release}. `rest.reject_unknown_fields = false` \
+                 allows it if its value changes nothing"
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// Logs the fields that are new, and fails unless the command is executed without them.

@@ -55,6 +55,19 @@ async fn the_setting_rejects_unknown_fields_at_any_depth() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_newer_field_that_changes_nothing_is_accepted_in_front_of_a_cluster() {
+    let cluster = Cluster::start("8.8.0", |config| {
+        transparent(config);
+        (config.broker.enabled, config.rest.reject_unknown_fields) = (false, true);
+        config.broker.camunda_version = beegate::config::CamundaVersion::V8_8;
+    })
+    .await;
+    let poll =
+        json!({"type": "t", "timeout": 60_000, "maxJobsToActivate": 1, "tenantFilter": "PROVIDED"});
+    assert_eq!(cluster.rest("POST", "/v2/jobs/activation", poll).await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
     let cluster = Cluster::start("8.12.0", |config| {
         transparent(config);

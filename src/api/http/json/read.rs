@@ -85,6 +85,9 @@ macro_rules! request {
                 $crate::http::json::cursor::Cursor::walk(text, &mut |name, cursor| {
                     match name {
                         $(_ if name == $json_name.name() => {
+                            if let Some(since) = $json_name.since() {
+                                request.unknown.add_versioned(since, $json_name.name().into());
+                            }
                             request.$field = $crate::http::json::read::FromJson::take(cursor)?;
                             request.$field.move_unknown(&mut request.unknown, $json_name.name());
                         })*

@@ -1,4 +1,8 @@
-//! The fields of a request body that its endpoint does not have.
+//! The fields of a request body that its endpoint does not have, or not in every release.
+
+use std::borrow::Cow;
+
+use beegate_model::Release;
 
 /// How many fields of one request are noted, and how many characters of a name. Clients choose both.
 const FIELDS_MAX: usize = 8;
@@ -23,7 +27,11 @@ impl UnknownField {
 
 /// The unknown fields of a value.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Unknown(pub(in crate::http) Vec<UnknownField>);
+pub(in crate::http) struct Unknown {
+    pub(in crate::http) fields: Vec<UnknownField>,
+    /// The first release and the path of the newest field, which is unknown to older releases.
+    pub(in crate::http) newest: Option<(Release, Cow<'static, str>)>,
+}
 
 impl Unknown {
     /// Adds a field that is not among the `known` ones.
@@ -32,20 +40,31 @@ impl Unknown {
         name: &str,
         known: impl IntoIterator<Item = &'static str>,
     ) {
-        if self.0.len() < FIELDS_MAX {
+        if self.fields.len() < FIELDS_MAX {
             let path = name.chars().take(NAME_MAX).collect();
-            self.0.push(UnknownField { path, known: known.into_iter().collect() });
+            self.fields.push(UnknownField { path, known: known.into_iter().collect() });
+        }
+    }
+
+    /// Notes a field that came with the release `since`.
+    pub(in crate::http) fn add_versioned(&mut self, since: Release, path: Cow<'static, str>) {
+        if self.newest.as_ref().is_none_or(|(newest, _)| since > *newest) {
+            self.newest = Some((since, path));
         }
     }
 
     /// Takes over those of a nested value, whose path is `prefix`.
     pub(in crate::http) fn take_from(&mut self, nested: &mut Self, prefix: &str) {
-        for mut field in nested.0.drain(..).take(FIELDS_MAX - self.0.len()) {
+        if let Some((since, path)) = nested.newest.take() {
+            let path = if prefix.is_empty() { path } else { format!("{prefix}.{path}").into() };
+            self.add_versioned(since, path);
+        }
+        for mut field in nested.fields.drain(..).take(FIELDS_MAX - self.fields.len()) {
             if !prefix.is_empty() {
                 field.path.insert(0, '.');
                 field.path.insert_str(0, prefix);
             }
-            self.0.push(field);
+            self.fields.push(field);
         }
     }
 }

@@ -3,7 +3,9 @@
 use super::super::input::{Input, constant};
 use super::super::json::{Array, Object, Style, Variables, document, object, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::fields::{BUSINESS_ID, LEASE_TOKEN, PRIORITY, RESULT, TENANT_FILTER, WITH_LEASE};
+use crate::call::fields::{
+    BUSINESS_ID, LEASE_TOKEN, LEASE_TOKEN_ALIAS, PRIORITY, RESULT, TENANT_FILTER, WITH_LEASE,
+};
 use crate::call::job::{Corrections, result_type};
 use crate::call::{UserTask, job_bytes};
 use beegate_actors::gateway::ActivatedJob;
@@ -43,7 +45,7 @@ request! {
         result: ResultRequest<'a> = RESULT;
         business_id: String = BUSINESS_ID;
         job_lease_token: String = LEASE_TOKEN;
-        lease_token: String = "leaseToken";
+        lease_token: String = LEASE_TOKEN_ALIAS;
     }
 
     struct ResultRequest<'a> {
@@ -78,7 +80,7 @@ request! {
         retry_back_off: i64 = "retryBackOff" or 0;
         variables: Variables<'a> = "variables";
         job_lease_token: String = LEASE_TOKEN;
-        lease_token: String = "leaseToken";
+        lease_token: String = LEASE_TOKEN_ALIAS;
     }
 
     struct ErrorRequest<'a> {
@@ -86,7 +88,7 @@ request! {
         error_message: String = "errorMessage";
         variables: Variables<'a> = "variables";
         job_lease_token: String = LEASE_TOKEN;
-        lease_token: String = "leaseToken";
+        lease_token: String = LEASE_TOKEN_ALIAS;
     }
 
     struct UpdateRequest<'a> {
@@ -95,7 +97,7 @@ request! {
         // Added to the API in 8.8, but brokers of 8.6 accept a reference with every command.
         operation_reference: i64 = "operationReference";
         job_lease_token: String = LEASE_TOKEN;
-        lease_token: String = "leaseToken";
+        lease_token: String = LEASE_TOKEN_ALIAS;
     }
 
     struct Changeset<'a> {
