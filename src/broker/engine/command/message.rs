@@ -76,7 +76,7 @@ pub fn correlate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
     if correlation::candidates(tx, &message).is_empty()
         && element::ready_start_subscriptions(tx, address, business_id, correlated).is_empty()
     {
-        let reason = correlation::no_subscription(address);
+        let reason = correlation::no_subscription(tx, address);
         // Its record needs a key.
         tx.emit(Event::KeyUsed { key: message.key });
         tx.explain(|_| Some(Change::MessageRejected(Box::new(message))));

@@ -420,3 +420,16 @@ fn a_message_is_not_correlated_to_a_finished_sub_process() {
     cluster.complete(after, json!({}));
     cluster.check_empty();
 }
+
+/// Recorded on 8.10.7: S9 in `spikes/` of <https://github.com/NoThisIsVIN/WFA-FINAL-PROJECT>.
+#[test]
+fn a_blocked_start_message_names_its_process() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&started_by_message().replace("order", "paid"));
+    done::<MessageCorrelationRecord>(&correlate(&mut cluster, 1, "k"));
+    let reason = "Expected to find subscription for message with name 'paid' and correlation key \
+        'k', but no active subscription was found. A process instance with this correlation key is \
+        already active for a message start event with this message name in process IDs [p]. Only \
+        one active process instance per correlation key is allowed for message start events.";
+    assert_eq!(rejected(&correlate(&mut cluster, 1, "k")), (RejectionType::NotFound, reason));
+}

@@ -11,7 +11,7 @@ use crate::element;
 use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
 use crate::state::{
-    Address, CorrelateCommand, Delivery, Event, Message, Phase, RemoteCommand, Step,
+    Address, CorrelateCommand, Delivery, Event, Message, Phase, RemoteCommand, StartLock, Step,
     SubscribeCommand, Subscription, SubscriptionId, entries,
 };
 use crate::trigger::message::settle;
@@ -204,7 +204,7 @@ fn respond(tx: &mut Transaction<'_>, key: Key, reached: Option<Key>) {
         }
         None => Response::Rejection {
             rejection: RejectionType::NotFound,
-            reason: no_subscription(&message.address),
+            reason: no_subscription(tx, &message.address),
             value: record.to_bytes(),
             key: Key::NONE,
             value_type: ValueType::MessageCorrelation,
@@ -216,10 +216,27 @@ fn respond(tx: &mut Transaction<'_>, key: Key, reached: Option<Key>) {
 }
 
 /// The rejection reason for a message without subscription (recorded: rest/correlate-not-found).
-pub fn no_subscription(address: &Address) -> String {
-    format!(
-        "Expected to find subscription for message with name '{}' and correlation key '{}', but \
-         none was found.",
+/// The patch releases of 8.6 and later also name the processes whose instance blocks a start.
+pub fn no_subscription(tx: &Transaction<'_>, address: &Address) -> String {
+    let mut blocked = Vec::new();
+    for start in tx.state.starts.listening(&address.tenant, &address.name) {
+        let lock = StartLock { process_id: start.process_id.clone(), address: address.clone() };
+        if tx.state.starts.is_locked(&lock) {
+            blocked.push(lock.process_id);
+        }
+    }
+    let expected = format!(
+        "Expected to find subscription for message with name '{}' and correlation key '{}'",
         address.name, address.correlation_key
+    );
+    if blocked.is_empty() {
+        return format!("{expected}, but none was found.");
+    }
+    format!(
+        "{expected}, but no active subscription was found. A process instance with this \
+         correlation key is already active for a message start event with this message name in \
+         process IDs [{}]. Only one active process instance per correlation key is allowed for \
+         message start events.",
+        blocked.join(", ")
     )
 }
