@@ -43,6 +43,10 @@ behaviours! {
     ConditionsLastToFirst: V8_6, false;
     /// FEEL: `now()` has the zone id `GMT`
     NowHasZoneId: V8_6, false;
+    /// an error from an interrupting event sub-process skips the rest of its process; an escalation, all but the interrupted scope
+    InterruptionEndsSearch: V8_6, false;
+    /// a boundary event with the code precedes a catch-all event sub-process
+    CodesBeforeCatchAll: V8_6, false;
 
     /// ad-hoc sub-processes
     AdHocSubProcesses: V8_7, true;
@@ -83,7 +87,7 @@ behaviours! {
     DrainingDeletion: V8_8, false;
     /// evaluating an unknown decision gets 404 instead of 400
     DecisionNotFound: V8_8, false;
-    /// a REST command with an unknown field gets 400, if you chose the version yourself
+    /// a REST command with an unknown or newer field gets 400, if you chose the version yourself
     UnknownFieldsRejected: V8_8, false;
 
     /// conditional events

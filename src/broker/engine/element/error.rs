@@ -3,10 +3,10 @@
 use super::context::{Context, Failure};
 use super::{catch_event, expression};
 use crate::execution::transaction::Transaction;
-use crate::state::{Entries, IncidentKind, Phase};
-use beegate_bpmn::{ElementIndex, Trigger};
+use crate::state::{ElementInstance, Entries, IncidentKind, Phase};
+use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_feel::Expression;
-use beegate_model::Key;
+use beegate_model::{Behaviour, Key};
 
 /// A thrown error or escalation, with its code.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -44,21 +44,47 @@ pub struct Catcher {
 }
 
 impl Catcher {
-    /// The id of the catch event.
+    /// The id of the catch event, unless it starts an event sub-process of an interrupted scope.
+    /// Camunda's search for an escalation ends at such an event, although it cannot be triggered.
     pub fn event_id(&self, tx: &Transaction<'_>) -> Option<String> {
-        Some(tx.state.elements.get(self.watched)?.definition.process.element(self.event).id.clone())
+        let watched = tx.state.elements.get(self.watched)?;
+        let event = watched.definition.process.element(self.event);
+        if watched.interrupted && matches!(event.kind, ElementKind::StartEvent(_)) {
+            return None;
+        }
+        Some(event.id.clone())
     }
+}
+
+/// The element instances whose events may catch this, nearest first.
+fn searched<'a>(
+    tx: &'a Transaction<'_>,
+    thrower: Key,
+    thrown: Thrown<'_>,
+) -> impl Iterator<Item = &'a ElementInstance> {
+    let elements = &tx.state.elements;
+    let interruption_ends_search = tx.config.has(Behaviour::InterruptionEndsSearch);
+    let skips_interrupted = interruption_ends_search && matches!(thrown, Thrown::Error(_));
+    let around = std::iter::successors(elements.get(thrower), move |instance| {
+        if interruption_ends_search && instance.interrupted {
+            elements.get(elements.get(instance.process_instance)?.caller?)
+        } else {
+            elements.get(instance.container()?)
+        }
+    });
+    around.filter(move |instance| !(skips_interrupted && instance.interrupted))
 }
 
 /// The event nearest to `thrower` that catches this.
 pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> Option<Catcher> {
-    let elements = &tx.state.elements;
-    let mut current = elements.get(thrower);
-    while let Some(instance) = current {
+    for instance in searched(tx, thrower, thrown).filter(|it| it.phase == Phase::Active) {
         let process = &instance.definition.process;
         let element = process.element(instance.element);
-        let inside: &[ElementIndex] =
-            if instance.interrupted { &[] } else { instance.part.event_sub_processes(element) };
+        let boundary = instance.part.boundary_events(element);
+        let mut inside = instance.part.event_sub_processes(element);
+        if instance.interrupted && !tx.config.has(Behaviour::InterruptionEndsSearch) {
+            inside = &[];
+        }
         let catches = |event: &&ElementIndex, by_code: bool| {
             let trigger = process.element(**event).trigger();
             trigger.is_some_and(|trigger| thrown.is_caught_by(trigger, by_code))
@@ -68,12 +94,15 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
             let by_code = events.iter().find(|event| catches(event, true));
             by_code.or_else(|| events.iter().find(|event| catches(event, false))).copied()
         };
-        let found = nearest(inside).or_else(|| nearest(instance.part.boundary_events(element)));
-        if let Some(event) = found.filter(|_| instance.phase == Phase::Active) {
+        let found = if tx.config.has(Behaviour::CodesBeforeCatchAll) {
+            nearest(&[inside, boundary].concat())
+        } else {
+            nearest(inside).or_else(|| nearest(boundary))
+        };
+        if let Some(event) = found {
             let interrupts = process.element(event).interrupts();
             return Some(Catcher { watched: instance.key, event, interrupts });
         }
-        current = elements.get(instance.container()?);
     }
     None
 }
@@ -85,10 +114,8 @@ pub fn catch(tx: &mut Transaction<'_>, catcher: &Catcher, variables: Entries) {
 
 /// The incident message for an uncaught error. It lists the codes that would be caught, by scope.
 pub fn uncaught(tx: &Transaction<'_>, thrower: Key, code: &str, message: &str) -> String {
-    let elements = &tx.state.elements;
-    let around = std::iter::successors(elements.get(thrower), |i| elements.get(i.container()?));
     let mut events = Vec::new();
-    for instance in around {
+    for instance in searched(tx, thrower, Thrown::Error(code)) {
         let process = &instance.definition.process;
         let element = process.element(instance.element);
         let inside = instance.part.event_sub_processes(element);

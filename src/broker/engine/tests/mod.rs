@@ -6,6 +6,7 @@ mod ad_hoc_workers;
 mod backpressure;
 mod business_ids;
 mod call_activities;
+mod catchers;
 mod compatibility;
 mod compensation;
 mod conditions;
