@@ -198,6 +198,18 @@ async fn a_rest_port_without_commands_fails_by_default() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_anonymous_caller_of_camunda_8_10_10_is_no_client() {
+    let gateway = Process::embedded(PATIENT).await;
+    let rest = mock(|request| match request.url.path() {
+        "/v2/topology" => (200, r#"{"partitionsCount":3}"#.to_owned()),
+        "/v2/authentication/me" => (200, r#"{"isAnonymous":true,"username":null}"#.to_owned()),
+        _ => (404, String::new()),
+    });
+    verify(&format!("--address {} --rest-address {rest} --user a", address(&gateway.grpc)), "b")
+        .has("identity", "fail", "the caller is anonymous", "authentication.mode");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_gateways_are_compared() {
     let own = Process::embedded(PATIENT).await;
     let port = &own.admin_json("/config").await["keys"]["broker.internal_port"]["value"];

@@ -37,6 +37,8 @@ impl GroupSource {
 pub struct CurrentUser {
     /// Null or absent for a client, whose id is not part of the response.
     pub username: Option<String>,
+    #[serde(rename = "isAnonymous")]
+    is_anonymous: Option<bool>,
     tenants: Option<Vec<Tenant>>,
     /// The ids of its groups.
     pub groups: Option<Vec<String>>,
@@ -51,6 +53,11 @@ struct Tenant {
 }
 
 impl CurrentUser {
+    /// Whether the API is open. Camunda says so from 8.10.10 on, and beegate by the user's name.
+    pub fn is_anonymous(&self) -> bool {
+        self.is_anonymous.unwrap_or(self.username.as_deref() == Some("anonymous"))
+    }
+
     /// The ids of the caller's tenants, sorted.
     #[must_use]
     pub fn tenants(&self) -> Vec<String> {

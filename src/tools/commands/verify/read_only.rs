@@ -156,7 +156,7 @@ pub(super) async fn authentication(gateway: &Gateway, topology: &TopologyRespons
 /// Who the gateway takes the caller for.
 pub(super) async fn identity(gateway: &Gateway) -> Outcome {
     let user = match gateway.get::<CurrentUser>("authentication/me").await {
-        Ok(user) => Some(user).filter(|user| user.username.as_deref() != Some("anonymous")),
+        Ok(user) => Some(user).filter(|user| !user.is_anonymous()),
         // The same credentials passed the `rest` check: the API is open and has no current user.
         Err(error) if status_of(&error) == Some(401) => None,
         Err(error) if error.is_not_found() => {
@@ -190,7 +190,7 @@ pub(super) async fn is_unrestricted(gateway: &Gateway, topology: &TopologyRespon
     match gateway.get::<CurrentUser>("authentication/me").await {
         _ if predates(topology, ORCHESTRATION) => true,
         Ok(user) if user.roles.iter().flatten().any(|role| role == "admin") => true,
-        Ok(user) => !gateway.has_credentials() && user.username.as_deref() == Some("anonymous"),
+        Ok(user) => !gateway.has_credentials() && user.is_anonymous(),
         Err(error) => !gateway.has_credentials() && matches!(status_of(&error), Some(401 | 404)),
     }
 }
