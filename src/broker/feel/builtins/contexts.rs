@@ -4,6 +4,9 @@ use super::{Builtin, Outcome, builtin, spread, variadic};
 use crate::eval::evaluator::Evaluator;
 use crate::model::value::{Context, Value};
 
+/// The steps for an entry of `context`, which hashes three keys and copies one.
+const STEPS_PER_ENTRY: usize = 20;
+
 pub(super) const TABLE: &[Builtin] = &[
     builtin(
         "get value",
@@ -42,7 +45,7 @@ pub(super) const TABLE: &[Builtin] = &[
             else {
                 return Ok(Some(Value::Null));
             };
-            this.step()?;
+            this.budget.steps(STEPS_PER_ENTRY)?;
             this.budget.read(key.len())?;
             out.insert(key.to_string(), value.clone());
         }

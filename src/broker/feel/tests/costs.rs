@@ -188,3 +188,11 @@ fn reading_without_allocating_is_charged() {
     let is_free = |text: &&str| cost(text, &large).steps < cost(text, &small).steps + 30;
     assert_eq!(readers.into_iter().filter(is_free).collect::<Vec<_>>(), [""; 0]);
 }
+
+/// With equal keys the result is small, so its size does not pay for the hashing.
+#[test]
+fn an_entry_of_context_costs_more_than_reading_its_key_and_value() {
+    let variables = operands(1_000);
+    let reading = cost("count(pairs.key) + count(pairs.value)", &variables);
+    assert!(cost("context(pairs)", &variables).steps > 2 * reading.steps);
+}
