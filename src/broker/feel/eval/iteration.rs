@@ -62,10 +62,12 @@ impl Evaluator<'_> {
     pub fn iterate(&mut self, bindings: &[Binding], body: &Expr) -> Result<Value> {
         let partial: Arc<str> = "partial".into();
         let mut out = Arc::new(Vec::new());
+        let mut size = 0;
         let complete = self.each(bindings, &mut |this| {
             let so_far = Local::Bound(partial.clone(), Value::List(out.clone()));
             let value = this.with(so_far, |this| this.eval(body))?;
-            this.budget.weigh(&value)?;
+            size += this.shared.charge(&value, this.budget)?.size;
+            this.budget.allow_size(size)?;
             this.spend(UNITS_PER_RESULT)?;
             if Arc::strong_count(&out) > 1 {
                 // A closure captured `partial`, so pushing will copy it.

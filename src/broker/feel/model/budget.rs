@@ -146,6 +146,11 @@ impl Budget {
         }
     }
 
+    /// Fails if no value may have `size` items and bytes.
+    pub(crate) fn allow_size(&mut self, size: usize) -> Result<(), FeelError> {
+        if size > MAX_UNITS { self.exceed(MAX_UNITS, UNITS) } else { Ok(()) }
+    }
+
     /// Fails if no value may have `depth` levels.
     pub(crate) fn allow_depth(&mut self, depth: usize) -> Result<(), FeelError> {
         if depth > MAX_VALUE_DEPTH { self.exceed(MAX_VALUE_DEPTH, LEVELS) } else { Ok(()) }

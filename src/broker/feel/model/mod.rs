@@ -9,6 +9,7 @@ mod msgpack;
 pub(crate) mod number;
 pub(crate) mod outcome;
 pub(crate) mod scope;
+pub(crate) mod sharing;
 pub(crate) mod temporal;
 pub(crate) mod types;
 pub(crate) mod value;

@@ -184,10 +184,10 @@ impl Value {
         matches!(self, Value::List(_) | Value::Context(_) | Value::Range(_) | Value::Function(_))
     }
 
-    /// Subtracts the value's serialized size from `left`, counting shared parts each time, and
-    /// returns its depth. Returns `None` as soon as `left` is exhausted.
-    pub(crate) fn measure(&self, left: &mut usize) -> Option<usize> {
-        let size = match self {
+    /// Its serialized size without the values that it contains.
+    pub(crate) fn own_size(&self) -> usize {
+        match self {
+            Value::Context(entries) => 1 + entries.keys().map(String::len).sum::<usize>(),
             Value::String(text) => 1 + text.len(),
             Value::Number(number) if !number.is_small_integer() => FORMATTED_SIZE,
             Value::Date(_) | Value::Time(..) | Value::DateTime(..) => FORMATTED_SIZE,
@@ -196,8 +196,13 @@ impl Value {
                 1 + function.parameters().iter().map(|name| 1 + name.len()).sum::<usize>()
             }
             _ => 1,
-        };
-        *left = left.checked_sub(size)?;
+        }
+    }
+
+    /// Subtracts the value's serialized size from `left`, counting shared parts each time, and
+    /// returns its depth. Returns `None` as soon as `left` is exhausted.
+    pub(crate) fn measure(&self, left: &mut usize) -> Option<usize> {
+        *left = left.checked_sub(self.own_size())?;
         let mut inner = 0;
         match self {
             Value::List(items) => {
@@ -206,8 +211,7 @@ impl Value {
                 }
             }
             Value::Context(entries) => {
-                for (key, value) in entries.iter() {
-                    *left = left.checked_sub(key.len())?;
+                for value in entries.values() {
                     inner = inner.max(value.measure(left)? + 1);
                 }
             }
