@@ -3,6 +3,7 @@
 
 pub mod cluster;
 mod forwarded;
+mod journals;
 mod records;
 mod table;
 mod unknown;

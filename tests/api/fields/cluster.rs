@@ -29,6 +29,8 @@ pub struct Received {
     pub forwarded: Vec<(String, String, Bytes)>,
     /// Whether the broker has no jobs and completes no process instance.
     pub idle: bool,
+    /// The record of the next response, instead of the command's own.
+    pub next_result: Option<Bytes>,
     /// Whether a job stream was added and not removed since.
     pub has_stream: bool,
 }
@@ -88,7 +90,8 @@ impl Received {
         command["@operationReference"] = json!(request.operation_reference);
         command["@authorization"] = json!(request.authorization.escape_ascii().to_string());
         self.commands.push(command);
-        if let Some(response) = reply(&arrived, self.idle) {
+        if let Some(mut response) = reply(&arrived, self.idle) {
+            response.value = self.next_result.take().unwrap_or(response.value);
             arrived.send(&response);
         }
     }
