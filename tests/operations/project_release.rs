@@ -66,7 +66,7 @@ fn run_in(files: Files, directory: &str, arguments: &[&str]) -> (i32, String) {
 #[test]
 fn check_and_test_find_the_same_release() {
     for (files, directory, arguments, outcome) in TABLE {
-        for command in ["check", "test"] {
+        for (command, failure) in [("check", 78), ("test", 2)] {
             let line = format!("{command} {arguments}");
             let (code, output) = run_in(files, directory, &Vec::from_iter(line.split(' ')));
             let context = format!("`{line}` in {directory} with {files:?}: {output}");
@@ -81,7 +81,7 @@ fn check_and_test_find_the_same_release() {
                         "{context}"
                     );
                 }
-                Err(error) => assert!(code == 2 && output.contains(error), "{context}"),
+                Err(error) => assert!(code == failure && output.contains(error), "{context}"),
             }
         }
     }
