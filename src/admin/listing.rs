@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::backlog::{Backlog, State, state_of};
 use beegate_actors::gateway::{
-    Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
+    EffectFields, Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
 };
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::{DEFAULT_GROUP, PHYSICAL_TENANT};
@@ -95,14 +95,15 @@ pub(super) fn name_of(rule: &Rule) -> JobTypeName {
 
 pub(super) fn rule_report(rule: &Rule) -> RuleReport {
     let word = |variant: serde_json::Value| variant.as_str().unwrap_or_default().to_owned();
+    let EffectFields { jobs_per_second, concurrent, breaker } = rule.effect.into();
     RuleReport {
         name: name_of(rule),
         tenant: rule.scope.tenant.clone(),
         kind: word(serde_json::json!(rule.kind())),
-        jobs_per_second: rule.jobs_per_second,
-        concurrent: rule.concurrent,
-        after: rule.breaker.map(|breaker| breaker.after),
-        rate: rule.breaker.map(|breaker| breaker.rate),
+        jobs_per_second,
+        concurrent,
+        after: breaker.map(|breaker| breaker.after),
+        rate: breaker.map(|breaker| breaker.rate),
         expires_at: rule.expires_at.map(iso_time),
         expires_in_ms: rule.expires_at.map(|at| (at - wall()).0.max(0)),
         source: word(serde_json::json!(rule.source)),

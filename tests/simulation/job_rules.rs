@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use beegate::model::{DEFAULT_GROUP, Millis, PartitionId};
-use beegate::routing::job_rules::{Exchange, JobRules, Rule, Scope, Source};
+use beegate::routing::job_rules::{Effect, Exchange, JobRules, Rule, Scope, Source};
 use beegate::routing::long_poll::{
     ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Wait,
 };
@@ -75,9 +75,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
     let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
-        jobs_per_second,
-        concurrent: None,
-        breaker: None,
+        effect: jobs_per_second.map_or(Effect::Pause, Effect::Limit),
         expires_at: None,
         source: Source::Admin,
         gateway: None,

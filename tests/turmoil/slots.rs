@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use beegate::actors::gateway::RuleRequest;
-use beegate::config::JobRule;
+use beegate::actors::gateway::{Effect, RuleRequest, Scope};
 use beegate::model::Key;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -13,16 +12,10 @@ use crate::stage::{self, HOST, Member};
 
 /// Sets a limit of four, and takes as many jobs of a backlog.
 async fn fill_slots(member: &Member) -> Vec<Key> {
-    let rule = JobRule {
-        job_type: WORK.to_owned(),
-        tenant: None,
-        physical_tenant: None,
-        rate: None,
-        concurrent: Some(4),
-        breaker: None,
-        until: None,
-    };
-    let request = RuleRequest { rule, duration: None, remove: false, by: None, reason: None };
+    let scope = Scope { physical_tenant: "default".into(), job_type: WORK.into(), tenant: None };
+    let effects = vec![Effect::Concurrency(4)];
+    let request =
+        RuleRequest { scope, effects, duration: None, remove: false, by: None, reason: None };
     member.gateway.workers().change(request).await.unwrap();
     for number in 0..20 {
         member.session.execute(commands::create(WORK, number)).await.unwrap();

@@ -12,15 +12,13 @@ use super::handover::hand_over;
 use super::metrics::Metrics;
 use super::peers::{AdminPort, MemberReport, PeerError, Peers};
 use super::recent::Recent;
-use super::rules::rules_of;
 use crate::fleet::FleetHandle;
 use crate::runtime::mailbox::Mailbox;
 use crate::session::job_call::WorkerSelector;
 use crate::session::registry::Sessions;
 use crate::shared::Shared;
-use beegate_config::JobRule;
 use beegate_fleet::{FleetMember, UnauthenticatedPeer};
-use beegate_jobs::job_rules::{Conflict, Rule, Source};
+use beegate_jobs::job_rules::{Conflict, Effect, Rule, Scope, Source};
 use beegate_jobs::workers::{JobTypeName, Problem, Report};
 use beegate_model::{Millis, event};
 use beegate_net::membership::Membership;
@@ -56,8 +54,10 @@ pub struct MemberOutcome {
 /// An operator's change to a rule.
 #[derive(Clone, Debug)]
 pub struct RuleRequest {
-    /// The rule. For a removal, only its names and which limits it has matter.
-    pub rule: JobRule,
+    /// The jobs that it covers.
+    pub scope: Scope,
+    /// Each becomes a rule. For a removal, only their kinds matter.
+    pub effects: Vec<Effect>,
     /// How long the rule lasts.
     pub duration: Option<Millis>,
     /// Whether to remove the rule instead of setting it.
@@ -222,16 +222,16 @@ impl Workers {
     /// # Errors
     /// [`Conflict`].
     pub async fn change(&self, request: RuleRequest) -> Result<Vec<MemberOutcome>, Conflict> {
-        let RuleRequest { rule: stated, duration, remove, by, reason } = request;
+        let RuleRequest { scope, effects, duration, remove, by, reason } = request;
         let expires_at = duration.map(|duration| self.shared.clock().now() + duration);
-        let signed = |rule| Rule {
+        let signed = |effect| Rule {
             expires_at,
             gateway: self.peers.own_name(),
             set_by: by.clone(),
             reason: reason.clone(),
-            ..rule
+            ..Rule::new(scope.clone(), effect, Source::Admin)
         };
-        let changed: Vec<_> = rules_of(stated, Source::Admin).into_iter().map(signed).collect();
+        let changed: Vec<_> = effects.into_iter().map(signed).collect();
         let written = self.shared.job_rules().update(|rules, now| {
             if remove {
                 changed.iter().for_each(|rule| rules.remove(rule.clone(), now));
@@ -263,7 +263,7 @@ impl Workers {
         let update = rules.read(|rules| rules.update_for(name, self.shared.clock().now()));
         let response = self.peers.exchange(&member, update).await;
         let applies =
-            rules.read(|rules| required.iter().all(|rule| rules.applies(name, rule.kind())));
+            rules.read(|rules| required.iter().all(|rule| rules.applies(name, rule.effect)));
         let error = response.err().or((!applies).then_some(PeerError::Unsupported));
         MemberOutcome::of(member, error.as_ref())
     }

@@ -29,10 +29,11 @@ const ago = (ms) => (typeof ms === 'number' ? `${span(ms)} ago` : NONE);
 const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
 const effect = (rule) =>
   ({
+    pause: 'paused',
     limit: `limited to ${rule.jobs_per_second}/s`,
     concurrency: `limited to ${rule.concurrent} at once`,
     breaker: `protected (after=${rule.after} rate=${rule.rate})`,
-  })[rule.kind] ?? 'paused';
+  })[rule.kind] ?? rule.kind;
 /** Whether a rule makes jobs wait. A closed circuit breaker does not. */
 const restricts = (rule) => rule.kind !== 'breaker';
 

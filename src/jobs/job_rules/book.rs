@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::rule::{Rule, RuleKind, Scope};
+use super::effect::RuleKind;
+use super::rule::{Rule, Scope};
 use beegate_model::Millis;
 
 /// Maximum number of rules set on the admin port, and of ended ones that are retained.
@@ -91,9 +92,9 @@ impl Book {
 
     /// The last write to `rule`, unless that has the effect of setting or removing it.
     pub(super) fn contradiction(&self, rule: &Rule, removed: bool) -> Option<&Write> {
-        self.0.get(&rule.key()).filter(|last| {
-            last.removed != removed || (!removed && last.rule.limits() != rule.limits())
-        })
+        self.0
+            .get(&rule.key())
+            .filter(|last| last.removed != removed || (!removed && last.rule.effect != rule.effect))
     }
 
     fn write(&mut self, rule: Rule, removed: bool, wall: Millis) {

@@ -12,9 +12,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
     let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
-        jobs_per_second,
-        concurrent: None,
-        breaker: None,
+        effect: jobs_per_second.map_or(Effect::Pause, Effect::Limit),
         expires_at: None,
         source: Source::Admin,
         gateway: None,
@@ -70,18 +68,22 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
 
 #[test]
 fn a_breaker_restricts_no_activation_and_is_no_pause_for_an_older_release() {
-    let mut rules = alone(&[Rule { breaker: Some(Default::default()), ..rule(None, None) }]);
+    let mut rules =
+        alone(&[Rule { effect: Effect::placeholder(RuleKind::Breaker), ..rule(None, None) }]);
     assert!(matches!(admit(&rules, &[], 0), Admission::Free));
     let request = serde_json::json!(rules.update_for("older", Millis(0)));
     assert_eq!(request["rules"], serde_json::json!([[], []]));
     let mut response = serde_json::json!(alone(&[]).update_for("own", Millis(0)));
     response.as_object_mut().unwrap().retain(|name, _| name != "breakers" && name != "evidence");
     rules.responded("older", serde_json::from_value(response).unwrap(), Millis(0));
-    assert!(!rules.applies("older", RuleKind::Breaker));
+    assert!(!rules.applies("older", Effect::placeholder(RuleKind::Breaker)));
 
     let mut peer = alone(&[]);
     exchange(("own", &mut rules), ("peer", &mut peer), 0);
-    assert!(rules.applies("peer", RuleKind::Breaker) && peer.breakers().protects("t"));
+    assert!(
+        rules.applies("peer", Effect::placeholder(RuleKind::Breaker))
+            && peer.breakers().protects("t")
+    );
 }
 
 #[test]
@@ -110,7 +112,7 @@ fn a_tenant_without_tokens_does_not_hold_up_the_others() {
 
 #[test]
 fn the_rate_of_a_tenant_without_slots_does_not_bound_the_others() {
-    let no_slots_yet = Rule { concurrent: Some(1), ..rule(Some("a"), None) };
+    let no_slots_yet = Rule { effect: Effect::Concurrency(1), ..rule(Some("a"), None) };
     let rules = alone(&[no_slots_yet, rule(Some("a"), Some(1.0)), rule(Some("b"), Some(5.0))]);
     assert_eq!(permit(admit(&rules, &["a", "b"], 1_000)).jobs, 5);
 }
@@ -156,7 +158,7 @@ fn every_change_reaches_a_peer_that_was_up_to_date() {
     let mut rate_at_peer = |a: &mut JobRules| {
         exchange(("a", a), ("b", &mut b), 0);
         assert!(serde_json::json!(a.update_for("b", Millis(0)))["rules"].is_null(), "sent once");
-        b.active().find_map(|rule| rule.jobs_per_second)
+        b.active().find_map(|rule| EffectFields::from(rule.effect).jobs_per_second)
     };
     for rate in [Some(1.0), Some(2.0)] {
         a.configure(vec![rule(None, rate)]);
@@ -172,7 +174,9 @@ fn every_change_reaches_a_peer_that_was_up_to_date() {
 fn a_configured_rule_holds_while_its_gateway_is_a_member() {
     let (mut a, mut b) = (alone(&[]), alone(&[]));
     let configured = |rate| Rule { source: Source::Configuration, ..rule(None, Some(rate)) };
-    let rates = |rules: &JobRules| rules.active().map(|it| it.jobs_per_second).collect::<Vec<_>>();
+    let rates = |rules: &JobRules| {
+        rules.active().map(|it| EffectFields::from(it.effect).jobs_per_second).collect::<Vec<_>>()
+    };
     a.configure(vec![configured(5.0)]);
     b.configure(vec![configured(9.0)]);
     exchange(("a", &mut a), ("b", &mut b), 0);
@@ -285,7 +289,7 @@ fn the_number_of_rules_is_bounded() {
 }
 
 fn concurrency(jobs: u32) -> Rule {
-    Rule { concurrent: Some(jobs), ..rule(None, None) }
+    Rule { effect: Effect::Concurrency(jobs), ..rule(None, None) }
 }
 
 fn kinds(rules: &mut JobRules, now: i64) -> Vec<RuleKind> {
@@ -297,13 +301,15 @@ fn kinds(rules: &mut JobRules, now: i64) -> Vec<RuleKind> {
 fn a_limit_on_jobs_in_progress_spreads_beside_a_rate_and_the_lowest_configured_one_wins() {
     let (mut a, mut b) = (alone(&[rule(None, Some(5.0)), concurrency(7)]), alone(&[]));
     let configured = |jobs| Rule { source: Source::Configuration, ..concurrency(jobs) };
-    let limit = |rules: &JobRules| rules.active().find_map(|rule| rule.concurrent);
+    let limit = |rules: &JobRules| {
+        rules.active().find_map(|rule| EffectFields::from(rule.effect).concurrent)
+    };
     a.configure(vec![configured(2)]);
     b.configure(vec![configured(3)]);
     exchange(("a", &mut a), ("b", &mut b), 0);
     assert_eq!(kinds(&mut b, 0), [RuleKind::Limit, RuleKind::Concurrency]);
     assert_eq!(limit(&b), Some(7));
-    assert!(a.applies("b", RuleKind::Concurrency));
+    assert!(a.applies("b", Effect::placeholder(RuleKind::Concurrency)));
     b.remove(concurrency(1), Millis(1));
     exchange(("b", &mut b), ("a", &mut a), 1);
     assert_eq!((limit(&a), limit(&b)), (Some(2), Some(2)));
@@ -326,7 +332,10 @@ fn an_older_release_gets_no_rule_that_it_would_take_for_a_pause() {
     rules.responded("old", serde_json::from_value(response).unwrap(), Millis(0));
     assert_eq!(kinds(&mut rules, 8_999), [RuleKind::Pause, RuleKind::Concurrency]);
     assert_eq!(kinds(&mut rules, 9_000), [RuleKind::Concurrency]);
-    assert!(rules.applies("old", RuleKind::Pause) && !rules.applies("old", RuleKind::Concurrency));
+    assert!(
+        rules.applies("old", Effect::placeholder(RuleKind::Pause))
+            && !rules.applies("old", Effect::placeholder(RuleKind::Concurrency))
+    );
 }
 
 #[test]
@@ -413,7 +422,7 @@ fn a_removal_names_the_configured_rule_or_the_wider_pause_that_remains() {
 
 #[test]
 fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
-    let mut rules = alone(&[Rule { concurrent: Some(1), ..rule(None, None) }]);
+    let mut rules = alone(&[Rule { effect: Effect::Concurrency(1), ..rule(None, None) }]);
     let probe_interval = Millis(10_000);
     let settings = Settings { probe_interval, polls_per_queue: 9, overload_ends_polls: false };
     let (mut polls, mut out) = (LongPolls::new(settings), Vec::new());

@@ -2,8 +2,7 @@
 
 use std::rc::Rc;
 
-use beegate::actors::gateway::RuleRequest;
-use beegate::config::JobRule;
+use beegate::actors::gateway::{Effect, RuleRequest, Scope};
 use beegate::model::Millis;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -260,16 +259,15 @@ impl World {
         });
         let remove = old.is_some();
         self.record(&format!("{rule:?} at gateway {gateway}, removed: {remove}"));
-        let stated = JobRule {
-            job_type: WORK.to_owned(),
-            tenant: None,
-            physical_tenant: None,
-            rate: if let Rule::Rate(rate) = rule { Some(rate.into()) } else { None },
-            concurrent: if let Rule::Concurrent(limit) = rule { Some(limit) } else { None },
-            breaker: None,
-            until: None,
-        };
-        let request = RuleRequest { rule: stated, duration: None, remove, by: None, reason: None };
+        let scope =
+            Scope { physical_tenant: "default".into(), job_type: WORK.into(), tenant: None };
+        let effects = vec![match rule {
+            Rule::Pause => Effect::Pause,
+            Rule::Rate(rate) => Effect::Limit(rate.into()),
+            Rule::Concurrent(limit) => Effect::Concurrency(limit),
+        }];
+        let request =
+            RuleRequest { scope, effects, duration: None, remove, by: None, reason: None };
         self.state.rule_request.replace(Some((gateway, request)));
         self.run(SPREADING);
         self.state.ledger.borrow_mut().rule = (!remove).then_some((rule, self.now()));

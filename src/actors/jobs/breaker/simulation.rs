@@ -10,7 +10,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
 use crate::jobs::job_return::command;
-use beegate_jobs::job_rules::{JobRules, Rule, Scope, Source};
+use beegate_jobs::job_rules::{Effect, JobRules, Rule, Scope, Source};
 use beegate_model::jobs::BreakerSettings;
 use beegate_model::{DEFAULT_GROUP, Key};
 use beegate_wire::record::{JobRecord, Record as _};
@@ -88,19 +88,14 @@ impl World {
     fn start_gateway(&mut self) -> Gateway {
         let skew = self.rng.random_range(0..100 * MINUTE);
         let mut rules = JobRules::new(false, Millis(self.now + skew));
-        if self.breaker.is_some() {
+        if let Some(breaker) = self.breaker {
             let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "pay".to_owned());
-            rules.configure(vec![Rule {
-                scope: Scope { physical_tenant, job_type, tenant: None },
-                jobs_per_second: None,
-                concurrent: None,
-                breaker: self.breaker,
-                expires_at: None,
-                source: Source::Configuration,
-                gateway: None,
-                set_by: None,
-                reason: None,
-            }]);
+            let scope = Scope { physical_tenant, job_type, tenant: None };
+            rules.configure(vec![Rule::new(
+                scope,
+                Effect::Breaker(breaker),
+                Source::Configuration,
+            )]);
         }
         rules.refresh(Millis(self.now + skew));
         Gateway { rules, skew }

@@ -3,7 +3,7 @@
 
 use super::super::problem::Problem;
 use crate::call::Caller;
-use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport, Rule, RuleKind};
+use beegate_actors::gateway::{Effect, Gateway, JobTypeName, JobTypeReport, Rule, RuleKind};
 use beegate_model::DEFAULT_TENANT;
 use beegate_rest_model::items::{Items, is_connector_type};
 use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Supply as State};
@@ -81,9 +81,11 @@ fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String
         return (State::Held, reason);
     }
     let in_progress = report.jobs.in_progress;
-    let limit = rules.find_map(|rule| match (rule.jobs_per_second, rule.concurrent) {
-        (Some(rate), _) => Some(format!("{rate} per second")),
-        (_, Some(most)) if in_progress >= u64::from(most) => Some(format!("{most} at a time")),
+    let limit = rules.find_map(|rule| match rule.effect {
+        Effect::Limit(rate) => Some(format!("{rate} per second")),
+        Effect::Concurrency(most) if in_progress >= u64::from(most) => {
+            Some(format!("{most} at a time"))
+        }
         _ => None,
     });
     if let Some(limit) = limit {
