@@ -95,7 +95,7 @@ pub(super) fn name_of(rule: &Rule) -> JobTypeName {
 
 pub(super) fn rule_report(rule: &Rule) -> RuleReport {
     let word = |variant: serde_json::Value| variant.as_str().unwrap_or_default().to_owned();
-    let EffectFields { jobs_per_second, concurrent, breaker } = rule.effect.into();
+    let EffectFields { jobs_per_second, concurrent, breaker, grace } = rule.effect.into();
     RuleReport {
         name: name_of(rule),
         tenant: rule.scope.tenant.clone(),
@@ -104,6 +104,7 @@ pub(super) fn rule_report(rule: &Rule) -> RuleReport {
         concurrent,
         after: breaker.map(|breaker| breaker.after),
         rate: breaker.map(|breaker| breaker.rate),
+        grace_ms: grace.map(|grace| grace.0),
         expires_at: rule.expires_at.map(iso_time),
         expires_in_ms: rule.expires_at.map(|at| (at - wall()).0.max(0)),
         source: word(serde_json::json!(rule.source)),

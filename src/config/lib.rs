@@ -64,7 +64,7 @@ pub use sections::rest::{KeyForm, Keys, Rest};
 pub use sections::threads::Threads;
 pub use sections::tls::{ClientCertificates, ClusterTls, ServerTls};
 pub use sections::tracing::Tracing;
-pub use sections::workers::{Backlog, JobRule, Workers};
+pub use sections::workers::{Backlog, JobRule, RuleEntry, Workers};
 pub use sources::layers::{Layers, Loaded, Preset};
 pub use sources::loader::Loader;
 pub use sources::ports::bind_error;

@@ -107,6 +107,7 @@ pub struct RuleReport {
     /// The settings of a circuit breaker.
     pub after: Option<u32>,
     pub rate: Option<u32>,
+    pub grace_ms: Option<i64>,
     pub expires_at: Option<String>,
     pub expires_in_ms: Option<i64>,
     pub source: String,

@@ -2,6 +2,7 @@
 //!
 //! Gateways send these types to each other as JSON. Times are ages, so clocks need not agree.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -147,6 +148,40 @@ pub struct WorkerReport {
     pub clients: Vec<ClientReport>,
 }
 
+/// The jobs of one task that are held or in their grace period.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Retrying {
+    pub tenant: String,
+    pub process_id: String,
+    pub element_id: String,
+    pub jobs: u64,
+    /// For how long the oldest has been retried.
+    pub longest_ms: i64,
+    /// The first line of a recent error.
+    pub job_error: String,
+}
+
+impl Retrying {
+    fn task(&self) -> [&str; 3] {
+        [&self.tenant, &self.process_id, &self.element_id]
+    }
+
+    /// Leaves one entry for each task, the longest first.
+    fn add_up(tasks: &mut Vec<Self>) {
+        tasks.sort_by(|a, b| a.task().cmp(&b.task()));
+        tasks.dedup_by(|next, all| {
+            let is_same = next.task() == all.task();
+            if is_same {
+                all.jobs = all.jobs.saturating_add(next.jobs);
+                all.longest_ms = all.longest_ms.max(next.longest_ms);
+            }
+            is_same
+        });
+        tasks.sort_by_key(|task| Reverse(task.longest_ms));
+    }
+}
+
 /// A job type and its workers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -164,6 +199,8 @@ pub struct JobTypeReport {
     pub finished_ms_ago: Option<i64>,
     /// The tenants whose circuit breaker holds jobs, each with for how long it has.
     pub breaker_open_ms: BTreeMap<String, i64>,
+    /// The tasks whose jobs are being retried, the longest first.
+    pub retrying: Vec<Retrying>,
     /// The jobs of the listed workers.
     pub jobs: JobCounts,
     /// The workers, by name.
@@ -210,6 +247,7 @@ impl Report {
                     let longest = all.breaker_open_ms.entry(tenant).or_default();
                     *longest = open_ms.max(*longest);
                 }
+                all.retrying.extend(one.retrying);
                 all.workers.extend(one.workers);
             }
         }
@@ -232,7 +270,13 @@ impl JobTypeReport {
         self.breaker_open_ms.values().copied().max()
     }
 
+    /// How many jobs are held or in their grace period.
+    pub fn retrying_jobs(&self) -> u64 {
+        self.retrying.iter().map(|task| task.jobs).sum()
+    }
+
     fn summed(mut self) -> Self {
+        Retrying::add_up(&mut self.retrying);
         self.without_worker =
             is_without_worker(&self.name, self.announced_ms_ago, self.asked_ms_ago);
         self.workers.iter().for_each(|worker| self.jobs.add(&worker.jobs));

@@ -11,6 +11,8 @@ pub(crate) fn facts<'a>(physical_tenant: &'a str, key: Key, job: &'a JobRecord) 
         physical_tenant,
         job_type: &job.job_type,
         tenant: &job.tenant_id,
+        process: &job.bpmn_process_id,
+        element: &job.element_id,
         retries: job.retries,
         backoff: Millis(job.retry_backoff),
         // This is the message of a gateway, so the job may still await its first attempt.

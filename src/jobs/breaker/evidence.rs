@@ -32,6 +32,11 @@ impl Evidence {
         self.failures.drain(..surplus);
     }
 
+    /// The time of the last result.
+    pub(super) fn latest(&self) -> Option<Millis> {
+        self.failures.last().map(|(at, _)| *at).or(self.completed)
+    }
+
     /// The same for a clock that is `ahead` of the one that it refers to.
     pub(super) fn shifted(&self, ahead: Millis) -> Self {
         Self {

@@ -49,9 +49,15 @@ impl Write {
     /// Whether `self` replaces `old`. A copy that was held up on its way, as at a frozen gateway,
     /// ends too late, so a more recent copy corrects it.
     fn replaces(&self, old: &Self) -> bool {
+        if self.version() != old.version() {
+            return old.version() < self.version();
+        }
+        // An older release passes a rule on without its grace period.
+        if self.rule.effect != old.rule.effect {
+            return self.rule.effect.is_stricter_than(old.rule.effect);
+        }
         let ends = self.rule.expires_at.zip(old.rule.expires_at);
-        let corrects = ends.is_some_and(|(new, old)| new + TRANSIT_MAX < old);
-        old.version() < self.version() || (old.version() == self.version() && corrects)
+        ends.is_some_and(|(new, old)| new + TRANSIT_MAX < old)
     }
 
     fn version(&self) -> (Millis, &Option<String>, bool) {

@@ -1,7 +1,11 @@
 //! What a rule does to its jobs.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 
+use crate::breaker::Protection;
+use beegate_model::Millis;
 use beegate_model::jobs::BreakerSettings;
 
 /// What a rule does.
@@ -15,7 +19,7 @@ pub enum Effect {
     /// At most this many jobs are in progress in the fleet.
     Concurrency(u32),
     /// The retries of failing jobs wait.
-    Breaker(BreakerSettings),
+    Breaker(Protection),
 }
 
 /// An [`Effect`] without its values. A scope can have one rule of each kind.
@@ -46,7 +50,7 @@ impl Effect {
             RuleKind::Pause => Self::Pause,
             RuleKind::Limit => Self::Limit(1.0),
             RuleKind::Concurrency => Self::Concurrency(1),
-            RuleKind::Breaker => Self::Breaker(BreakerSettings::default()),
+            RuleKind::Breaker => Self::Breaker(Protection::default()),
         }
     }
 
@@ -55,7 +59,10 @@ impl Effect {
             Self::Pause => false,
             Self::Limit(own) => matches!(other, Self::Limit(other) if own < other),
             Self::Concurrency(own) => matches!(other, Self::Concurrency(other) if own < other),
-            Self::Breaker(own) => matches!(other, Self::Breaker(other) if own < other),
+            Self::Breaker(own) => {
+                let rank = |it: Protection| (Reverse(it.grace), it.breaker);
+                matches!(other, Self::Breaker(other) if rank(own) < rank(other))
+            }
         }
     }
 }
@@ -67,6 +74,8 @@ pub struct EffectFields {
     pub jobs_per_second: Option<f64>,
     pub concurrent: Option<u32>,
     pub breaker: Option<BreakerSettings>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grace: Option<Millis>,
 }
 
 impl From<Effect> for EffectFields {
@@ -76,17 +85,19 @@ impl From<Effect> for EffectFields {
             Effect::Pause => none,
             Effect::Limit(rate) => Self { jobs_per_second: Some(rate), ..none },
             Effect::Concurrency(jobs) => Self { concurrent: Some(jobs), ..none },
-            Effect::Breaker(breaker) => Self { breaker: Some(breaker), ..none },
+            Effect::Breaker(Protection { breaker, grace }) => {
+                Self { breaker: Some(breaker), grace, ..none }
+            }
         }
     }
 }
 
 impl From<EffectFields> for Effect {
-    fn from(EffectFields { jobs_per_second, concurrent, breaker }: EffectFields) -> Self {
+    fn from(EffectFields { jobs_per_second, concurrent, breaker, grace }: EffectFields) -> Self {
         match (jobs_per_second, concurrent, breaker) {
             (Some(rate), ..) => Self::Limit(rate),
             (None, Some(jobs), _) => Self::Concurrency(jobs),
-            (None, None, Some(breaker)) => Self::Breaker(breaker),
+            (None, None, Some(breaker)) => Self::Breaker(Protection { breaker, grace }),
             (None, None, None) => Self::Pause,
         }
     }

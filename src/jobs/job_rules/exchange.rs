@@ -6,7 +6,7 @@ use super::book::Write;
 use super::claims::Announcement;
 use super::effect::{Effect, RuleKind};
 use super::rule::{Rule, Scope};
-use crate::breaker::Evidence;
+use crate::breaker::{Activity, Evidence, Protection};
 use beegate_model::Millis;
 
 /// The writes of the admin ports, and the rules of one gateway's configuration.
@@ -31,6 +31,8 @@ pub struct Exchange {
     pub(super) breakers: RuleSet,
     /// The results that it has seen of protected jobs. Older releases omit them.
     pub(super) evidence: Option<Vec<(Scope, Evidence)>>,
+    /// What it has seen of their tasks and of failed jobs. Older releases omit it.
+    pub(super) activity: Option<Vec<(Scope, Activity)>>,
     /// The sender's wall clock, to which the ends of the writes refer. Older releases omit it.
     pub(super) sent_at: Option<Millis>,
     /// The tokens that a request asks for, or that a response gives.
@@ -55,8 +57,10 @@ impl Exchange {
             Version::PausesAndRates
         } else if self.evidence.is_none() {
             Version::Concurrency
-        } else {
+        } else if self.activity.is_none() {
             Version::Breakers
+        } else {
+            Version::GracePeriods
         }
     }
 }
@@ -68,16 +72,18 @@ pub(super) enum Version {
     PausesAndRates,
     Concurrency,
     Breakers,
+    GracePeriods,
 }
 
 impl Version {
-    pub(super) const CURRENT: Self = Self::Breakers;
+    pub(super) const CURRENT: Self = Self::GracePeriods;
 
     pub(super) fn required_by(effect: Effect) -> Self {
         match effect {
             Effect::Pause | Effect::Limit(_) => Self::PausesAndRates,
             Effect::Concurrency(_) => Self::Concurrency,
-            Effect::Breaker(_) => Self::Breakers,
+            Effect::Breaker(Protection { grace: None, .. }) => Self::Breakers,
+            Effect::Breaker(_) => Self::GracePeriods,
         }
     }
 }

@@ -20,7 +20,7 @@ pub use beegate_model::text::NAME_MAX;
 pub use beegate_rest_model::problems::Problem;
 pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
-    WorkerReport,
+    Retrying, WorkerReport,
 };
 pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
 pub use observations::{

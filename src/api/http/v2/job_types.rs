@@ -74,8 +74,8 @@ fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String
     }
     if let Some(open_ms) = report.breaker_open_ms.get(tenant) {
         let reason = format!(
-            "All {jobs} have failed for {} s, so a circuit breaker holds their retries. \
-             They continue when one is completed.",
+            "A circuit breaker has been holding the retries of failing {jobs} for {} s. \
+             They continue when a job of their task is completed.",
             open_ms / 1_000
         );
         return (State::Held, reason);
