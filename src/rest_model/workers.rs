@@ -270,11 +270,6 @@ impl JobTypeReport {
         self.breaker_open_ms.values().copied().max()
     }
 
-    /// How many jobs are held or in their grace period.
-    pub fn retrying_jobs(&self) -> u64 {
-        self.retrying.iter().map(|task| task.jobs).sum()
-    }
-
     fn summed(mut self) -> Self {
         Retrying::add_up(&mut self.retrying);
         self.without_worker =

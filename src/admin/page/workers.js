@@ -21,6 +21,9 @@ const TONES = {
   unknown: 'idle',
 };
 
+const UNPROTECTED = 'is not protected. Waiting jobs that fail again may now become incidents';
+const WITHOUT_GRACE = "is protected. Without a grace period, jobs still become incidents if only some of a task's fail";
+
 let latest = null;
 
 const keyOf = (type) => JSON.stringify([type.physical_tenant, type.job_type]);
@@ -32,7 +35,7 @@ const effect = (rule) =>
     pause: 'paused',
     limit: `limited to ${rule.jobs_per_second}/s`,
     concurrency: `limited to ${rule.concurrent} at once`,
-    breaker: `protected (after=${rule.after} rate=${rule.rate})`,
+    breaker: `protected (${rule.grace_ms ? `grace=${span(rule.grace_ms)} ` : ''}after=${rule.after} rate=${rule.rate})`,
   })[rule.kind] ?? rule.kind;
 /** Whether a rule makes jobs wait. A closed circuit breaker does not. */
 const restricts = (rule) => rule.kind !== 'breaker';
@@ -65,7 +68,7 @@ function pause(type) {
 
 function remove({ kind, job_type: jobType, tenant, physical_tenant }) {
   if (kind === 'pause') send('POST', jobType, 'resume', { tenant, physical_tenant }, 'is resumed');
-  else if (kind === 'breaker') send('POST', jobType, 'unprotect', { tenant, physical_tenant }, 'is not protected');
+  else if (kind === 'breaker') send('POST', jobType, 'unprotect', { tenant, physical_tenant }, UNPROTECTED);
   else {
     const only = kind === 'limit' ? 'jobs_per_second' : 'concurrent';
     send('DELETE', jobType, 'limit', { tenant, physical_tenant, only }, 'no longer has this limit');
@@ -113,6 +116,25 @@ function typeRow(type) {
       num(type.backlog.oldest_age_ms === null ? NONE : span(type.backlog.oldest_age_ms)),
       ...counts(type),
       buttons(paused ? ['Resume', () => remove(paused)] : ['Pause', () => pause(type)]),
+    ],
+  };
+}
+
+/**
+ * @param {{ job_type: string, physical_tenant: string }} type
+ * @param {{ tenant: string, process_id: string, element_id: string, jobs: number, longest_ms: number,
+ *   job_error: string }} task
+ */
+function retryingRow(type, task) {
+  const place = [task.process_id, task.element_id, task.tenant];
+  return {
+    key: JSON.stringify([keyOf(type), ...place]),
+    cells: [
+      free(nameOf(type)),
+      alarming(task.jobs),
+      num(span(task.longest_ms)),
+      ...place.map(free),
+      free(task.job_error),
     ],
   };
 }
@@ -183,6 +205,9 @@ function draw() {
       .trim(),
   );
   rows($('type-rows'), types.slice(0, ROWS_MAX).map(typeRow), 'no job type is known');
+  const retrying = types.flatMap((type) => type.retrying.map((task) => retryingRow(type, task)));
+  $('retrying').hidden = retrying.length === 0;
+  rows($('retrying-rows'), retrying.slice(0, ROWS_MAX), 'no job is being retried');
   rows(
     $('worker-rows'),
     workers.map((pair) => workerRow(...pair)),
@@ -194,6 +219,7 @@ function draw() {
 $('rule-kind').addEventListener('change', () => {
   $('rule-rate').disabled = $('rule-kind').value !== 'limit';
   $('rule-concurrent').disabled = $('rule-kind').value !== 'concurrency';
+  $('rule-grace').disabled = $('rule-kind').value !== 'breaker';
 });
 $('rule-form').addEventListener('submit', (event) => {
   event.preventDefault();
@@ -205,8 +231,10 @@ $('rule-form').addEventListener('submit', (event) => {
     concurrency: { concurrent: Number(value('rule-concurrent')) },
   }[value('rule-kind')];
   if (limit) send('PUT', jobType, 'limit', { ...options, ...limit }, 'is limited');
-  else if (value('rule-kind') === 'breaker') send('POST', jobType, 'protect', options, 'is protected');
-  else send('POST', jobType, 'pause', options, 'is paused');
+  else if (value('rule-kind') === 'breaker') {
+    const grace = value('rule-grace');
+    send('POST', jobType, 'protect', { ...options, grace }, grace ? 'is protected' : WITHOUT_GRACE);
+  } else send('POST', jobType, 'pause', options, 'is paused');
 });
 $('workers-filter').addEventListener('input', draw);
 queries.set('/workers', () => `?limit=${ROWS_MAX}&prefer=${encodeURIComponent($('workers-filter').value.trim())}`);
