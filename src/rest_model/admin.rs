@@ -38,6 +38,11 @@ impl JobType {
         self.rules.iter().any(|rule| rule.kind != "breaker")
     }
 
+    /// Whether a worker or a job of this type is known.
+    pub fn is_used(&self) -> bool {
+        !self.report.workers.is_empty() || self.has_had_jobs()
+    }
+
     fn has_had_jobs(&self) -> bool {
         let Self { report, backlog, .. } = self;
         report.announced_ms_ago.is_some() || report.jobs.activated > 0 || backlog.open > Some(0)
