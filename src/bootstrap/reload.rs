@@ -78,9 +78,9 @@ impl Seen {
         Self(Arc::new(Mutex::new(if is_regular { live.file_text() } else { None })))
     }
 
-    /// A missing file is probably being replaced.
+    /// A missing or blank file is probably being replaced.
     fn is_outdated_by(&self, text: Option<&str>) -> bool {
-        text.is_some() && text != self.0.lock().as_deref()
+        text.is_some_and(|text| !text.trim().is_empty()) && text != self.0.lock().as_deref()
     }
 
     /// Returns whether the file has changed. Reading may block for a long time on a network file

@@ -121,7 +121,8 @@ impl LiveConfig {
     /// Reloads the configuration and logs the result with `cause`. Blocks.
     pub fn reload(&self, cause: &'static str, now_ms: i64) -> Reloaded {
         let Some(loader) = &self.loader else { return Reloaded::Unchanged };
-        let read = loader.load().map_err(|error| vec![error.to_string()]);
+        let before = self.state.load_full();
+        let read = loader.reload(&before.loaded).map_err(|error| vec![error.to_string()]);
         self.apply(read, cause, now_ms)
     }
 
