@@ -144,6 +144,8 @@ pub struct WorkerReport {
     pub last_minute: RecentJobs,
     /// For how long it has had its oldest job in progress.
     pub longest_held_ms: i64,
+    /// The times since its last three timeouts at each gateway.
+    pub timeouts_ms_ago: Vec<i64>,
     /// The programs that use this name.
     pub clients: Vec<ClientReport>,
 }
@@ -283,6 +285,7 @@ impl JobTypeReport {
                 all.jobs.add(&next.jobs);
                 all.last_minute.add(&next.last_minute);
                 all.longest_held_ms = all.longest_held_ms.max(next.longest_held_ms);
+                all.timeouts_ms_ago.append(&mut next.timeouts_ms_ago);
                 all.clients.append(&mut next.clients);
             }
             is_same
