@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::jobs::breaker::admit_or_hold;
 use crate::jobs::delivery::ActivatedJob;
-use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
+use crate::jobs::job_return::{JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
 use crate::shared::Shared;
 use beegate_jobs::job_rules::{Permit, Slots};
@@ -82,7 +82,6 @@ impl Activated {
 
 impl Drop for Activated {
     fn drop(&mut self) {
-        let returns = self.jobs.iter().map(|job| JobReturn::new(job, self.lock));
-        self.returner.jobs(self.why, returns, NOT_SENT);
+        self.returner.unsent(self.why, self.jobs.drain(..), self.lock);
     }
 }
