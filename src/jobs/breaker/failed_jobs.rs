@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::job::{JobFacts, TaskId, WAIT_MAX};
 use beegate_model::{Key, Millis};
 
-/// Forgetting a failed job only makes its grace period longer.
+/// Evicting a failed job only makes its grace period longer.
 const FAILED_MAX: usize = 100_000;
 const NEW_MAX: usize = 10_000;
 /// The other gateways get this many events at most, each for this long.
@@ -29,7 +29,7 @@ pub(super) struct FailedJob {
     due: Option<Millis>,
 }
 
-/// What happened to a failed job. Gateways tell each other, so that only one of them counts it.
+/// What happened to a failed job. Gateways exchange these, so that only one of them counts it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Event {
@@ -75,7 +75,9 @@ impl FailedJobs {
     }
 
     pub(super) fn tried(&mut self, key: Key, job: FailedJob, backoff: Millis, now: Millis) {
-        self.failed.insert(key, FailedJob { due: Some(now + backoff), delayed_at: None, ..job });
+        // The job's next hold can overtake the reply to its failure.
+        let due = job.due.max(Some(now + backoff));
+        self.failed.insert(key, FailedJob { due, delayed_at: None, ..job });
         self.publish(key, Event::Tried(backoff), now);
     }
 
