@@ -15,7 +15,7 @@ use beegate_model::text::shortened;
 use beegate_model::{Key, Millis};
 use beegate_rest_model::workers::Retrying;
 
-/// Beyond this many tasks, the least recently used one is forgotten.
+/// Beyond this many tasks, the least recently used one is evicted.
 const TASKS_MAX: usize = 1_000;
 /// Counting reads all failed jobs, and any client can ask for a report.
 const COUNT_INTERVAL: Millis = Millis(1_000);
@@ -131,8 +131,9 @@ impl Protected {
         let BreakerSettings { after, rate } = self.settings.breaker;
         let is_tenant_open = self.tenant(job.tenant, now).is_open(job.was_held(), after);
         let task = &self.task(memory.task, now).circuit;
-        // If the task has counted the job's failure and is closed, the tenant's circuit held it.
-        let is_task_open = task.is_open(job.was_held() && !task.has_counted(job.key), after);
+        // A held job shows an outage of its task only if this gateway has missed its history.
+        let is_known = memory.retried_since.is_some() || task.has_counted(job.key);
+        let is_task_open = task.is_open(job.was_held() && !is_known, after);
         let circuit = if is_tenant_open {
             self.tenants.get_mut(job.tenant)?
         } else if is_task_open {
