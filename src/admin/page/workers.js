@@ -1,6 +1,6 @@
 // Job types and their workers, and the controls that pause, throttle and protect them.
 
-import { $, buttons, code, free, num, rows, state, text, tone } from './dom.js';
+import { $, buttons, free, num, rows, state, text, tone } from './dom.js';
 import { NONE, count, span } from './format.js';
 import { change, queries, refreshNow, show } from './gateway.js';
 
@@ -109,7 +109,7 @@ function typeRow(type) {
     key: keyOf(type),
     cells: [
       free(nameOf(type)),
-      typeState(type),
+      { ...typeState(type), class: 'wrap' },
       num(`${connected} of ${type.workers.length + type.unlisted.workers}`),
       num(ago(type.announced_ms_ago)),
       openJobs(type.backlog),
@@ -153,10 +153,10 @@ function workerRow(type, worker) {
       worker.connected ? state('good', 'connected') : state('idle', ago(worker.last_seen_ms_ago)),
       distinct('mode'),
       ...counts(worker),
-      code(distinct('address')),
-      distinct('caller'),
+      { text: distinct('address'), class: 'code wrap' },
+      free(distinct('caller')),
       free(distinct('library')),
-      code(distinct('gateway')),
+      { text: distinct('gateway'), class: 'code wrap' },
       worker.connected && worker.name ? buttons(['Disconnect', () => disconnect(type, worker)]) : NONE,
     ],
   };
