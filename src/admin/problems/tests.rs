@@ -1,6 +1,7 @@
 //! Stages every kind of problem, and healthy workloads, in simulated time.
 
 mod advice;
+mod jobs;
 
 use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
@@ -173,27 +174,6 @@ impl Stage<'_> {
         }
     }
 
-    fn rule(&mut self, state: State, kind: &str, concurrent: Option<u32>) {
-        let rule = json!({
-            "job_type": "pay", "physical_tenant": "default", "source": "admin",
-            "kind": kind, "concurrent": concurrent, "reason": "maintenance",
-        });
-        self.facts.job_types[0].rules.push(serde_json::from_value(rule).unwrap());
-        self.backlog(state, 50);
-    }
-
-    fn open_breaker(&mut self) {
-        self.rule(State::Held, "breaker", None);
-        self.facts.job_types[0].report.breaker_open_ms.insert("acme".into(), 5_000);
-        self.worker().last_minute.failed = 30_000;
-    }
-
-    fn hold_slots(&mut self, state: State) {
-        self.rule(state, "concurrency", Some(2));
-        (self.worker().jobs.in_progress, self.worker().longest_held_ms) = (2, 60_000);
-        self.facts.job_types[0].report.jobs.in_progress = 2;
-    }
-
     fn upgrade(&mut self) {
         let member = |(name, version): (&str, &str)| FleetMember {
             announcement: Announcement {
@@ -344,6 +324,9 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         stage.incidents(3, "CONDITION_ERROR", Millis(0))
     }),
     ("jobs_timing_out", "'billing' let 90", |stage| stage.worker().last_minute.timed_out = 90),
+    ("jobs_timing_out", "last 3 attempts timed out", |stage| stage.hang()),
+    ("jobs_retrying", "up to 90 s: 2 at charge in order", |stage| stage.retry(90_000)),
+    ("rule_unused", "similar type 'pay'", |stage| stage.misspell_rule()),
     ("slots_held", "'billing' holds 2", |stage| stage.hold_slots(State::Stalled)),
     ("no_worker", "Open jobs: 5", |stage| stage.backlog(State::NoWorker, 5)),
     ("no_worker", "similar type 'Pay'", |stage| {

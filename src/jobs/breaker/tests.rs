@@ -1,5 +1,8 @@
 //! One test for each rule and exception. `actors/jobs/breaker/simulation.rs` runs whole fleets.
 
+mod grace;
+mod tasks;
+
 use beegate_model::jobs::BreakerSettings;
 use beegate_model::{DEFAULT_GROUP, Key, Millis};
 
@@ -12,9 +15,13 @@ fn scope(tenant: Option<&str>) -> Scope {
     Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) }
 }
 
+fn protection(after: u32, rate: u32) -> Protection {
+    Protection { breaker: BreakerSettings { after, rate }, grace: None }
+}
+
 fn closed() -> Breakers {
     let breakers = Breakers::default();
-    breakers.set_rules([(&scope(None), BreakerSettings::default())].into_iter());
+    breakers.set_rules([(&scope(None), Protection::default())].into_iter());
     breakers
 }
 
@@ -34,6 +41,8 @@ fn new(key: i64) -> JobFacts<'static> {
         physical_tenant: DEFAULT_GROUP,
         job_type: "pay",
         tenant: "a",
+        process: "order",
+        element: "charge",
         retries: 3,
         backoff: Millis(0),
         error: "",
@@ -58,11 +67,11 @@ fn judge(breakers: &Breakers, job: JobFacts<'_>, now: i64) -> Verdict {
 }
 
 #[test]
-fn it_opens_when_three_different_jobs_have_failed_with_retries_since_a_completion() {
+fn it_opens_when_three_different_jobs_have_failed_since_a_completion() {
     let breakers = closed();
     breakers.failed(failed(9), Millis(0));
     breakers.completed(new(8), Millis(1));
-    for job in [failed(1), failed(1), failed(2), JobFacts { retries: 0, ..failed(4) }] {
+    for job in [failed(1), failed(1), JobFacts { retries: 0, ..failed(4) }] {
         breakers.failed(job, Millis(2));
     }
     assert_eq!(judge(&breakers, failed(1), 2), Deliver);
@@ -99,7 +108,7 @@ fn held_jobs_come_back_at_the_rate() {
     let breakers = open();
     // 50 jobs a second are 20 ms apart, and 4 are 250 ms apart.
     assert_eq!(judge(&breakers, failed(2), 0), hold(5_020));
-    breakers.set_rules([(&scope(None), BreakerSettings { after: 3, rate: 4 })].into_iter());
+    breakers.set_rules([(&scope(None), protection(3, 4))].into_iter());
     assert_eq!(judge(&breakers, failed(3), 0), hold(5_270));
 }
 
@@ -143,7 +152,7 @@ fn it_is_shown_while_a_free_attempt_waits_for_its_workers_backoff() {
 
 #[test]
 fn a_new_rule_for_a_tenant_leaves_no_open_breaker_behind() {
-    let (breakers, settings) = (open(), BreakerSettings::default());
+    let (breakers, settings) = (open(), Protection::default());
     breakers.set_rules([(&scope(None), settings), (&scope(Some("a")), settings)].into_iter());
     assert_eq!(judge(&breakers, held(1), 5_000), hold(5_000));
     breakers.completed(new(4), Millis(6_000));
@@ -156,6 +165,32 @@ fn the_first_completion_closes_it() {
     breakers.completed(new(4), Millis(1));
     assert_eq!(judge(&breakers, held(1), 5_000), Deliver);
     assert!(breakers.open(Millis(5_000)).is_empty());
+}
+
+#[test]
+fn a_stray_completion_does_not_reset_the_age_that_alerts_read() {
+    let breakers = open();
+    breakers.completed(new(4), Millis(20_000));
+    (1..=3).for_each(|key| breakers.failed(failed(key), Millis(21_000)));
+    assert_eq!(judge(&breakers, failed(1), 21_000), hold(5_000));
+    assert_eq!(breakers.open(Millis(26_000))[&scope(Some("a"))], Millis(26_000));
+}
+
+#[test]
+fn one_bad_worker_among_good_ones_does_not_lengthen_the_holds() {
+    let breakers = closed();
+    for now in 0..10 {
+        (1..=3).for_each(|key| breakers.failed(failed(key), Millis(now)));
+        assert_eq!(judge(&breakers, failed(1), now), hold(5_000));
+        breakers.completed(new(4), Millis(now));
+    }
+}
+
+#[test]
+fn a_hold_keeps_the_whole_characters_in_the_first_500_bytes_of_the_error() {
+    let job = JobFacts { error: &"€".repeat(3_000), ..failed(2) };
+    let message = format!("{HELD}{}", "€".repeat(166));
+    assert_eq!(judge(&open(), job, 1_000), Hold { backoff: Millis(5_000), message });
 }
 
 #[test]
@@ -216,9 +251,9 @@ fn after_a_restart_a_held_job_opens_it_although_a_peer_knows_an_old_completion()
 
 #[test]
 fn a_rule_for_one_tenant_comes_before_that_for_all() {
-    let (breakers, strict) = (Breakers::default(), BreakerSettings { after: 1, rate: 50 });
+    let (breakers, strict) = (Breakers::default(), protection(1, 50));
     let (all, only_a) = (scope(None), scope(Some("a")));
-    breakers.set_rules([(&only_a, strict), (&all, BreakerSettings::default())].into_iter());
+    breakers.set_rules([(&only_a, strict), (&all, Protection::default())].into_iter());
     for (tenant, expected) in [("a", hold(5_000)), ("b", Deliver)] {
         let job = JobFacts { tenant, ..failed(1) };
         breakers.failed(job, Millis(0));

@@ -6,6 +6,7 @@ mod rounds;
 use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
 
 use super::*;
+use crate::breaker::Protection;
 use crate::long_poll::{LongPolls, NewPoll, Output, PartitionResponse, QueueKey, Settings, Wait};
 
 fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
@@ -64,6 +65,39 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     assert_eq!(coverage(&["a".to_owned(), "b".to_owned()]), Coverage::SomeTenants);
     let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
     assert!(matches!(admit(&default, &[], 0), Admission::Wait(_)));
+}
+
+fn protected(grace: Option<i64>) -> Rule {
+    let protection = Protection { grace: grace.map(Millis), ..Protection::default() };
+    Rule { effect: Effect::Breaker(protection), ..rule(None, None) }
+}
+
+#[test]
+fn a_grace_period_survives_an_older_release_that_passes_its_rule_on() {
+    let rule = protected(Some(60_000));
+    let (mut origin, mut restarted) = (alone(std::slice::from_ref(&rule)), alone(&[]));
+    let mut relayed = serde_json::json!(origin.update_for("older", Millis(0)));
+    relayed.as_object_mut().unwrap().remove("activity").unwrap();
+    let fields = relayed["breakers"][0][0]["rule"].as_object_mut().unwrap();
+    assert_eq!(fields["breaker"], serde_json::json!({"after": 3, "rate": 50}));
+    fields.remove("grace").unwrap();
+    let relayed: Exchange = serde_json::from_value(relayed).unwrap();
+
+    restarted.responded("older", relayed.clone(), Millis(0));
+    exchange(("origin", &mut origin), ("restarted", &mut restarted), 0);
+    restarted.responded("older", relayed, Millis(0));
+    restarted.refresh(Millis(0));
+    assert_eq!(Vec::from_iter(restarted.active()), [&rule]);
+    assert!(restarted.applies("origin", rule.effect) && !restarted.applies("older", rule.effect));
+    assert!(restarted.applies("older", protected(None).effect));
+}
+
+#[test]
+fn among_configurations_the_longest_grace_period_applies() {
+    let mut rules = alone(&[]);
+    rules.configure([None, Some(9_000), Some(2_000)].map(protected).into());
+    rules.refresh(Millis(0));
+    assert_eq!(Vec::from_iter(rules.active()), [&protected(Some(9_000))]);
 }
 
 #[test]

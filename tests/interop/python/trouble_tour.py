@@ -72,8 +72,9 @@ def rules(page: Page, other: Gateway) -> None:
     page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
     shows(page, "rule-state", "is limited.")
     page.focus("#rule-kind")
-    page.browser.press("C", "TAB", "ENTER")
-    shows(page, "rule-rows", "protected (after=3 rate=50)")
+    page.browser.press("C", "TAB", "9", "s", "ENTER")
+    shows(page, "rule-rows", "protected (grace=9 s after=3 rate=50)")
+    check(max(hidden := page.browser.run(HIDDEN_WIDTHS)) == 0, "three rules hide no column at 1366 px", hidden)
     for left, done in (
         ([("limit", 2.5), ("breaker", None)], "is resumed."),
         ([("breaker", None)], "no longer has this limit."),
@@ -83,6 +84,27 @@ def rules(page: Page, other: Gateway) -> None:
         page.browser.press("ENTER")
         shows(page, "rule-state", done)
         eventually("a button removes a rule", lambda: kinds() == left and page.rows("rule-rows") == len(left), TIMEOUT)
+
+
+def retried_jobs(page: Page, other: Gateway, stub: GatewayStub) -> None:
+    page.tab("Workers")
+    page.browser.size(1366, 900)
+    request(f"{other.admin}/job-types/failing-job/protect", {"grace": "1h"})
+    model = pb.Resource(name="b.bpmn", content=PROCESS.replace(b"one-task", b"failing"))
+    stub.DeployResource(pb.DeployResourceRequest(resources=[model]))
+
+    def is_shown() -> bool:
+        # The deployment may not have reached every partition.
+        with suppress(grpc.RpcError):
+            stub.CreateProcessInstance(pb.CreateProcessInstanceRequest(bpmnProcessId="failing", version=-1))
+        poll = pb.ActivateJobsRequest(type="failing-job", timeout=60_000, maxJobsToActivate=9, requestTimeout=-1)
+        for response in stub.ActivateJobs(poll):
+            for job in response.jobs:
+                stub.FailJob(pb.FailJobRequest(jobKey=job.key, retries=1, errorMessage=HOSTILE))
+        return HOSTILE in page.text("retrying-rows")
+
+    eventually("retried jobs are listed, with their error as text", is_shown, TIMEOUT)
+    page.browser.screenshot(ARTIFACTS / "trouble-retrying.png", whole=False)
 
 
 def figures(page: Page) -> None:
@@ -138,6 +160,7 @@ def main() -> None:
         rules(page, second)
         figures(page)
         frozen(page, broker)
+        retried_jobs(page, second, stubs[1])
         page.quiet("at the end")
 
 

@@ -70,6 +70,37 @@ async fn jobs_outlast_an_outage_although_their_results_pass_another_gateway() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_single_failing_job_is_retried_and_shown_during_its_grace_period() {
+    let gateway = Process::embedded("[workers]\nprotected = [\"pay grace=1h\"]\n").await;
+    gateway.deploy("pay").await;
+    let activate = async |most: u32| {
+        let poll = json!({"type": "pay", "worker": "w", "timeout": 600_000,
+            "maxJobsToActivate": most, "requestTimeout": 60_000});
+        post(&gateway, "jobs/activation", poll).await.1["jobs"][0].clone()
+    };
+    // The other jobs stay locked.
+    let key = activate(100).await["jobKey"].clone();
+    let job = format!("jobs/{}", key.to_string().trim_matches('"'));
+    let failure = json!({"retries": 1, "errorMessage": "refused\n  at Pay.java"});
+    assert_eq!(post(&gateway, &format!("{job}/failure"), failure).await.0, 204);
+    let again = activate(1).await;
+    assert_eq!((&again["jobKey"], &again["retries"]), (&key, &json!(2)), "a free attempt");
+
+    until(&gateway, "/problems", |body| {
+        let mut problems = body["problems"].as_array().into_iter().flatten();
+        problems.any(|it| it["kind"] == "jobs_retrying" && it["job_error"] == "refused")
+    })
+    .await;
+    let listed = printed(&gateway, "workers");
+    assert!(listed.contains("retrying for process task tenant error pay 1 "), "{listed}");
+    let labels = r#"{type="pay",tenant="<default>",process="pay",element="task"}"#;
+    assert_eq!(gateway.metric(&format!("beegate_job_type_retrying_jobs{labels}")).await, 1);
+    assert!(gateway.metric(&format!("beegate_job_type_retrying_seconds{labels}")).await >= 5);
+    assert_eq!(post(&gateway, &format!("{job}/completion"), json!({})).await.0, 204);
+    until(&gateway, "/workers", |body| body["job_types"][0]["retrying"] == json!([])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
     let gateway = Process::embedded("[workers]\nprotected = [\"mail rate=8\"]\n").await;
     for (command, expected) in [
@@ -77,13 +108,21 @@ async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
         ("job-types unprotect mail", "still protected by workers.protected"),
         ("job-types protect pay --after 0", "after must be between 1 and 100"),
         ("job-types protect pay --after 2 --for 15m", "pay protected (after=2 rate=50) in 15m"),
+        ("job-types protect pay", "without a grace period, such as --grace 1h,"),
+        ("job-types protect pay --grace 3600", "with a unit such as 1h"),
+        ("job-types protect pay --grace 150m", "pay protected (grace=150m after=3 rate=50)"),
+        ("job-types protect pay,mail", "a rule has no lists or patterns"),
+        ("job-types pause mail --tenant a,b", "`a,b` is taken as one exact name"),
+        ("job-types unprotect pay,mail", "may now become incidents"),
         ("job-types resume pay", "pay protected"),
         ("job-types unprotect pay", "pay is not protected."),
     ] {
         let text = printed(&gateway, command);
         assert!(text.contains(expected), "{command}: {text}");
     }
-    for request in ["pause?after=1", "unprotect?rate=1", "unprotect?only=concurrent"] {
+    for request in
+        ["pause?after=1", "pause?grace=1h", "unprotect?rate=1", "unprotect?only=concurrent"]
+    {
         let (status, _) =
             admin(&gateway, &format!("POST /job-types/pay/{request}"), json!({})).await;
         assert_eq!(status, 400, "{request}");

@@ -3,6 +3,8 @@
 //! The rules, their exchange and the commands that return jobs are the real ones. The broker is a
 //! model of Camunda's: a failure stores its retries, message and backoff in the job.
 
+mod grace;
+
 use std::ops::Range;
 
 use rand::rngs::StdRng;
@@ -10,6 +12,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
 use crate::jobs::job_return::command;
+use beegate_jobs::breaker::Protection;
 use beegate_jobs::job_rules::{Effect, JobRules, Rule, Scope, Source};
 use beegate_model::jobs::BreakerSettings;
 use beegate_model::{DEFAULT_GROUP, Key};
@@ -55,11 +58,15 @@ struct World {
     seed: u64,
     rng: StdRng,
     now: i64,
-    breaker: Option<BreakerSettings>,
+    breaker: Option<Protection>,
     gateways: Vec<Gateway>,
     jobs: Vec<Job>,
     /// The tenants whose jobs all fail.
     down: &'static [&'static str],
+    /// The share of the other attempts that fail.
+    flakiness: f64,
+    /// The backoff of the workers' failures.
+    backoff: i64,
     /// The message of the workers' failures.
     error: &'static str,
     /// The share of the deliveries, returns and exchanges that are lost.
@@ -68,7 +75,7 @@ struct World {
 }
 
 impl World {
-    fn new(seed: u64, breaker: Option<BreakerSettings>) -> Self {
+    fn new(seed: u64, breaker: Option<Protection>) -> Self {
         let mut world = Self {
             seed,
             rng: StdRng::seed_from_u64(seed),
@@ -78,6 +85,8 @@ impl World {
             jobs: Vec::new(),
             down: &[],
             error: "connection refused",
+            flakiness: 0.0,
+            backoff: 0,
             loss: 0.0,
             holds: 0,
         };
@@ -106,11 +115,12 @@ impl World {
         self.gateways[index] = self.start_gateway();
     }
 
-    /// Creates jobs of random tenants within this time. The share `bad` of them always fails.
+    /// Creates jobs of random tenants and tasks within this time. The share `bad` of them always fails.
     fn create(&mut self, count: usize, within: i64, retries: Range<i32>, bad: f64) {
         for _ in 0..count {
             let record = JobRecord {
                 job_type: "pay".into(),
+                element_id: ["charge", "refund"][self.rng.random_range(0..2)].into(),
                 tenant_id: TENANTS[self.rng.random_range(0..TENANTS.len())].into(),
                 retries: self.rng.random_range(retries.clone()),
                 ..JobRecord::default()
@@ -164,7 +174,9 @@ impl World {
         stored.due = self.now + JOB_TIMEOUT;
         let mut job = ActivatedJob::new(Key(index as i64), stored.record.clone());
         let lock = JobLock { since: clock, timeout: Millis(JOB_TIMEOUT) };
-        if let Some(hold) = judge(&mut job, lock, &breakers, DEFAULT_GROUP, clock) {
+        if self.rng.random_bool(self.loss) {
+            self.give_back(index, JobReturn::unsent(job, lock, &breakers));
+        } else if let Some(hold) = judge(&mut job, lock, &breakers, DEFAULT_GROUP, clock) {
             assert!(!stored.attempts.is_empty(), "seed {seed}: a first attempt is held");
             self.holds += 1;
             self.give_back(index, hold);
@@ -185,14 +197,16 @@ impl World {
         }
     }
 
-    /// Like the official workers, this one fails a job with one retry less and no backoff.
+    /// Like the official workers, this one fails a job with one retry less.
     fn work(&mut self, index: usize, job: &ActivatedJob) {
         let (breakers, clock) = self.any_gateway();
         let stored = &mut self.jobs[index];
         stored.attempts.push((self.now, job.record.retries));
-        if stored.is_bad || self.down.contains(&&*job.record.tenant_id) {
+        let is_unlucky = self.rng.random_bool(self.flakiness);
+        if stored.is_bad || is_unlucky || self.down.contains(&&*job.record.tenant_id) {
             let (retries, error_message) = (job.record.retries - 1, self.error.to_owned());
-            stored.fail(JobRecord { retries, error_message, ..JobRecord::default() }, self.now);
+            let failure = JobRecord { retries, error_message, ..JobRecord::default() };
+            stored.fail(JobRecord { retry_backoff: self.backoff, ..failure }, self.now);
             breakers.failed(facts(DEFAULT_GROUP, job.key, &stored.record), clock);
         } else {
             stored.is_completed = true;
@@ -213,8 +227,8 @@ impl World {
 #[test]
 fn every_held_job_runs_after_a_recovery() {
     for seed in SEEDS {
-        let settings = BreakerSettings { after: 1 + seed as u32 % 4, rate: 1 + seed as u32 };
-        let mut world = World::new(seed, Some(settings));
+        let breaker = BreakerSettings { after: 1 + seed as u32 % 4, rate: 1 + seed as u32 };
+        let mut world = World::new(seed, Some(Protection { breaker, grace: None }));
         world.loss = 0.1;
         if seed % 5 == 0 {
             world.error = "";
@@ -248,7 +262,8 @@ fn without_failures_the_rule_changes_nothing() {
             assert_eq!(world.open_good_jobs(), 0, "seed {seed}");
             Vec::from_iter(world.jobs.into_iter().map(|job| job.attempts))
         };
-        let strictest = BreakerSettings { after: 1, rate: 1 };
+        let breaker = BreakerSettings { after: 1, rate: 1 };
+        let strictest = Protection { breaker, grace: Some(Millis(MINUTE)) };
         assert_eq!(attempts(Some(strictest)), attempts(None), "seed {seed}");
     }
 }
@@ -272,6 +287,6 @@ fn an_outage_causes_no_incidents_even_across_restarts() {
             world.incidents()
         };
         assert_eq!(incidents(None), 30, "seed {seed}");
-        assert_eq!(incidents(Some(BreakerSettings::default())), 0, "seed {seed}");
+        assert_eq!(incidents(Some(Protection::default())), 0, "seed {seed}");
     }
 }
