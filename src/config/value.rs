@@ -8,7 +8,7 @@ pub fn lacks_unit(text: &str, unit: &str) -> Option<String> {
 }
 
 pub(super) mod duration {
-    //! `250ms`, `15s`, `5m`, `1h`, `1d`, or ISO 8601 (`PT15S`).
+    //! `250ms`, `15s`, `5m`, `1h`, `1d`, or ISO 8601 (`PT15S`, `P7D`).
 
     use std::time::Duration;
 
@@ -21,8 +21,13 @@ pub(super) mod duration {
     pub fn parse(text: &str) -> Result<Duration, String> {
         let text = text.trim();
         if text.starts_with(['P', 'p', '+', '-']) {
-            let span: jiff::SignedDuration =
-                text.parse().map_err(|e| format!("`{text}` is not a duration: {e}"))?;
+            let invalid = |error| format!("`{text}` is not a duration: {error}");
+            let span: jiff::Span = text.parse().map_err(invalid)?;
+            if span.get_years() != 0 || span.get_months() != 0 {
+                return Err(format!("`{text}` has no fixed length; use days, as in `P30D`"));
+            }
+            let span =
+                span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).map_err(invalid)?;
             return Duration::try_from(span)
                 .map_err(|_| format!("`{text}` is negative; a duration must not be"));
         }
