@@ -119,6 +119,10 @@ pub(super) fn gateway(loaded: &Loaded, data: &Path, name: Name, brokers: &[Urls]
     }
     if let [Urls { rest: Some(rest), .. }] = brokers {
         settings.push(("rest.reads_from", rest.clone()));
+        let backlog = &config.workers.backlog;
+        if backlog.user.is_empty() && backlog.client_id.is_empty() {
+            settings.extend(unless_set(loaded, &[("workers.backlog.anonymous", "true")]));
+        }
     } else {
         settings.push(("broker.cluster_size", brokers.len().to_string()));
         // For the documents.
