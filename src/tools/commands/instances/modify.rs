@@ -13,6 +13,7 @@ use crate::error::CallError;
 use crate::output::{counted, print_result, printable};
 use beegate_operations::Rest as _;
 use beegate_rest_model::items::Element;
+use beegate_rest_model::tree::label;
 use beegate_rest_model::{Key, object};
 
 /// Arguments of `beegate instances set`.
@@ -39,7 +40,7 @@ pub struct MoveArguments {
     /// The key of the process instance.
     key: Key,
 
-    /// The id or key of the active element to terminate. Without it, a token is added.
+    /// The id, name or key of the active element to terminate. Without it, a token is added.
     #[arg(long, value_name = "ELEMENT")]
     from: Option<String>,
 
@@ -83,19 +84,26 @@ pub(crate) async fn move_token(
     Ok(ExitCode::SUCCESS)
 }
 
-/// The key of the one active element with this id or key.
+/// The key of the one active element with this id or key, or else with this name.
 fn source(active: &[Element], wanted: &str) -> Result<String, String> {
-    let active = active.iter().filter(|element| element.r#type != "PROCESS");
-    let active: Vec<_> = active
-        .map(|element| (element.element_id.clone(), element.element_instance_key.to_string()))
-        .collect();
-    let matches = active.iter().filter(|(id, key)| id == wanted || key == wanted);
-    let keys: Vec<&str> = matches.map(|(_, key)| key.as_str()).collect();
-    match keys[..] {
-        [key] => Ok(key.to_owned()),
+    let active = Vec::from_iter(active.iter().filter(|element| element.r#type != "PROCESS"));
+    let (mut keys, mut named) = (Vec::new(), Vec::new());
+    for element in &active {
+        let key = element.element_instance_key.to_string();
+        if element.element_id == wanted || key == wanted {
+            keys.push(key);
+        } else if label(element.element_name.as_deref(), &element.element_id) == wanted {
+            named.push(key);
+        }
+    }
+    if keys.is_empty() {
+        keys = named;
+    }
+    match &keys[..] {
+        [key] => Ok(key.clone()),
         [] if active.is_empty() => Err("the instance has no active element".to_owned()),
         [] => {
-            let ids = BTreeSet::from_iter(active.iter().map(|(id, _)| id.as_str()));
+            let ids = BTreeSet::from_iter(active.iter().map(|element| element.element_id.as_str()));
             Err(format!("{wanted} is not active; these are: {}", Vec::from_iter(ids).join(", ")))
         }
         _ => Err(format!("{wanted} is active several times; pass one of: {}", keys.join(", "))),
