@@ -152,7 +152,13 @@ impl Embedded {
             })
         };
         let fault = Box::new(move || controls.problem().or_else(&export_failure));
-        Components { broker: Some(fault), is_dev: self.dev.is_some(), ..Components::default() }
+        let for_clock = self.broker.controls();
+        Components {
+            broker: Some(fault),
+            stopped_clock: Some(Box::new(move || for_clock.stopped_clock())),
+            is_dev: self.dev.is_some(),
+            ..Components::default()
+        }
     }
 
     /// The broker's endpoints on the admin port.

@@ -52,6 +52,12 @@ impl Controls {
         self.context.time.now()
     }
 
+    /// If the clock is stopped, says so and how to start it.
+    #[must_use]
+    pub fn stopped_clock(&self) -> Option<String> {
+        self.context.stopped_clock()
+    }
+
     /// Why the broker refuses commands or searches at the moment, if it does.
     #[must_use]
     pub fn problem(&self) -> Option<String> {

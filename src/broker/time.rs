@@ -63,6 +63,12 @@ impl Time {
         }
     }
 
+    /// Whether it stands still.
+    #[must_use]
+    pub fn is_pinned(&self) -> bool {
+        self.shared.pinned_at.load(Ordering::Relaxed) != NOT_PINNED
+    }
+
     /// The duration until `at`; zero if it has passed.
     #[must_use]
     pub fn until(&self, at: Millis) -> Duration {

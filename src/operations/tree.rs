@@ -39,7 +39,8 @@ pub fn arrange(mut nodes: Vec<Node>) -> Tree {
         pending.extend(inner.map(|child| Node { depth: node.depth + 1, ..child }));
         items.push(node);
     }
-    Tree { is_truncated: items.iter().any(|node| node.omitted_children > 0), items }
+    let is_truncated = items.iter().any(|node| node.omitted_children > 0);
+    Tree { items, is_truncated, stopped_clock: None }
 }
 
 /// The items of the searches that belong to nodes.

@@ -13,6 +13,16 @@ pub struct Tree {
     /// In depth-first order, so that no client has to parse deep JSON. The first is the instance.
     pub items: Vec<Node>,
     pub is_truncated: bool,
+    /// If the embedded broker's clock is stopped, says so and how to start it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_clock: Option<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClockStatus {
+    /// If the clock is stopped, says so and how to start it.
+    pub stopped_clock: Option<String>,
 }
 
 /// An element instance or, with the type PROCESS, a process instance.

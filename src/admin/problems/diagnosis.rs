@@ -38,6 +38,8 @@ pub struct Components {
     pub authenticator: Option<Authenticator>,
     /// Returns the embedded broker's fault, if it has one.
     pub broker: Option<Box<dyn Fn() -> Option<String> + Send + Sync>>,
+    /// Returns the notice that the embedded broker's clock is stopped, if it is.
+    pub stopped_clock: Option<Box<dyn Fn() -> Option<String> + Send + Sync>>,
     /// Whether this is `beegate dev`, where an unserved job is no reason for a log line.
     pub is_dev: bool,
 }
@@ -181,6 +183,7 @@ impl Diagnosis {
             backlog_error: backlog.failure(),
             reload_error: components.config.as_ref().and_then(reload_error),
             broker_error: components.broker.as_ref().and_then(|fault| fault()),
+            stopped_clock: components.stopped_clock.as_ref().and_then(|notice| notice()),
             waiting_keys: components.config.iter().flat_map(LiveConfig::waiting_keys).collect(),
             unprobed_address: gateway.unprobed_address(),
             awaits_job_rules: !gateway.workers().has_rules() && !gateway.view().brokers.is_empty(),

@@ -53,6 +53,7 @@ pub(super) struct Facts {
     pub(super) backlog_error: Option<String>,
     pub(super) reload_error: Option<String>,
     pub(super) broker_error: Option<String>,
+    pub(super) stopped_clock: Option<String>,
     /// The changed keys that need a restart.
     pub(super) waiting_keys: Vec<String>,
     /// The advertised address, if no member calls it.

@@ -42,6 +42,7 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
         (Kind::BacklogNotCounted, "Open jobs cannot be counted", &facts.backlog_error),
         (Kind::ConfigurationRefused, "The changed configuration is invalid", &facts.reload_error),
         (Kind::EmbeddedBroker, "The embedded broker is failing", &facts.broker_error),
+        (Kind::ClockStopped, "The embedded broker's clock is stopped", &facts.stopped_clock),
     ] {
         found.extend(error.clone().map(|error| Finding::new(kind, "", summary.into(), error)));
     }

@@ -259,6 +259,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     }),
     ("newer_cluster", "9.0.0", |stage| stage.view().brokers[0].version = "9.0.0".into()),
     ("embedded_broker_failing", "full", |stage| stage.facts.broker_error = Some("full".into())),
+    ("clock_stopped", "noon", |stage| stage.facts.stopped_clock = Some("noon".into())),
     ("disk_full", "out of disk", |stage| stage.exhaust("out of disk space")),
     ("backpressure", "write limit. At least", |stage| stage.exhaust("write limit")),
     ("backpressure", "exhausted. At least", |stage| stage.exhaust("The limit is exhausted.")),

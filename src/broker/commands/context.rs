@@ -8,10 +8,12 @@ use bytes::Bytes;
 use crate::access::Authority;
 use crate::cluster::Node;
 use crate::metadata::Metadata;
+use crate::partition::Partition;
 use crate::reply;
 use crate::search::Search;
 use crate::time::Time;
 use beegate_engine::{ClusterWide, Secrets};
+use beegate_model::UtcTime;
 use beegate_net::RequestError;
 use beegate_wire::sbe::ExecuteCommandRequest;
 
@@ -36,6 +38,24 @@ pub struct Context {
 }
 
 impl Context {
+    /// If the clock is stopped, says so and how to start it. The partitions' clocks and the broker's
+    /// are stopped through different APIs, and the former take precedence.
+    #[must_use]
+    pub fn stopped_clock(&self) -> Option<String> {
+        let (at, reset) = match self.node.partitions.iter().find_map(Partition::pinned_clock) {
+            Some(at) => (at, "`beegate clock reset`"),
+            None if self.time.is_pinned() => {
+                (self.time.now(), "`DELETE /actuator/clock` on the monitoring port")
+            }
+            None => return None,
+        };
+        let at = UtcTime::from_millis(at)?;
+        Some(format!(
+            "The clock is stopped at {at:.3}, so timers, job timeouts and backoffs wait. \
+             {reset} starts it again."
+        ))
+    }
+
     /// Sends the current cluster variables, global task listeners and groups to all engines.
     pub fn publish_cluster_wide(&self) {
         self.publish(ClusterWide::Variables(self.metadata.cluster_variables()));

@@ -148,6 +148,12 @@ impl Engine {
         }
     }
 
+    /// The time at which a command has stopped its clock.
+    #[must_use]
+    pub const fn pinned_clock(&self) -> Option<Millis> {
+        self.state.pinned_clock
+    }
+
     /// Statistics about the state.
     #[must_use]
     pub fn observe(&self) -> EngineStats {

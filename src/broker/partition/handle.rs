@@ -62,6 +62,7 @@ pub(super) struct Shared {
     pub(super) dead: AtomicBool,
     /// When it has work even without an input, in milliseconds; `i64::MAX` if never.
     pub(super) due: AtomicI64,
+    pub(super) pinned_clock: Mutex<Option<Millis>>,
     /// Why its log cannot be written at the moment.
     pub(super) write_failure: Mutex<Option<String>>,
     /// The term in which this broker leads it; 0 when it does not.
@@ -174,6 +175,12 @@ impl Partition {
         fence(Ordering::Acquire);
         let due = if is_busy { i64::MIN } else { self.shared.due.load(Ordering::Acquire) };
         (due != i64::MAX).then_some(Millis(due))
+    }
+
+    /// The time at which a command has stopped its clock.
+    #[must_use]
+    pub fn pinned_clock(&self) -> Option<Millis> {
+        *self.shared.pinned_clock.lock()
     }
 
     /// The maximum number of queued commands.

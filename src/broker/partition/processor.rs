@@ -18,6 +18,8 @@ pub trait Processor: Sized + Send + 'static {
     fn handle(&mut self, now: Millis, input: Input, out: &mut Vec<Output>);
     /// When the next tick is due.
     fn next_due(&self) -> Option<Millis>;
+    /// The time at which a command has stopped its clock.
+    fn pinned_clock(&self) -> Option<Millis>;
     /// The position of the last event.
     fn position(&self) -> u64;
     /// Counts for the admin endpoint.
@@ -58,6 +60,10 @@ impl Processor for Engine {
 
     fn next_due(&self) -> Option<Millis> {
         Engine::next_due(self)
+    }
+
+    fn pinned_clock(&self) -> Option<Millis> {
+        Engine::pinned_clock(self)
     }
 
     fn position(&self) -> u64 {

@@ -188,6 +188,8 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     fn publish_due(&self) {
+        *self.shared.pinned_clock.lock() =
+            self.leader.as_ref().and_then(|leader| leader.processor.pinned_clock());
         let due = self.due().map_or(i64::MAX, |due| due.0);
         let is_written = self.unwritten.is_empty();
         self.shared.due.store(if is_written { due } else { i64::MIN }, Ordering::Release);

@@ -26,6 +26,8 @@ pub struct ApiRequest {
     pub body: Vec<u8>,
     /// The broker's time.
     pub now: Millis,
+    /// The notice that its clock is stopped, if it is.
+    pub stopped_clock: Option<String>,
     /// The verified caller.
     pub subject: Subject,
     /// What the caller may do.

@@ -109,6 +109,7 @@ impl Server {
             query: query.map(|(name, value)| (name.to_owned(), decode_parameter(value))).collect(),
             body: body.to_bytes().to_vec(),
             now: self.context.time.now(),
+            stopped_clock: self.context.stopped_clock(),
             access: self.context.authority.access(&caller),
             subject: caller.subject,
         })

@@ -104,6 +104,7 @@ pub static ROUTES: &[Route] = &[
         READ_INSTANCE, Query(explanations::variable_changes), Custom(describe::variable_changes)),
     Route::search("gateway-evaluations/search", READ_INSTANCE, &GATEWAY_EVALUATIONS),
     Route::search("timers/search", READ_INSTANCE, &TIMERS),
+    Route::get("clock/status", OPEN, Direct(system::clock), Custom(describe::clock)),
 
     // Statistics.
     Route::post("process-definitions/statistics/process-instances",

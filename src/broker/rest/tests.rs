@@ -24,6 +24,7 @@ pub fn request(path: &str, body: &Json) -> ApiRequest {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let query = query.split('&').filter_map(|pair| pair.split_once('='));
     ApiRequest {
+        stopped_clock: None,
         method: if body.is_null() { Method::GET } else { Method::POST },
         path: path.to_owned(),
         query: query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),

@@ -122,6 +122,10 @@ impl Processor for Script {
         0
     }
 
+    fn pinned_clock(&self) -> Option<Millis> {
+        None
+    }
+
     fn observe(&self) -> EngineStats {
         EngineStats { held_requests: self.held.len(), ..EngineStats::default() }
     }

@@ -192,7 +192,13 @@ impl DevArguments {
 
     /// The banner, or the line of JSON.
     #[must_use]
-    pub fn announcement(&self, config: &Config, addresses: Addresses, version: &str) -> String {
+    pub fn announcement(
+        &self,
+        config: &Config,
+        addresses: Addresses,
+        version: &str,
+        stopped_clock: Option<String>,
+    ) -> String {
         let urls = Urls::new(config, addresses);
         if self.prints_json() {
             return json_line(&urls);
@@ -210,6 +216,7 @@ impl DevArguments {
             ("Monitoring", monitoring.map(|monitoring| format!("{monitoring}/actuator"))),
             ("Admin", admin),
             ("Data", Some(data)),
+            ("Clock", stopped_clock),
             ("Watching", Some(printable(&watched.join(", "))).filter(|list| !list.is_empty())),
         ];
         let rows =

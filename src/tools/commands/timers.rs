@@ -9,11 +9,12 @@ use serde_json::json;
 use super::definitions::PROCESSES;
 use super::listing::{ListOptions, Listing, print_list};
 use crate::client::{Client, GatewayOptions};
-use crate::error::CallError;
-use crate::output::print_result;
+use crate::error::{CallError, optional};
+use crate::output::{print_result, warn};
 use beegate_config::Loader;
 use beegate_operations::{Rest as _, if_served};
 use beegate_rest_model::items::Timer;
+use beegate_rest_model::tree::ClockStatus;
 use beegate_rest_model::{Key, Whole, object};
 
 /// Arguments of `beegate timers`.
@@ -63,6 +64,10 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
     });
     let found = embedded(client.search(filter, "dueDate", list.limit).await)?;
     PROCESSES.explain_empty(client, list, &found.items).await;
+    let clock = optional(client.get("clock/status").await, "cannot tell whether the clock runs");
+    if let Some(ClockStatus { stopped_clock: Some(notice) }) = clock {
+        warn(notice);
+    }
     Ok(print_list(client, &found, "timers", |timer: &Whole<Timer>| {
         object! {
             "timer": timer.timer_key,

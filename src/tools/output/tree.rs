@@ -33,7 +33,7 @@ pub(crate) fn text(tree: &Tree, statuses: &[JobTypeStatus]) -> String {
         out.push_str(row);
         let omitted = Some(node.omitted_children).filter(|count| *count > 0);
         let omitted = omitted.map(|count| format!("{count} of its elements are not shown"));
-        for line in waits(node, statuses).into_iter().flatten().chain(omitted) {
+        for line in waits(tree, node, statuses).into_iter().flatten().chain(omitted) {
             out += &format!("{}  {line}\n", indent(node.depth));
         }
     }
@@ -42,7 +42,7 @@ pub(crate) fn text(tree: &Tree, statuses: &[JobTypeStatus]) -> String {
 
 /// The lines of each wait, with the keys by which a command ends it. The first line identifies it.
 /// Nulls come first, because they often cause an incident.
-fn waits(node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String>> {
+fn waits(tree: &Tree, node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String>> {
     let name = name(node);
     let nulls = explanation::nulls(node);
     let mut waits = Vec::from_iter(nulls.chunk_by(|_, next| next.starts_with(' ')).map(Vec::from));
@@ -68,6 +68,9 @@ fn waits(node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String>> {
             lines.extend(obstacle.map(|status| format!("  {}", cell(&status.reason))));
             let job = node.jobs.iter().find(|job| job.job_key == *job_key);
             lines.extend(job.and_then(|job| stand_in(job)));
+        }
+        if matches!(wait.kind, WaitKind::Timer(_) | WaitKind::Job { needs_worker: false, .. }) {
+            lines.extend(tree.stopped_clock.iter().map(|notice| format!("  {}", cell(notice))));
         }
         waits.push(lines);
     }
@@ -105,7 +108,7 @@ impl Progress {
         for node in &tree.items {
             path.truncate(node.depth.saturating_sub(1));
             path.extend((node.depth > 0).then_some(node));
-            let mut waits = waits(node, statuses);
+            let mut waits = waits(tree, node, statuses);
             self.waits.extend(waits.iter().map(|wait| (node.key, wait[0].clone())));
             waits.retain(|wait| !known.contains(&(node.key, wait[0].clone())));
             let is_new = self.nodes.insert(node.key);

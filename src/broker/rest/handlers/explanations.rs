@@ -26,7 +26,8 @@ pub fn tree(database: &Connection, call: &Call) -> ApiResult {
 fn read_tree(database: &Connection, call: &Call) -> ApiResult<Tree> {
     let instance = Entity::of(&PROCESS_INSTANCES, call)?;
     let tree = explain::tree::tree(database, call.key()?, &call.request.access, call.request.now)?;
-    tree.ok_or_else(|| instance.not_found())
+    let tree = tree.ok_or_else(|| instance.not_found())?;
+    Ok(Tree { stopped_clock: call.request.stopped_clock.clone(), ..tree })
 }
 
 /// A completed process instance as a test case.

@@ -5,6 +5,7 @@ use serde_json::json;
 
 use crate::rest::call::{Backend, Call};
 use crate::rest::request::{ApiError, ApiResponse, ApiResult, BODY_BYTES};
+use beegate_rest_model::tree::ClockStatus;
 
 /// The system configuration. Job metrics have no delay and no limits.
 pub fn configuration(backend: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
@@ -25,6 +26,12 @@ pub fn configuration(backend: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> 
             "maxUniqueKeys": i32::MAX,
         },
     })))))
+}
+
+/// Whether the clock is stopped.
+pub fn clock(_: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
+    let status = ClockStatus { stopped_clock: call.request.stopped_clock };
+    Box::pin(ready(Ok(ApiResponse::Json(json!(status)))))
 }
 
 /// The response about a document to a caller who has the route's permission.

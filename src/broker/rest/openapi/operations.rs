@@ -15,7 +15,7 @@ use crate::search::{explain, job_statistics, members, statistics, waits};
 use beegate_rest_model::explanation::{ExplainedDecision, Explanation, SeenVariable};
 use beegate_rest_model::items::Items;
 use beegate_rest_model::schema;
-use beegate_rest_model::tree::Tree;
+use beegate_rest_model::tree::{ClockStatus, Tree};
 
 fn text() -> Json {
     value(Kind::Text)
@@ -141,6 +141,11 @@ pub fn explanation(operation: &mut Operation<'_>) {
 pub fn tree(operation: &mut Operation<'_>) {
     let summary = "Get the elements of an instance and of those that it called, with their waits.";
     operation.responds(summary, schema::<Tree>());
+}
+
+/// The status of the clock.
+pub fn clock(operation: &mut Operation<'_>) {
+    operation.responds("Find out whether the clock is stopped.", schema::<ClockStatus>());
 }
 
 /// An instance as a test case.

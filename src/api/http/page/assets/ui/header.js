@@ -1,7 +1,8 @@
-// The parts of the header that depend on the gateway: the link to its admin page, and the number of incidents.
+// The parts of the header that depend on the gateway: the link to its admin page, incidents and the clock.
 
 import { $, text } from '../dom.js';
-import { HttpError, total } from '../client/api.js';
+import { HttpError, get, total } from '../client/api.js';
+import { hasExplanations } from '../client/embedded.js';
 import { all } from './pager.js';
 
 /** The statuses that say that this user, or this cluster, has no search for incidents. */
@@ -34,5 +35,21 @@ export async function countIncidents(signal) {
   } catch (error) {
     isRefused = error instanceof HttpError && REFUSALS.includes(error.status);
     if (!signal.aborted) badge.hidden = true;
+  }
+}
+
+/**
+ * Says so if the embedded broker's clock is stopped. As above, a failure only hides that.
+ * @param {AbortSignal} signal
+ */
+export async function showClock(signal) {
+  const banner = $('stopped-clock');
+  try {
+    if (!(await hasExplanations(signal))) return;
+    const { stoppedClock } = await get('clock/status', signal);
+    text(banner, stoppedClock ?? '');
+    banner.hidden = !stoppedClock;
+  } catch {
+    if (!signal.aborted) banner.hidden = true;
   }
 }

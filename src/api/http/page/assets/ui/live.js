@@ -1,7 +1,7 @@
 // Live updates: reloads the view a few seconds after each response, while the tab is visible.
 
 import { $, text, tone } from '../dom.js';
-import { countIncidents } from './header.js';
+import { countIncidents, showClock } from './header.js';
 import { isLoginVisible, login } from '../token.js';
 
 const INTERVAL = 3000;
@@ -42,7 +42,10 @@ export async function reload() {
   if (signal.aborted) return;
   showItem(problem);
   showStatus(problem);
-  if (!problem) countIncidents(signal);
+  if (!problem) {
+    countIncidents(signal);
+    showClock(signal);
+  }
   // Poll a slow gateway less often.
   const took = performance.now() - began;
   if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
