@@ -1,10 +1,24 @@
-//! Resolving an incident, and finding out whether it has come back.
+//! Resolving incidents, and finding out whether they have come back.
 
+use futures::{Stream, StreamExt as _, stream};
 use serde_json::json;
 
 use crate::Rest;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Incident, Job};
+
+/// How many incidents are handled at once. It hides a cluster's latency without flooding it.
+pub const CONCURRENCY: usize = 8;
+
+/// Resolves each incident once, and yields the results in order. A failure does not stop the rest.
+pub fn resolve_all<'a, R: Rest>(
+    rest: &'a R,
+    incidents: &'a [Incident],
+    retries: Option<i32>,
+) -> impl Stream<Item = (&'a Incident, Result<(), R::Error>)> {
+    let one = move |incident| async move { (incident, resolve(rest, incident, retries).await) };
+    stream::iter(incidents).map(one).buffered(CONCURRENCY)
+}
 
 /// Resolves an incident. Its job gets `retries`; by default it keeps its own, or gets one if it has
 /// none left.
@@ -30,7 +44,12 @@ pub async fn successor<R: Rest>(
     rest: &R,
     resolved: &Incident,
 ) -> Result<Option<Incident>, R::Error> {
-    let filter = json!({"elementInstanceKey": resolved.element_instance_key, "state": "ACTIVE"});
+    let filter = json!({
+        // Without this, the embedded broker would read all incidents.
+        "processInstanceKey": resolved.process_instance_key,
+        "elementInstanceKey": resolved.element_instance_key,
+        "state": "ACTIVE",
+    });
     let newest = rest.search::<Incident>(filter, "-incidentKey", 1).await?.items.pop();
     Ok(newest.filter(|newest| newest.incident_key >= resolved.incident_key))
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::definitions::PROCESSES;
 use super::listing::{ListOptions, print_list};
-use crate::client::Client;
+use crate::client::{Client, TenantOption};
 use crate::error::CallError;
 use crate::output::warn;
 use beegate_operations::Rest as _;
@@ -19,12 +19,41 @@ use beegate_rest_model::{Key, Whole, object};
 /// The maximum number of incidents that are grouped.
 const GROUPED_MAX: usize = 10_000;
 
-/// Arguments of `beegate incidents list`.
+/// The options that select incidents, besides their process and tenant.
 #[derive(Args, Debug)]
-pub struct IncidentsArguments {
+pub(crate) struct IncidentFilter {
     /// Only those of this process instance and of the instances that it has called.
     #[arg(long, value_name = "KEY")]
     instance: Option<Key>,
+
+    /// Only those at the element with this id.
+    #[arg(long, value_name = "ID")]
+    element: Option<String>,
+}
+
+impl IncidentFilter {
+    /// The filter of a search for the open ones.
+    pub(crate) async fn open(
+        &self,
+        process: Option<&str>,
+        tenant: &TenantOption,
+        client: &Client,
+    ) -> Result<Value, CallError> {
+        Ok(json!({
+            "state": "ACTIVE",
+            "processDefinitionId": process,
+            "processInstanceKey": client.with_called(self.instance).await?,
+            "elementId": self.element,
+            "tenantId": tenant.named(),
+        }))
+    }
+}
+
+/// Arguments of `beegate incidents list`.
+#[derive(Args, Debug)]
+pub struct IncidentsArguments {
+    #[command(flatten)]
+    filter: IncidentFilter,
 
     /// Includes resolved incidents.
     #[arg(long)]
@@ -42,13 +71,11 @@ pub(crate) async fn run(
     arguments: &IncidentsArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
-    let IncidentsArguments { instance, all, group, list } = arguments;
-    let filter = json!({
-        "state": (!all).then_some("ACTIVE"),
-        "processDefinitionId": list.process,
-        "processInstanceKey": client.with_called(*instance).await?,
-        "tenantId": list.tenant.named(),
-    });
+    let IncidentsArguments { filter, all, group, list } = arguments;
+    let mut filter = filter.open(list.process.as_deref(), &list.tenant, client).await?;
+    if *all {
+        filter["state"] = Value::Null;
+    }
     if *group {
         return groups(client, filter, list.limit).await;
     }

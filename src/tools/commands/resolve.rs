@@ -1,36 +1,61 @@
-//! `beegate resolve`: resolves an incident or its group, and reports those that recur.
+//! `beegate resolve`: resolves incidents by key, group or filter, and reports those that recur.
 //!
 //! The searches only add to the command: without them, as before 8.8, it needs `--job` and cannot
 //! see what follows.
 
+use std::collections::BTreeSet;
+use std::pin::pin;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use clap::Args;
+use clap::{ArgGroup, Args};
+use futures::{Stream, StreamExt as _, stream};
+use serde::Serialize;
 
-use super::incidents::group_of;
-use crate::client::{Client, GatewayOptions};
+use super::incidents::{IncidentFilter, group_of};
+use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::{CallError, optional};
-use crate::output::{cell, print, print_json, print_result, warn};
-use beegate_operations::{Rest as _, incidents};
+use crate::output::{cell, confirm, counted, print, print_json, warn};
+use beegate_operations::Rest as _;
+use beegate_operations::incidents::{self, CONCURRENCY};
+use beegate_rest_model::Key;
 use beegate_rest_model::items::Incident;
-use beegate_rest_model::{Key, object};
 
 /// The pause between two lookups of an incident that a cluster's searches still show as active.
 const INTERVAL: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Arguments of `beegate resolve`.
 #[derive(Args, Debug)]
 #[command(
-    after_help = "Exit codes: 0 if it is resolved, 1 if it recurs at once, 2 if a call failed."
+    after_help = "Exit codes: 0 if all are resolved, 1 if one recurs at once, 2 if a call failed.",
+    group = ArgGroup::new("filters")
+        .args(["process", "instance", "element", "tenant"])
+        .multiple(true)
+        .conflicts_with_all(["keys", "group", "job"])
 )]
 pub struct ResolveArguments {
-    /// The incident key.
-    incident: Key,
+    /// The incident keys. Without them, --process, --instance, --element or --tenant select.
+    #[arg(value_name = "INCIDENT", required_unless_present = "filters")]
+    keys: Vec<Key>,
 
-    /// Resolves all open incidents with its process, element and message.
+    /// Resolves all open incidents with the same process, element and message.
     #[arg(long, conflicts_with = "job")]
     group: bool,
+
+    /// Only those of this process id.
+    #[arg(long, value_name = "ID")]
+    process: Option<String>,
+
+    #[command(flatten)]
+    filter: IncidentFilter,
+
+    #[command(flatten)]
+    tenant: TenantOption,
+
+    /// Resolves the matches of a filter without asking.
+    #[arg(long)]
+    yes: bool,
 
     /// The job's new number of retries [default: 1, if it has none].
     #[arg(long, value_name = "NUMBER")]
@@ -44,57 +69,159 @@ pub struct ResolveArguments {
     pub(crate) gateway: GatewayOptions,
 }
 
+/// An incident that was resolved.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Resolved {
+    incident_key: Key,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaced_by_incident_key: Option<Key>,
+}
+
+#[derive(Default)]
+struct Outcome {
+    resolved: Vec<Resolved>,
+    /// The exit code of each failure.
+    failures: Vec<ExitCode>,
+}
+
 pub(crate) async fn run(
     arguments: &ResolveArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
-    let ResolveArguments { incident: key, group, mut retries, job, .. } = *arguments;
-    if let Some(job) = job {
+    let mut retries = arguments.retries;
+    if let Some(job) = arguments.job {
+        if arguments.keys.len() > 1 {
+            return Err(CallError::Failed("--job needs a single incident".to_owned()));
+        }
         client.update_retries(job, *retries.get_or_insert(1)).await?;
     }
+    let mut outcome = Outcome::default();
+    let mut incidents = Vec::new();
+    if arguments.keys.is_empty() {
+        incidents = confirmed_matches(arguments, client).await?;
+    }
+    for &key in BTreeSet::from_iter(&arguments.keys) {
+        match look_up(key, arguments.group, client).await {
+            Ok(Some(found)) => incidents.extend(found),
+            Ok(None) => outcome.resolve_unseen(key, client).await,
+            Err(error) => outcome.failures.push(error.report()),
+        }
+    }
+    // Several keys can name the same group.
+    let mut seen = BTreeSet::new();
+    incidents.retain(|incident| seen.insert(incident.incident_key));
+    outcome.resolve(&incidents, retries, client).await;
+    Ok(outcome.report(arguments, client.json))
+}
+
+/// Reads all matches before any is resolved, so that one that recurs is not taken again.
+async fn confirmed_matches(
+    arguments: &ResolveArguments,
+    client: &Client,
+) -> Result<Vec<Incident>, CallError> {
+    let ResolveArguments { process, filter, tenant, yes, .. } = arguments;
+    let incidents = client.all(filter.open(process.as_deref(), tenant, client).await?).await?;
+    warn(format!("the filter matches {}", counted(incidents.len(), "open incident")));
+    if *yes || incidents.is_empty() || confirm("resolve them?")? {
+        return Ok(incidents);
+    }
+    Err(CallError::Failed("nothing was resolved; --yes resolves them without asking".to_owned()))
+}
+
+/// An incident or its group; `None` if the searches do not have it.
+async fn look_up(
+    key: Key,
+    with_group: bool,
+    client: &Client,
+) -> Result<Option<Vec<Incident>>, CallError> {
     let lookup = client.get(&format!("incidents/{key}")).await;
-    let incidents = if group {
-        group_of(client, &lookup?).await?
-    } else if let Some(incident) = optional(lookup, &format!("cannot look up incident {key}")) {
-        vec![incident]
-    } else {
-        client.resolve_incident(key).await?;
-        let sentence = format!("incident {key} is resolved");
-        print_result(client.json, &object! {"incidentKey": key}, sentence);
-        return Ok(ExitCode::SUCCESS);
-    };
-    if incidents.is_empty() {
+    if !with_group {
+        let incident = optional(lookup, &format!("cannot look up incident {key}"));
+        return Ok(incident.map(|incident| vec![incident]));
+    }
+    let group = group_of(client, &lookup?).await?;
+    if group.is_empty() {
         return Err(CallError::Failed(format!("no open incident is like {key}")));
     }
-    let (mut failure, mut resolved) = (None, Vec::new());
-    for incident in &incidents {
-        match incidents::resolve(client, incident, retries).await {
-            Ok(()) => resolved.push(incident),
-            Err(error) => failure = Some(error.report()),
+    Ok(Some(group))
+}
+
+impl Outcome {
+    async fn resolve_unseen(&mut self, incident_key: Key, client: &Client) {
+        match client.resolve_incident(incident_key).await {
+            Ok(()) => self.resolved.push(Resolved { incident_key, replaced_by_incident_key: None }),
+            Err(error) => self.failures.push(error.report()),
         }
     }
-    let (began, mut results) = (Instant::now(), Vec::new());
-    for incident in resolved {
-        let key = incident.incident_key;
-        let successor = successor(incident, began, client).await;
-        let successor = optional(successor, &format!("cannot tell whether incident {key} recurs"));
-        let mut result = object! {"incidentKey": key};
-        if let Some(Incident { incident_key: next, error_message, .. }) = successor.flatten() {
-            let message = cell(&error_message);
-            warn(format!("incident {key} was replaced at once by incident {next}: {message}"));
-            result = result.with("replacedByIncidentKey", &next);
-            failure.get_or_insert(ExitCode::FAILURE);
-        } else if !client.json {
-            print(format!("incident {key} is resolved"));
+
+    /// Resolves all before it checks any, so that it waits for a cluster's searches only once.
+    async fn resolve(&mut self, incidents: &[Incident], retries: Option<i32>, client: &Client) {
+        let mut resolved = Vec::new();
+        let results = incidents::resolve_all(client, incidents, retries);
+        let mut results = pin!(with_progress("resolving", incidents.len(), results));
+        while let Some((incident, result)) = results.next().await {
+            match result {
+                Ok(()) => resolved.push(incident),
+                Err(error) => self.failures.push(error.report()),
+            }
         }
-        results.push(result);
+        let began = Instant::now();
+        let checks = stream::iter(&resolved).map(|incident| check(incident, began, client));
+        let checks = with_progress("checking", resolved.len(), checks.buffered(CONCURRENCY));
+        self.resolved.extend(checks.collect::<Vec<_>>().await);
     }
-    match (client.json, arguments.group) {
-        (true, true) => print_json(&results),
-        (true, false) => results.iter().for_each(print_json),
-        (false, _) => {}
+
+    fn report(&self, arguments: &ResolveArguments, is_json: bool) -> ExitCode {
+        let (recurred, gone): (Vec<_>, Vec<_>) =
+            self.resolved.iter().partition(|it| it.replaced_by_incident_key.is_some());
+        let counts = format!(
+            "{} resolved, {} recurred, {} failed",
+            gone.len(),
+            recurred.len(),
+            self.failures.len()
+        );
+        let is_single = arguments.keys.len() == 1 && !arguments.group;
+        if is_json && is_single {
+            self.resolved.iter().for_each(print_json);
+        } else if is_json {
+            print_json(&self.resolved);
+            warn(counts);
+        } else if arguments.keys.is_empty() {
+            print(counts);
+        } else {
+            for Resolved { incident_key, .. } in gone {
+                print(format!("incident {incident_key} is resolved"));
+            }
+            if !is_single {
+                warn(counts);
+            }
+        }
+        self.failures.last().copied().unwrap_or(u8::from(!recurred.is_empty()).into())
     }
-    Ok(failure.unwrap_or(ExitCode::SUCCESS))
+}
+
+fn with_progress<S: Stream>(step: &str, total: usize, items: S) -> impl Stream<Item = S::Item> {
+    let (mut done, mut shown) = (0, Instant::now());
+    items.inspect(move |_| {
+        done += 1;
+        if total > 1 && shown.elapsed() >= PROGRESS_INTERVAL {
+            warn(format!("{step}: {done} of {total}"));
+            shown = Instant::now();
+        }
+    })
+}
+
+/// Warns if a resolved incident has recurred.
+async fn check(incident: &Incident, began: Instant, client: &Client) -> Resolved {
+    let key = incident.incident_key;
+    let next = successor(incident, began, client).await;
+    let next = optional(next, &format!("cannot tell whether incident {key} recurs")).flatten();
+    if let Some(Incident { incident_key: next, error_message, .. }) = &next {
+        let message = cell(error_message);
+        warn(format!("incident {key} was replaced at once by incident {next}: {message}"));
+    }
+    Resolved { incident_key: key, replaced_by_incident_key: next.map(|next| next.incident_key) }
 }
 
 /// The incident that the same element has now. A cluster's searches lag, so this first waits until

@@ -4,7 +4,7 @@
 //! and none of it may control the terminal.
 
 use std::fmt::{Display, Write as _};
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
@@ -37,6 +37,17 @@ pub fn warn(message: impl Display) {
     let lines: Vec<String> = message.trim_end().lines().map(printable).collect();
     // There is nowhere to report a closed terminal.
     let _closed = writeln!(io::stderr(), "beegate: {}", lines.join("\n  "));
+}
+
+/// Asks a question. Without a terminal, the answer is no.
+pub(crate) fn confirm(question: &str) -> io::Result<bool> {
+    if !io::stdin().is_terminal() {
+        return Ok(false);
+    }
+    write!(io::stderr(), "beegate: {question} [y/N] ")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
 /// Prints the result of a command: as JSON if that is wanted, or else as a sentence.
