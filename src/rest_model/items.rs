@@ -135,6 +135,7 @@ pub struct Instance {
     pub start_date: Option<String>,
     pub end_date: Option<String>,
     pub business_id: Option<String>,
+    pub tags: Option<Vec<String>>,
     pub tenant_id: String,
 }
 

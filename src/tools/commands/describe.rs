@@ -106,6 +106,7 @@ async fn text(
         "ended": instance.end_date,
         "called by": instance.parent_process_instance_key,
         "business id": instance.business_id,
+        "tags": instance.tags.as_ref().map(|tags| tags.join(", ")),
         "tenant": instance.tenant_id,
     };
     let facts = facts.0.iter().filter(|(_, value)| cell(value) != "-");

@@ -1,29 +1,28 @@
-//! `beegate instances`: its actions, of which this file has `list`, `test-case` and the changes of state.
+//! `beegate instances`: its actions, of which this file has `test-case` and the changes of state.
 
+mod list;
 mod migrate;
 mod modify;
 mod rerun;
 
 use std::process::ExitCode;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use http::Method;
 use serde_json::json;
 
-use super::definitions::PROCESSES;
 use super::describe;
-use super::listing::{ListOptions, Listing, print_list};
+use super::listing::Listing;
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
 use crate::output::{print, print_json};
 
 use beegate_config::Loader;
 use beegate_operations::{Rest as _, if_served};
-use beegate_rest_model::items::Instance;
-use beegate_rest_model::{Json, Key, Whole, object};
+use beegate_rest_model::{Json, Key};
 
 /// Arguments of `beegate instances`.
-pub type InstancesArguments = Listing<ListArguments, Action>;
+pub type InstancesArguments = Listing<list::ListArguments, Action>;
 
 #[derive(Debug, Subcommand)]
 pub enum Action {
@@ -58,29 +57,6 @@ pub struct InstanceArguments {
 }
 
 #[derive(Args, Debug)]
-pub struct ListArguments {
-    /// Only those in this state.
-    #[arg(long, ignore_case = true)]
-    state: Option<State>,
-
-    /// Only those with an incident.
-    #[arg(long)]
-    with_incident: bool,
-
-    #[command(flatten)]
-    list: ListOptions,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum State {
-    Active,
-    Suspended,
-    Completed,
-    #[value(alias = "canceled", alias = "cancelled")]
-    Terminated,
-}
-
-#[derive(Args, Debug)]
 pub struct KeysArguments {
     /// The keys of the process instances.
     #[arg(required = true, value_name = "KEY")]
@@ -94,7 +70,7 @@ pub(crate) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
     match arguments.action() {
         None => {
             let args = arguments.arguments();
-            args.list.gateway.run(loader, args, list)
+            args.list.gateway.run(loader, args, list::run)
         }
         Some(Action::Describe(args)) => args.gateway.run(loader, args.key, describe::run),
         Some(Action::Set(args)) => args.gateway.run(loader, args, modify::set),
@@ -108,29 +84,6 @@ pub(crate) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
         Some(Action::Suspend(args)) => change_state(args, "suspension", "suspended", loader),
         Some(Action::Resume(args)) => change_state(args, "resumption", "resumed", loader),
     }
-}
-
-async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
-    let ListArguments { state, with_incident, list } = arguments;
-    let filter = json!({
-        "state": state.map(|state| format!("{state:?}").to_uppercase()),
-        "hasIncident": with_incident.then_some(true),
-        "processDefinitionId": list.process,
-        "tenantId": list.tenant.named(),
-    });
-    let found = client.search(filter, "-startDate", list.limit).await?;
-    PROCESSES.explain_empty(client, list, &found.items).await;
-    Ok(print_list(client, &found, "process instances", |instance: &Whole<Instance>| {
-        object! {
-            "instance": instance.process_instance_key,
-            "process": instance.process_definition_id,
-            "version": instance.process_definition_version,
-            "state": instance.state,
-            "incident": instance.has_incident,
-            "started": instance.start_date,
-            "ended": instance.end_date,
-        }
-    }))
 }
 
 async fn test_case(key: Key, client: &Client) -> Result<ExitCode, CallError> {

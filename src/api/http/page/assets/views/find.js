@@ -138,8 +138,9 @@ async function withNestedValue(path, value, signal) {
 export async function alternatives(text, processes, signal) {
   const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))].slice(0, MATCHES_MAX);
   const [, name, value] = text.match(/^([^=]+?)\s*=\s*(.*)$/s) ?? [];
-  const [business, incidents, nested] = await Promise.all([
+  const [business, tagged, incidents, nested] = await Promise.all([
     businessIds(text, signal),
+    itemsOrNone('process-instances', { filter: { tags: [text] }, page: { limit: 1 } }, signal),
     activeIncidents(signal),
     name ? withNestedValue(name, value, signal) : [],
   ]);
@@ -148,6 +149,7 @@ export async function alternatives(text, processes, signal) {
     keys.length > 0 && { processInstanceKey: { $in: keys.slice(0, MATCHES_MAX) } },
     ids.length > 0 && { processDefinitionId: { $in: ids } },
     business.length > 0 && { businessId: { $in: business.slice(0, MATCHES_MAX) } },
+    tagged.length > 0 && { tags: [text] },
     name && { variables: [{ name, value: { $in: spellings(value) } }] },
   ].filter(Boolean);
 }

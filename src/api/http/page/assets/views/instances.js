@@ -61,7 +61,7 @@ export function open() {
   text(
     $('found-help'),
     wanted
-      ? 'Searched keys, business ids, names and ids of processes, messages of incidents, and variables given as name=value or name.field=value.'
+      ? 'Searched keys, business ids, tags, names and ids of processes, messages of incidents, and variables given as name=value or name.field=value.'
       : '',
   );
   placeList($('instances'), false);

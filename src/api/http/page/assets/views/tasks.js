@@ -37,7 +37,8 @@ async function refresh(signal) {
       key: one.id,
       cells: [
         link(`#tasks/${one.id}`, one.name, 'wrap'),
-        link(`#instances/${one.processInstanceKey}`, one.processName, 'wrap'),
+        free(one.processName),
+        link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'),
         free(one.assignee),
         free(one.candidates.join(', ') || null),
         when(one.dueDate),

@@ -1,0 +1,122 @@
+//! `beegate instances list`: finds instances, and shows where each is.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
+
+use clap::{Args, ValueEnum};
+use serde_json::{Value, json};
+
+use crate::client::Client;
+use crate::commands::definitions::PROCESSES;
+use crate::commands::listing::{ListOptions, print_list};
+use crate::error::{CallError, optional};
+use crate::output::shortened;
+use beegate_operations::Rest as _;
+use beegate_operations::tree::KEYS_MAX;
+use beegate_rest_model::items::{Element, Instance};
+use beegate_rest_model::tree::label;
+use beegate_rest_model::{Json, Key, Whole, object};
+
+/// The maximum number of characters of an instance's active elements.
+const POSITION_CHARS: usize = 60;
+/// An ad-hoc sub-process is not among them, because it can wait while nothing in it is active.
+const CONTAINERS: [&str; 5] = [
+    "PROCESS",
+    "SUB_PROCESS",
+    "EVENT_SUB_PROCESS",
+    "MULTI_INSTANCE_BODY",
+    "AD_HOC_SUB_PROCESS_INNER_INSTANCE",
+];
+
+#[derive(Args, Debug)]
+pub struct ListArguments {
+    /// Only those in this state.
+    #[arg(long, ignore_case = true)]
+    state: Option<State>,
+
+    /// Only those with an incident.
+    #[arg(long)]
+    with_incident: bool,
+
+    /// Only those with this value in a process variable, as a string or as JSON. Can be repeated.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable_filter)]
+    variable: Vec<Value>,
+
+    /// Only those with this tag. Can be repeated.
+    #[arg(long)]
+    tag: Vec<String>,
+
+    #[command(flatten)]
+    pub(super) list: ListOptions,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum State {
+    Active,
+    Suspended,
+    Completed,
+    #[value(alias = "canceled", alias = "cancelled")]
+    Terminated,
+}
+
+/// Searches compare JSON, and `7` may mean a number or a string.
+fn variable_filter(given: &str) -> Result<Value, &'static str> {
+    let pair = given.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, value) = pair.ok_or("expected NAME=VALUE")?;
+    let spellings =
+        BTreeSet::from([Json::of(&value), Json::from_text(value)].map(|json| json.to_string()));
+    Ok(json!({"name": name, "value": {"$in": spellings}}))
+}
+
+pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
+    let ListArguments { state, with_incident, variable, tag, list } = arguments;
+    let filter = json!({
+        "state": state.map(|state| format!("{state:?}").to_uppercase()),
+        "hasIncident": with_incident.then_some(true),
+        "processDefinitionId": list.process,
+        "variables": (!variable.is_empty()).then_some(variable),
+        "tags": (!tag.is_empty()).then_some(tag),
+        "tenantId": list.tenant.named(),
+    });
+    let found = client.search(filter, "-startDate", list.limit).await?;
+    PROCESSES.explain_empty(client, list, &found.items).await;
+    let mut active = BTreeMap::new();
+    if !client.json {
+        let elements = active_elements(&found.items, client).await;
+        active = optional(elements, "cannot tell where the instances are").unwrap_or_default();
+    }
+    Ok(print_list(client, &found, "process instances", |instance: &Whole<Instance>| {
+        let names = active.get(&instance.process_instance_key).into_iter().flatten();
+        object! {
+            "instance": instance.process_instance_key,
+            "process": instance.process_definition_id,
+            "version": instance.process_definition_version,
+            "state": instance.state,
+            "incident": instance.has_incident,
+            "started": instance.start_date,
+            "ended": instance.end_date,
+            "now at": shortened(Vec::from_iter(names.cloned()).join(", "), POSITION_CHARS),
+            "tags": instance.tags.as_ref().map(|tags| tags.join(", ")),
+        }
+    }))
+}
+
+/// The names of each instance's active elements, without those that contain others.
+async fn active_elements(
+    instances: &[Whole<Instance>],
+    client: &Client,
+) -> Result<BTreeMap<Key, BTreeSet<String>>, CallError> {
+    let running = instances.iter().filter(|instance| instance.end_date.is_none());
+    let keys = Vec::from_iter(running.map(|instance| instance.process_instance_key));
+    let mut names = BTreeMap::<Key, BTreeSet<String>>::new();
+    for keys in keys.chunks(KEYS_MAX) {
+        let filter = json!({"processInstanceKey": {"$in": keys}, "state": "ACTIVE"});
+        for element in client.all::<Element>(filter).await? {
+            if !CONTAINERS.contains(&element.r#type.as_str()) {
+                let name = label(element.element_name.as_deref(), &element.element_id);
+                names.entry(element.process_instance_key).or_default().insert(name);
+            }
+        }
+    }
+    Ok(names)
+}
