@@ -74,6 +74,23 @@ pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: 
     }
 }
 
+/// From 8.8 on, the JavaScript SDK ignores two variables that other clients need, and warns about them
+/// again and again. So a plain Node command in a project with that SDK does not get them.
+pub(super) fn omit_deprecated(command: &mut Command, line: &str) {
+    let program = line.split_whitespace().next().unwrap_or_default();
+    let is_node = ["node", "npm", "npx", "pnpm", "tsx", "yarn"].contains(&program);
+    if is_node && !line.contains(['&', ';', '|']) && node_sdk_version() >= Some((8, 8)) {
+        command.env_remove("ZEEBE_ADDRESS").env_remove("ZEEBE_INSECURE_CONNECTION");
+    }
+}
+
+fn node_sdk_version() -> Option<(u32, u32)> {
+    let manifest = std::fs::read("node_modules/@camunda8/sdk/package.json").ok()?;
+    let manifest: serde_json::Value = serde_json::from_slice(&manifest).ok()?;
+    let mut numbers = manifest["version"].as_str()?.split('.');
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
 /// Whether Spring settings below the working directory may have `zeebe.client.cloud.cluster-id`.
 fn names_a_saas_cluster() -> bool {
     let entries = models::walker(".".as_ref()).build().flatten();
