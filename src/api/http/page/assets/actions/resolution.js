@@ -3,6 +3,7 @@
 import { OPERATIONS, send } from '../client/api.js';
 import { hasExplanations } from '../client/embedded.js';
 import { count } from '../format.js';
+import { applyToAll } from './many.js';
 import { notice } from '../ui/notice.js';
 
 /** The label of the button for an incident. */
@@ -22,22 +23,18 @@ export async function resolveOne(incident) {
   else notice('good', `The incident is resolved.${await caveat()}`);
 }
 
-/** Resolves incidents one after the other. A failure does not stop the rest. */
+/** Resolves incidents, and reports the counts. */
 export async function resolveAll(incidents) {
-  const [failures, recurred] = [[], []];
-  for (const incident of incidents) {
-    try {
-      const again = await resolveIncident(incident);
-      if (again) recurred.push(again);
-    } catch (error) {
-      failures.push(error.message);
-    }
-  }
+  const recurred = [];
+  const failures = await applyToAll(incidents, async (incident) => {
+    const again = await resolveIncident(incident);
+    if (again) recurred.push(again);
+  });
   const resolved = incidents.length - failures.length - recurred.length;
   const lines = [
     `Resolved ${count(resolved)} of ${count(incidents.length)} incidents.${await caveat()}`,
     recurred.length > 0 && `${count(recurred.length)} occurred again: ${recurred[0]}`,
-    failures.length > 0 && `${count(failures.length)} failed: ${failures[0]}`,
+    failures.length > 0 && `${count(failures.length)} failed: ${failures[0].message}`,
   ];
   notice(resolved === incidents.length ? 'good' : 'bad', lines.filter(Boolean).join('\n'));
 }

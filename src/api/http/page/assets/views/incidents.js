@@ -2,12 +2,14 @@
 
 import { $, buttons, link, make, num, rows, text } from '../dom.js';
 import { filterValue, wireFilter } from '../ui/address.js';
+import { searchAll } from '../client/api.js';
 import { note, openDialog } from '../ui/dialog.js';
 import { activeIncidents, withMessage } from './find.js';
 import { count } from '../format.js';
 import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { namesOf } from '../client/models.js';
+import { buttonAction } from '../ui/notice.js';
 import { all } from '../ui/pager.js';
 import { resolveAll, verbOf } from '../actions/resolution.js';
 import { since } from '../ui/times.js';
@@ -19,19 +21,33 @@ const LINKS_MAX = 3;
 const groupOf = (one) =>
   JSON.stringify([one.tenantId, one.processDefinitionId, one.elementId, one.errorType, one.errorMessage]);
 
-function confirm(group, name) {
-  const verb = verbOf(group[0]);
-  const effect = group[0].jobKey
-    ? 'Each job without retries gets one more attempt.'
-    : 'The step is repeated in each instance, and fails again unless its cause is fixed.';
-  const what = `${count(group.length)} ${group.length === 1 ? 'incident' : 'incidents'}`;
+/**
+ * Counts the incidents of a group, or else all with the filter's text, and asks whether to resolve them.
+ * It searches again, because the view has only the newest.
+ * @param {any} [like] An incident of the group.
+ * @param {string} [name] The name of its element.
+ */
+async function confirm(like, name) {
+  const wanted = filterValue('q').trim();
+  const filter = { state: 'ACTIVE', processDefinitionId: like?.processDefinitionId, elementId: like?.elementId };
+  const found = await searchAll('incidents', filter, 'incidentKey');
+  const matches = like ? found.filter((one) => groupOf(one) === groupOf(like)) : withMessage(found, wanted);
+  if (matches.length === 0) throw new Error('No active incident matches.');
+  const action = `${verbOf(like ?? {})} ${count(matches.length)} ${matches.length === 1 ? 'incident' : 'incidents'}`;
+  const scope = wanted ? `All with “${wanted}” in their message.` : 'All active incidents of all processes.';
   openDialog(
-    `${verb} ${what} at “${name}”?`,
-    `${verb} ${what}`,
-    [make('p', { class: 'pre' }, group[0].errorMessage), note(effect)],
-    () => resolveAll(group),
+    like ? `${action} at “${name}”?` : `${action}?`,
+    action,
+    [make('p', { class: 'pre' }, like?.errorMessage ?? scope), ...[...new Set(matches.map(effectOf))].map(note)],
+    () => resolveAll(matches),
   );
 }
+
+/** @param {{ jobKey?: string }} incident */
+const effectOf = ({ jobKey }) =>
+  jobKey
+    ? 'Each job without retries gets one more attempt.'
+    : 'The step is repeated in each instance, and fails again unless its cause is fixed.';
 
 function instances(group) {
   const distinct = [...new Map(group.map((one) => [one.processInstanceKey, one])).values()];
@@ -60,7 +76,7 @@ async function row([key, group], signal) {
       num(count(group.length)),
       num(since(group.at(-1).creationTime)),
       instances(group),
-      buttons([`${verbOf(newest)} all…`, () => confirm(group, nameOf(newest.elementId))]),
+      buttons([`${verbOf(newest)} all…`, buttonAction(() => confirm(newest, nameOf(newest.elementId)))]),
     ],
   };
 }
@@ -68,6 +84,7 @@ async function row([key, group], signal) {
 async function refresh(signal) {
   const wanted = filterValue('q').trim();
   const { items, page } = await activeIncidents(signal);
+  $('incidents-resolve').hidden = items.length === 0;
   const groups = [...Map.groupBy(withMessage(items, wanted), groupOf)].sort((a, b) => b[1].length - a[1].length);
   const shown = [];
   // One after the other, so that groups of the same process share the request for its model.
@@ -81,6 +98,10 @@ async function refresh(signal) {
 }
 
 wireFilter($('incidents-form'), reload);
+$('incidents-resolve').addEventListener(
+  'click',
+  buttonAction(() => confirm()),
+);
 
 export function open() {
   heading('incidents-h', 'Incidents');

@@ -1,8 +1,10 @@
 // The selection in a list of instances, and the actions on all selected ones.
 
 import { $, make, text } from '../dom.js';
-import { search, send } from '../client/api.js';
+import { search, searchAll, send } from '../client/api.js';
 import { openDialog } from '../ui/dialog.js';
+import { count } from '../format.js';
+import { applyToAll } from '../actions/many.js';
 import { buttonAction, notice } from '../ui/notice.js';
 import { resolveIncident } from '../actions/resolution.js';
 
@@ -15,8 +17,12 @@ const LISTED_MAX = 3;
 const selected = new Map();
 /** The instances of the current page by key, each with its checkbox. */
 let listed = new Map();
+/** @type {object | null} The filter of the list; null if it has no matches, or is still loading. */
+let listFilter = null;
+/** Whether the selection comes from that filter, so that the user may not have seen all of it. */
+let isByFilter = false;
 
-const instances = (count) => `${count} ${count === 1 ? 'instance' : 'instances'}`;
+const instances = (number) => `${count(number)} ${number === 1 ? 'instance' : 'instances'}`;
 
 function update() {
   const all = $('select-all');
@@ -29,6 +35,7 @@ function update() {
   all.indeterminate = checked > 0 && !all.checked;
   text($('selection-count'), selected.size > 0 ? `${instances(selected.size)} selected` : '');
   $('selection-retry').disabled = ![...selected.values()].some((one) => one.hasIncident);
+  $('select-matches').disabled = !listFilter;
   $('selection-cancel').disabled = selected.size === 0;
 }
 
@@ -48,8 +55,9 @@ function entry(key) {
   return { box, cell: make('span', { class: 'code' }, box, make('a', { href: `#instances/${key}` }, key)) };
 }
 
-/** Takes the instances of the current page, and returns the first cell of each. */
-export function selectable(items) {
+/** Takes the instances of the current page and their filter, and returns the first cell of each. */
+export function selectable(items, filter) {
+  listFilter = items.length > 0 ? filter : null;
   const before = listed;
   listed = new Map(
     items.map((instance) => {
@@ -64,34 +72,59 @@ export function selectable(items) {
 
 export function clearSelection() {
   selected.clear();
+  [listFilter, isByFilter] = [null, false];
+  update();
+}
+
+async function selectMatches() {
+  const filter = listFilter;
+  const matches = await searchAll('process-instances', filter, 'processInstanceKey');
+  // The user may have changed the filter meanwhile.
+  if (JSON.stringify(filter) !== JSON.stringify(listFilter)) return;
+  selected.clear();
+  for (const one of matches) if (!one.endDate) selected.set(one.processInstanceKey, one);
+  isByFilter = true;
   update();
 }
 
 /** Applies an action to each instance, and reports the result. Those that failed stay selected. */
 async function apply(chosen, action, done) {
-  const failures = [];
-  for (const { processInstanceKey: key } of chosen) {
-    try {
-      await action(key);
-      selected.delete(key);
-    } catch (error) {
-      failures.push(`${key}: ${error.message}`);
-    }
-  }
+  const failed = await applyToAll(chosen, async ({ processInstanceKey: key }) => {
+    await action(key);
+    selected.delete(key);
+  });
+  const failures = failed.map(({ item, message }) => `${item.processInstanceKey}: ${message}`);
   update();
   const summary = `${done} ${instances(chosen.length - failures.length)}.`;
   if (failures.length === 0) notice('good', summary);
   else notice('bad', [`${summary} ${failures.length} failed:`, ...failures.slice(0, LISTED_MAX)].join('\n'));
 }
 
-async function retry(key) {
+/**
+ * @param {string} key
+ * @param {Map<string, string>} owners For each element instance, the instance that retries it. A caller
+ * also finds the incidents of the instances that it called.
+ */
+async function retry(key, owners) {
   const { items } = await search(`process-instances/${key}/incidents`, {
     filter: { state: 'ACTIVE' },
     page: { limit: INCIDENTS_MAX },
   });
   let again;
-  for (const incident of items) again = (await resolveIncident(incident)) ?? again;
+  for (const incident of items) {
+    if ((owners.get(incident.elementInstanceKey) ?? key) !== key) continue;
+    owners.set(incident.elementInstanceKey, key);
+    again = (await resolveIncident(incident)) ?? again;
+  }
   if (again) throw new Error(`the incident occurred again: ${again}`);
+}
+
+function retrySelected() {
+  const [chosen, owners] = [[...selected.values()].filter((one) => one.hasIncident), new Map()];
+  const run = () => apply(chosen, (key) => retry(key, owners), 'Retried');
+  if (!isByFilter) return run();
+  const note = make('p', {}, 'Their incidents are resolved. Each job without retries gets one more attempt.');
+  return openDialog(`Retry ${instances(chosen.length)}?`, `Retry ${instances(chosen.length)}`, [note], run);
 }
 
 function cancel() {
@@ -111,17 +144,10 @@ function cancel() {
 }
 
 $('select-all').addEventListener('change', ({ target }) => {
+  if (isByFilter && !target.checked) selected.clear();
   for (const key of listed.keys()) choose(key, target.checked);
   update();
 });
-$('selection-retry').addEventListener(
-  'click',
-  buttonAction(() =>
-    apply(
-      [...selected.values()].filter((one) => one.hasIncident),
-      retry,
-      'Retried',
-    ),
-  ),
-);
+$('select-matches').addEventListener('click', buttonAction(selectMatches));
+$('selection-retry').addEventListener('click', buttonAction(retrySelected));
 $('selection-cancel').addEventListener('click', cancel);

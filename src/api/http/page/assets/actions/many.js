@@ -1,0 +1,35 @@
+// Applies an action to many items, and shows its progress.
+
+import { $ } from '../dom.js';
+import { count } from '../format.js';
+import { notice } from '../ui/notice.js';
+
+/** A browser has six connections to a host, and the view needs some for its updates. */
+const CONCURRENCY = 4;
+/** Milliseconds between two reports of progress. */
+const INTERVAL = 1000;
+
+/**
+ * Acts once on each item, and returns the failures. They do not stop the rest.
+ * @template T
+ * @param {T[]} items
+ * @param {(item: T) => Promise<unknown>} action
+ * @returns {Promise<{ item: T, message: string }[]>}
+ */
+export async function applyToAll(items, action) {
+  const [queue, failures] = [items.values(), []];
+  let done = 0;
+  const work = async () => {
+    for (const item of queue) {
+      await action(item).catch(({ message }) => failures.push({ item, message }));
+      done += 1;
+    }
+  };
+  const report = () => notice('warn', `${count(done)} of ${count(items.length)} are done. Keep this page open.`);
+  // The confirmation would cover the progress.
+  $('dialog').close();
+  const timer = setInterval(report, INTERVAL);
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
+  clearInterval(timer);
+  return failures;
+}
