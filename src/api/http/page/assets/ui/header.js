@@ -17,7 +17,9 @@ export async function linkToAdminPage() {
   if (!LOOPBACK.test(location.hostname)) return;
   const response = await fetch(new URL('../links.json', import.meta.url));
   const { admin } = response.ok ? await response.json() : { admin: null };
-  if (admin) Object.assign($('admin-page'), { href: admin, hidden: false });
+  if (!admin) return;
+  Object.assign($('admin-page'), { href: admin, hidden: false });
+  $('map-link').href = `${admin}#live-map`;
 }
 
 /**

@@ -77,11 +77,14 @@ function describe({ status, message }) {
 }
 
 function showStatus(problem) {
-  const lost = problem !== null && !isLoginVisible();
+  const hasNoSearch = problem?.status === 403 && problem.message.startsWith('Several embedded brokers');
+  $('no-search').hidden = !hasNoSearch;
+  const lost = problem !== null && !isLoginVisible() && !hasNoSearch;
   document.documentElement.classList.toggle('stale', lost);
   $('lost').hidden = !lost;
   if (lost) text($('lost'), describe(problem));
   if (isLoginVisible()) tone($('link'), 'warn', 'token needed');
+  else if (hasNoSearch) tone($('link'), 'idle', 'no search');
   else if (lost) tone($('link'), 'bad', problem.status ? 'error' : 'no response');
   else tone($('link'), paused ? 'warn' : 'good', paused ? 'paused' : 'live');
 }
