@@ -52,6 +52,8 @@ pub struct Diagnosis {
     pub(crate) components: Components,
     rest_api: Probe,
     identity_provider: Probe,
+    /// The notice that the clock of a broker in another process is stopped.
+    stopped_clock: Mutex<Option<String>>,
     tracker: Mutex<Tracker>,
 }
 
@@ -75,6 +77,7 @@ impl Diagnosis {
             components,
             rest_api: Probe::rest_api(config),
             identity_provider: Probe::identity_provider(config),
+            stopped_clock: Mutex::default(),
             tracker: Mutex::new(Tracker::new(gateway.now())),
             gateway,
         })
@@ -89,7 +92,9 @@ impl Diagnosis {
             }
         });
         self.gateway.thread_for_operator().executor.spawn(move || async move {
-            tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run());
+            let config = self.gateway.config();
+            let clock = super::clock::watch(&config, &self.stopped_clock);
+            tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run(), clock);
         });
     }
 
@@ -183,7 +188,10 @@ impl Diagnosis {
             backlog_error: backlog.failure(),
             reload_error: components.config.as_ref().and_then(reload_error),
             broker_error: components.broker.as_ref().and_then(|fault| fault()),
-            stopped_clock: components.stopped_clock.as_ref().and_then(|notice| notice()),
+            stopped_clock: match &components.stopped_clock {
+                Some(notice) => notice(),
+                None => self.stopped_clock.lock().clone(),
+            },
             waiting_keys: components.config.iter().flat_map(LiveConfig::waiting_keys).collect(),
             unprobed_address: gateway.unprobed_address(),
             awaits_job_rules: !gateway.workers().has_rules() && !gateway.view().brokers.is_empty(),

@@ -8,6 +8,7 @@
 //! Only `diagnosis` and `probe` do I/O.
 
 mod calls;
+mod clock;
 mod cluster;
 mod diagnosis;
 mod facts;
