@@ -1,7 +1,10 @@
 //! What a running node of a tree waits for, on the embedded broker and on a cluster.
 
+use std::collections::HashMap;
+
+use crate::job_wait::{self, Attempts};
 use crate::outline::{Element, Process};
-use beegate_model::{Millis, UtcTime};
+use beegate_model::Millis;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Job, State, Subscription, Timer, USER_TASK_JOB};
 use beegate_rest_model::tree::{Node, TimerWait, Wait, WaitKind, label};
@@ -20,6 +23,8 @@ pub struct Facts<'a> {
 
 /// What only the embedded broker knows for certain.
 pub struct Recorded<'a> {
+    /// The attempts at each of the node's jobs.
+    pub attempts: HashMap<Key, Attempts>,
     /// The node's pending timers.
     pub timers: &'a [Timer],
     /// The signal of an intermediate event, whose name may be computed.
@@ -46,7 +51,7 @@ pub fn of(node: &Node, facts: &Facts<'_>) -> Vec<Wait> {
     }
     let mut jobs = node.jobs.iter().filter(|job| job.end_time.is_none());
     let open = jobs.clone().filter(|job| !blocked.contains(&Some(job.job_key)));
-    waits.extend(open.map(|open| job(open, *now)));
+    waits.extend(open.map(|open| job(open, recorded.as_ref(), *now)));
     if let Some(task) = node.user_task.as_ref().filter(|task| task.state == State::Created) {
         waits.push(user_task(task.assignee.as_ref(), Some(task.user_task_key), None));
     }
@@ -83,28 +88,11 @@ fn without_work(node: &Node, recorded: &Recorded<'_>) -> Option<Wait> {
     }
 }
 
-/// Whether a worker has a job.
-pub fn is_locked(job: &Job, now: Millis) -> bool {
-    let deadline = job.deadline.as_deref().and_then(UtcTime::parse);
-    deadline.is_some_and(|deadline| deadline.millis() > now)
-}
-
-fn job(job: &Job, now: Millis) -> Wait {
-    let Job { job_key, r#type: job_type, worker, error_message, .. } = job;
-    if job_type == USER_TASK_JOB {
-        return user_task(job.task_header("assignee"), None, Some(*job_key));
+fn job(job: &Job, recorded: Option<&Recorded<'_>>, now: Millis) -> Wait {
+    if job.r#type == USER_TASK_JOB {
+        return user_task(job.task_header("assignee"), None, Some(job.job_key));
     }
-    let needs_worker = !is_locked(job, now);
-    let (is_listener, is_connector) = (job.is_listener(), Some(job.is_connector()));
-    let job = format!("its {}job of type '{job_type}'", if is_listener { "listener " } else { "" });
-    let text = match [worker, error_message].map(|text| text.as_deref().unwrap_or_default()) {
-        [_, ""] if needs_worker => format!("a worker for {job}"),
-        [_, why] if needs_worker => format!("a worker for {job}; the last attempt failed: {why}"),
-        ["", _] => format!("the worker that has {job}"),
-        [worker, _] => format!("the worker '{worker}', which has {job}"),
-    };
-    let (job_key, job_type) = (*job_key, job_type.clone());
-    wait(WaitKind::Job { job_key, job_type, needs_worker, is_connector }, text)
+    job_wait::of(job, recorded.and_then(|recorded| recorded.attempts.get(&job.job_key)), now)
 }
 
 fn user_task(assignee: Option<&String>, user_task_key: Option<Key>, job_key: Option<Key>) -> Wait {

@@ -11,6 +11,10 @@ use crate::{Json, Key, Whole};
 
 /// The type of the jobs that stand for user tasks.
 pub const USER_TASK_JOB: &str = "io.camunda.zeebe:userTask";
+/// Starts the error message of a held job. A restarted gateway detects the outage by it.
+pub const HELD: &str = "Held by beegate's circuit breaker. Last error: ";
+/// Starts the error message of a job that waits in its grace period.
+pub const IN_GRACE: &str = "Waiting in beegate's grace period. Last error: ";
 
 /// A kind of item.
 pub trait Item: DeserializeOwned + Send + 'static {

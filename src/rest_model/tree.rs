@@ -178,16 +178,43 @@ pub struct Wait {
 #[serde(tag = "kind", rename_all = "SCREAMING_SNAKE_CASE", rename_all_fields = "camelCase")]
 pub enum WaitKind {
     Suspended,
-    Incident { incident_key: Key, job_key: Option<Key> },
-    Job { job_key: Key, job_type: String, needs_worker: bool, is_connector: Option<bool> },
-    UserTask { user_task_key: Option<Key>, job_key: Option<Key> },
+    Incident {
+        incident_key: Key,
+        job_key: Option<Key>,
+    },
+    Job {
+        job_key: Key,
+        job_type: String,
+        needs_worker: bool,
+        is_connector: Option<bool>,
+        /// When the attempt of its worker times out.
+        locked_until: Option<String>,
+        /// When its backoff ends. Only the embedded broker knows that.
+        retry_at: Option<String>,
+    },
+    UserTask {
+        user_task_key: Option<Key>,
+        job_key: Option<Key>,
+    },
     Called,
     Activation,
-    Message { message_name: String, correlation_key: String, element_id: Option<String> },
+    Message {
+        message_name: String,
+        correlation_key: String,
+        element_id: Option<String>,
+    },
     Timer(TimerWait),
-    Signal { signal_name: String, element_id: String },
-    Condition { expression: String, element_id: String },
-    Join { element_id: String },
+    Signal {
+        signal_name: String,
+        element_id: String,
+    },
+    Condition {
+        expression: String,
+        element_id: String,
+    },
+    Join {
+        element_id: String,
+    },
 }
 
 /// Of a timer in a cluster, only the element is known.

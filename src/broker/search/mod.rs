@@ -25,6 +25,7 @@ pub mod filter;
 mod handle;
 pub mod incidents;
 pub mod job_statistics;
+mod jobs;
 mod like;
 pub mod limits;
 pub mod lookups;

@@ -14,14 +14,14 @@ use super::tables::{
     MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
 use super::values::KnownValues;
-use super::{agents, deployments, waits};
+use super::{agents, deployments, jobs, waits};
 use beegate_engine::{
-    Change, ElementRef, Incident, Job, JobStep, MessageWait, Record, Subscription, TaskStep,
+    Change, ElementRef, Incident, JobStep, MessageWait, Record, Subscription, TaskStep,
     TriggerStep, derived_key,
 };
 use beegate_feel::{Value, parse_due_date};
-use beegate_model::{Behaviour, Key, Millis, PartitionId, Release, UtcTime};
-use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
+use beegate_model::{Key, Millis, PartitionId, Release, UtcTime};
+use beegate_wire::record::DecisionEvaluationRecord;
 
 type Written = rusqlite::Result<()>;
 
@@ -143,7 +143,7 @@ fn write_one(
             nulls::write(database, element_ref, target, expression.text(), trace)
         }
         Change::MessageRejected(message) => messages::rejected(database, at, message),
-        Change::Job { job, step, .. } => job_changed(database, rows, at, job, *step, release),
+        Change::Job { job, step, .. } => jobs::write(database, rows, record, job, *step, release),
         Change::Trigger(step) => {
             timers::write(database, step)?;
             messages::write(database, at, step)?;
@@ -251,72 +251,6 @@ fn suspended(at: Millis, instance: Key, resumed: bool) -> Row {
     Row::new(&PROCESS_INSTANCES, instance)
         .set("state", if resumed { "ACTIVE" } else { "SUSPENDED" })
         .set("suspendedDate", (!resumed).then_some(at))
-}
-
-fn job_changed(
-    database: &Connection,
-    rows: &mut PendingRows,
-    at: Millis,
-    job: &Job,
-    step: JobStep,
-    release: Option<Release>,
-) -> Written {
-    let shows_updates = Behaviour::UpdatedJobStates.applies(release);
-    let it = job.to_record(Document::empty());
-    let state = match step {
-        JobStep::Created => Some("CREATED"),
-        JobStep::TimedOut => Some("TIMED_OUT"),
-        JobStep::Activated | JobStep::Recurred | JobStep::Caught => None,
-        JobStep::RetriesUpdated => Some("RETRIES_UPDATED"),
-        JobStep::TimeoutUpdated | JobStep::PriorityUpdated if !shows_updates => None,
-        JobStep::TimeoutUpdated => Some("TIMEOUT_UPDATED"),
-        JobStep::PriorityUpdated => Some("PRIORITY_UPDATED"),
-        JobStep::Migrated => Some("MIGRATED"),
-        JobStep::Failed => Some("FAILED"),
-        JobStep::ErrorThrown => Some("ERROR_THROWN"),
-        JobStep::Completed => Some("COMPLETED"),
-        JobStep::Canceled => Some("CANCELED"),
-    };
-    let ended = matches!(step, JobStep::Completed | JobStep::Canceled | JobStep::Caught);
-    let mut row = Row::new(&JOBS, job.key)
-        .of(&job.definition)
-        .set("processInstanceKey", job.process_instance)
-        .set("elementId", &*job.element_id)
-        .set("elementInstanceKey", job.element_instance)
-        .set("type", &*it.job_type)
-        .set("worker", &*it.worker)
-        .set("kind", &*it.job_kind)
-        .set("listenerEventType", &*it.job_listener_event_type)
-        .set("retries", it.retries)
-        .set("priorityGiven", it.priority)
-        .set("errorCode", &*it.error_code)
-        .set("errorMessage", &*it.error_message)
-        .set("deadline", job.deadline)
-        .set("lastUpdateTime", at)
-        .set("endTime", ended.then_some(at));
-    if let Some(state) = state {
-        row = row.set("state", state);
-    }
-    if matches!(step, JobStep::Failed | JobStep::ErrorThrown) {
-        row = row.set("hasFailedWithRetriesLeft", job.retries > 0);
-        job_failed(database, at, job, &it)?;
-    }
-    if step == JobStep::Created {
-        row = row
-            .set("creationTime", at)
-            .set("customHeaders", json(&it.custom_headers.0))
-            .set("hasFailedWithRetriesLeft", false);
-    }
-    rows.put(row);
-    Ok(())
-}
-
-fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> Written {
-    let sql = "INSERT INTO \"job-failures\" VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
-    let (worker, code, message) = (&*it.worker, &*it.error_code, &*it.error_message);
-    let values =
-        params![job.key.0, at.0, &*it.job_type, worker, code, message, job.process_instance.0];
-    database.prepare_cached(sql)?.execute(values).map(drop)
 }
 
 fn user_task(

@@ -85,11 +85,11 @@ impl Client {
         }
     }
 
-    /// The status of each job type for which a tree needs a worker.
+    /// The status of each job type of which a tree has a job that no worker has.
     pub(crate) async fn statuses_of(&self, tree: &Tree) -> Vec<JobTypeStatus> {
         let mut types = BTreeSet::new();
         for wait in tree.items.iter().flat_map(|node| &node.waits) {
-            if let WaitKind::Job { job_type, needs_worker: true, .. } = &wait.kind {
+            if let WaitKind::Job { job_type, locked_until: None, .. } = &wait.kind {
                 types.insert(job_type.as_str());
             }
         }

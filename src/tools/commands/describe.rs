@@ -132,7 +132,8 @@ async fn text(
             object! {"variable": name, "scope": scope, "value": shortened(json_line(value), limit)}
         })
     }));
-    let unexplained = "\nOnly the embedded broker explains gateways, messages and variables.\n";
+    let unexplained = "\nOnly the embedded broker explains gateways, messages and variables.\n\
+        A cluster does not report whether a worker has taken a job, or when a backoff ends.\n";
     Ok(out + &explained.map_or(unexplained.to_owned(), explanation::text))
 }
 

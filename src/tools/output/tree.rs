@@ -53,6 +53,12 @@ fn waits(tree: &Tree, node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String
     for wait in &node.waits {
         let keys = match &wait.kind {
             WaitKind::Incident { .. } => continue,
+            WaitKind::Job { job_key, locked_until: Some(end), .. } => {
+                format!(" (job {job_key}, locked until {})", cell(end))
+            }
+            WaitKind::Job { job_key, retry_at: Some(end), .. } => {
+                format!(" (job {job_key}, next attempt not before {})", cell(end))
+            }
             WaitKind::Job { job_key, .. } => format!(" (job {job_key})"),
             WaitKind::UserTask { user_task_key: Some(key), .. }
             | WaitKind::UserTask { job_key: Some(key), .. } => format!(" (task {key})"),
@@ -62,10 +68,16 @@ fn waits(tree: &Tree, node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String
             _ => String::new(),
         };
         let mut lines = vec![format!("{name} waits for {}{keys}", cell(&wait.text))];
-        if let WaitKind::Job { job_key, job_type, needs_worker: true, .. } = &wait.kind {
+        if let WaitKind::Job { job_type, needs_worker, locked_until: None, .. } = &wait.kind {
             let status = statuses.iter().find(|status| status.job_type == *job_type);
-            let obstacle = status.filter(|status| status.state != Supply::Ready);
+            let obstacle = status.filter(|status| match status.state {
+                Supply::Ready => false,
+                Supply::Paused | Supply::Held => true,
+                _ => *needs_worker,
+            });
             lines.extend(obstacle.map(|status| format!("  {}", cell(&status.reason))));
+        }
+        if let WaitKind::Job { job_key, needs_worker: true, .. } = &wait.kind {
             let job = node.jobs.iter().find(|job| job.job_key == *job_key);
             lines.extend(job.and_then(|job| stand_in(job)));
         }

@@ -11,12 +11,12 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 use super::items::{self, LIST};
 use super::tables::TIMERS;
 use super::{joins, nulls};
-use crate::search::paging;
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{
     ELEMENT_INSTANCES, INCIDENTS, JOBS, MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, USER_TASKS,
 };
 use crate::search::visibility::{RowFilter, Visible};
+use crate::search::{jobs, paging};
 use beegate_engine::Access;
 use beegate_model::Millis;
 use beegate_operations::outline::{Outline, Process};
@@ -97,7 +97,12 @@ pub fn tree(
         if node.end_date.is_none() {
             let own = timers.extract_if(.., |timer| timer.element_instance_key == Some(node.key));
             let timers = &Vec::from_iter(own);
+            let mut attempts = HashMap::new();
+            for job in &node.jobs {
+                attempts.insert(job.job_key, jobs::attempts(database, job.job_key)?);
+            }
             let recorded = Some(Recorded {
+                attempts,
                 timers,
                 signal: signal(database, node.key)?,
                 has_children: *children > 0,

@@ -12,10 +12,11 @@ export const USER_TASK_TYPE = 'io.camunda.zeebe:userTask';
 const TYPES_MAX = 200;
 const TONES = { PAUSED: 'warn', HELD: 'warn', LIMITED: 'warn', NO_WORKER: 'bad', BUSY: 'warn', READY: 'good' };
 
-/** Whether a job is currently activated by a worker. */
-export const isActivated = ({ deadline }) => Boolean(deadline) && new Date(deadline) > new Date();
+/** Whether its search proves that a worker has a job. In other states, the deadline may be that of a failed attempt. */
+export const isActivated = ({ state, deadline }) =>
+  ['CREATED', 'TIMED_OUT', 'TIMEOUT_UPDATED'].includes(state) && new Date(deadline) > new Date();
 
-/** Asks the gateway why jobs wait. Returns a function from each job to `{ tone, reason }`, or to undefined. */
+/** Asks the gateway why jobs wait. Returns a function from each job to `{ state, tone, reason }`, or to undefined. */
 export async function statusOf(jobs, signal) {
   /** @returns {Promise<[string, any[]]>} */
   const ofTenant = async ([tenantId, own]) => {
@@ -26,6 +27,6 @@ export async function statusOf(jobs, signal) {
   const tenants = new Map(await Promise.all([...Map.groupBy(jobs, (job) => job.tenantId)].map(ofTenant)));
   return ({ type, tenantId }) => {
     const status = tenants.get(tenantId)?.find((one) => one.jobType === type);
-    return status && { tone: TONES[status.state] ?? 'idle', reason: status.reason };
+    return status && { ...status, tone: TONES[status.state] ?? 'idle' };
   };
 }

@@ -3,7 +3,6 @@
 import { $, fill, make } from '../dom.js';
 import { child, extension } from '../model/bpmn.js';
 import { triggerName, triggerText } from '../model/events.js';
-import { isActivated } from '../client/job-types.js';
 import { isProcess, itemOf } from './nodes.js';
 import { exactly, took, when } from '../ui/times.js';
 
@@ -32,7 +31,6 @@ function ofJob(job) {
     [job.kind?.endsWith('LISTENER') ? 'Listener' : 'Job type', job.type],
     ['Job', `${job.jobKey}, ${job.state.toLowerCase().replaceAll('_', ' ')}`],
     ['Worker', job.worker],
-    ['Locked until', !job.endTime && isActivated(job) && when(job.deadline).text],
     ['Retries', String(job.retries)],
     ['Last error', [job.errorCode, job.errorMessage].filter(Boolean).join(': ')],
     ['Headers', Object.entries(job.customHeaders ?? {}).map(([name, value]) => `${name}: ${value}`)],

@@ -45,7 +45,9 @@ const ACTIONS = {
   SUSPENDED: (_, node) => [['Resume', buttonAction(() => send('POST', `process-instances/${node.key}/resumption`))]],
 };
 
-function schedule({ dueDate, repetitions }) {
+function schedule({ dueDate, repetitions, lockedUntil, retryAt }) {
+  if (lockedUntil) return make('div', {}, `Locked until ${due(lockedUntil)}`);
+  if (retryAt) return make('div', {}, `Next attempt not before ${due(retryAt)}`);
   if (!dueDate) return '';
   const again = repetitions < 0 ? 'without end' : `${count(repetitions)} more ${repetitions === 1 ? 'time' : 'times'}`;
   return `, due ${due(dueDate)}${repetitions ? `; it then repeats ${again}` : ''}`;
@@ -56,10 +58,12 @@ const jobOf = ({ wait, node }) => ({ type: wait.jobType, tenantId: node.tenantId
 function description({ wait, node }, status) {
   const incident = node.incidents.find((one) => one.incidentKey === wait.incidentKey);
   const item = lineage(node).map(itemOf).find(Boolean);
+  const isRelevant = status && (wait.needsWorker || (wait.retryAt && ['PAUSED', 'HELD'].includes(status.state)));
   return [
-    wait.text + schedule(wait),
+    wait.text,
+    schedule(wait),
     incident ? make('div', { class: 'bad pre' }, incident.errorMessage) : '',
-    status ? make('div', { class: status.tone }, status.reason) : '',
+    isRelevant ? make('div', { class: status.tone }, status.reason) : '',
     item ? make('div', { class: 'muted code' }, item) : '',
   ];
 }
@@ -78,7 +82,7 @@ export async function drawWaits({ node: top, inside, explains, select }, signal)
     .flatMap((node) => node.waits.map((wait, index) => ({ wait, node, index })))
     .sort((a, b) => rank(a) - rank(b));
   const shown = all.slice(0, ROWS_MAX);
-  const status = await statusOf(shown.filter(({ wait }) => wait.needsWorker).map(jobOf), signal);
+  const status = await statusOf(shown.filter(({ wait }) => wait.needsWorker || wait.retryAt).map(jobOf), signal);
   $('waits').hidden = !top.key || Boolean(top.endDate && top.parent);
   rows(
     $('waits-rows'),
@@ -89,7 +93,7 @@ export async function drawWaits({ node: top, inside, explains, select }, signal)
         key: `${node.key} ${wait.kind} ${wait.incidentKey ?? wait.jobKey ?? wait.elementId ?? index}`,
         cells: [
           { ...buttons([pathOf(node, top), () => select(node)]), class: 'names' },
-          { parts: description(one, wait.needsWorker && status(jobOf(one))), class: 'below' },
+          { parts: description(one, status(jobOf(one))), class: 'below' },
           buttons(...(ACTIONS[wait.kind]?.(wait, node) ?? [])),
         ],
       };
@@ -100,6 +104,9 @@ export async function drawWaits({ node: top, inside, explains, select }, signal)
     all.length > shown.length &&
       `${count(all.length - shown.length)} more waits are not shown; select them in the tree.`,
     !explains && all.some(({ wait }) => wait.kind === 'TIMER') && 'A cluster does not report when timers are due.',
+    !explains &&
+      all.some(({ wait }) => wait.needsWorker) &&
+      'A cluster does not report whether a worker has taken a job, or when a backoff ends.',
   ];
   text($('waits-more'), notes.filter(Boolean).join(' '));
 }
