@@ -18,7 +18,7 @@ pub struct Attempts {
     pub timeouts: u32,
 }
 
-/// The end of a job's lock, if its search proves that it has one. A failure keeps the old deadline,
+/// The end of a job's lock, if its search shows one. A failure keeps the old deadline,
 /// and so do the updates after it.
 pub fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
     let deadline = UtcTime::parse(job.deadline.as_deref()?)?.millis();
@@ -28,7 +28,11 @@ pub fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
 
 /// `recorded` is `None` on a cluster.
 pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, now: Millis) -> Wait {
-    let searched = Attempts { locked_until: locked_until(job, now), ..Attempts::default() };
+    let mut searched = Attempts::default();
+    // A cluster's clock may be ahead, so that an expired deadline still seems to be in the future.
+    if job.state != "TIMED_OUT" {
+        searched.locked_until = locked_until(job, now);
+    }
     let Attempts { locked_until, retry_at, timeouts } = *recorded.unwrap_or(&searched);
     let message = job.error_message.as_deref().unwrap_or_default();
     let was_held = message.starts_with(HELD);

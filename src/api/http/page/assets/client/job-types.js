@@ -14,7 +14,7 @@ const TONES = { PAUSED: 'warn', HELD: 'warn', LIMITED: 'warn', NO_WORKER: 'bad',
 
 /** Whether its search proves that a worker has a job. In other states, the deadline may be that of a failed attempt. */
 export const isActivated = ({ state, deadline }) =>
-  ['CREATED', 'TIMED_OUT', 'TIMEOUT_UPDATED'].includes(state) && new Date(deadline) > new Date();
+  ['CREATED', 'TIMEOUT_UPDATED'].includes(state) && new Date(deadline) > new Date();
 
 /** Asks the gateway why jobs wait. Returns a function from each job to `{ state, tone, reason }`, or to undefined. */
 export async function statusOf(jobs, signal) {
