@@ -44,12 +44,7 @@ pub async fn successor<R: Rest>(
     rest: &R,
     resolved: &Incident,
 ) -> Result<Option<Incident>, R::Error> {
-    let filter = json!({
-        // Without this, the embedded broker would read all incidents.
-        "processInstanceKey": resolved.process_instance_key,
-        "elementInstanceKey": resolved.element_instance_key,
-        "state": "ACTIVE",
-    });
+    let filter = json!({"elementInstanceKey": resolved.element_instance_key, "state": "ACTIVE"});
     let newest = rest.search::<Incident>(filter, "-incidentKey", 1).await?.items.pop();
     Ok(newest.filter(|newest| newest.incident_key >= resolved.incident_key))
 }
