@@ -31,7 +31,8 @@ const ACTIONS = {
     [verbOf(wait), buttonAction(() => resolveOne(wait))],
     ['Set its variables…', () => setVariables(node.key)],
   ],
-  JOB: jobActions,
+  // During a backoff, the broker refuses a job's result.
+  JOB: (wait, node) => (wait.retryAt ? [] : jobActions(wait, node)),
   USER_TASK: (wait, node) => [
     (wait.userTaskKey || wait.jobKey) && ['Open', () => openTask(wait)],
     ...(wait.jobKey ? jobActions(wait, node) : []),
