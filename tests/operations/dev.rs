@@ -62,6 +62,16 @@ fn the_banner_is_followed_only_by_what_needs_attention() {
     assert!(!log.contains(" INFO ") && !log.contains('?'), "{log}");
 }
 
+#[tokio::test]
+async fn the_banner_names_a_clock_that_is_still_stopped() {
+    let data = Folder::new();
+    let mut dev = Dev::start(&["--data", data.path()]);
+    dev.ok("clock advance 1h");
+    dev.stop().await;
+    let dev = Running::start(on_free_ports().args(["dev", "--data", data.path()]));
+    assert_has(&dev.out.until("Ctrl-C"), "`beegate clock reset` starts it again");
+}
+
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn sighup_ends_dev_only_once_its_terminal_is_closed() {

@@ -166,6 +166,12 @@ async fn gateways_in_front_of_one_broker_have_its_searches_and_its_release() {
     assert_has(&dev.ok("instances list"), &key);
     assert_has(&dev.ok("status"), " 8.8.");
     assert_eq!(dev.ok("evaluate 1+1"), "2\n", "commands are not limited to that release");
+    let count = dev.request("monitoring", "GET /job-types/pay", Value::Null);
+    assert_eq!(crate::requests::success(count).await["open"], 1);
+    dev.ok("clock advance 1h");
+    let doctor = ["doctor", "--admin-address", dev.address("admin")];
+    eventually("the clock is named", || run(beegate().args(doctor)).1.contains("clock reset"))
+        .await;
     let second = &fault(&dev, "status")["gateways"][1]["rest"];
     let _clients = [(); 3].map(|()| connected_client(second));
     eventually("their load is shown", || dev.ok("status --fleet").contains("0 gRPC, 3 REST")).await;

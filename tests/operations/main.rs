@@ -28,6 +28,7 @@ mod processes;
 mod project_release;
 mod proxy;
 mod reload;
+mod repairs;
 mod requests;
 mod security;
 mod settings;
@@ -36,6 +37,7 @@ mod test_command;
 mod trees;
 mod variables;
 mod verify;
+mod waits;
 
 use harness::process;
 

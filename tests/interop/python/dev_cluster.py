@@ -15,6 +15,7 @@ from dataclasses import dataclass
 class Cluster:
     admin: str
     control: str
+    rest: str
 
     def fault(self, words: str) -> None:
         command = [os.environ["BEEGATE_BINARY"], "fault", "--address", self.control, *words.split()]
@@ -45,7 +46,7 @@ def busy_cluster(*agents: str) -> Iterator[Cluster]:
         for client in clients:
             client.start()
         try:
-            yield Cluster(addresses["admin"], addresses["control"])
+            yield Cluster(addresses["admin"], addresses["control"], addresses["rest"])
         finally:
             stop.set()
             for client in clients:

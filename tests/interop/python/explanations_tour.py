@@ -29,6 +29,11 @@ return [...document.querySelectorAll('main button')].filter((one) => one.checkVi
   .map((one) => one.textContent);
 """
 
+STOP_CLOCK = """
+const body = JSON.stringify({ timestamp: Date.now() });
+return fetch('v2/clock', { method: 'PUT', headers: { 'content-type': 'application/json' }, body }).then(() => null);
+"""
+
 VISIBLE_BUTTONS = """
 return [...document.querySelectorAll('main button')]
   .filter((one) => one.checkVisibility({ visibilityProperty: true })).map((one) => one.textContent);
@@ -82,10 +87,11 @@ def deploys(page: Page) -> None:
 
 def finds(page: Page) -> None:
     first = start_loan({"loanId": "f-1", "customer": "Ada L."}, businessId="Loan-Ab7")
-    second = start_loan({"loanId": "f-2", "amount": 201})
+    second = start_loan({"loanId": "f-2", "amount": 201}, tags=["branch:7"])
     for text, expected in [
         ("lOAN-aB7", [first]),
         ("amount=201", [second]),
+        ("branch:7", [second]),
         ("customer = Ada L.", [first]),
         ("n requEST", [second, first]),
     ]:
@@ -133,6 +139,47 @@ def acts_on_a_selection(page: Page) -> None:
     press(page, "instance-list", "Cancel…")
     press(page, "dialog", "Cancel 1 instance")
     eventually("only the selected one is canceled", lambda: listed(page) == [kept])
+
+
+def acts_on_all_matches(page: Page) -> None:
+    other = start_loan({"loanId": "other"})
+    # More than a page of the list.
+    jobs = [job_of(start_loan({"loanId": f"m-{number}"}, tags=["many"])) for number in range(27)]
+
+    def fail() -> None:
+        for job in jobs:
+            post(f"jobs/{job}/failure", {"retries": 0, "errorMessage": f"no offer for {job}"})
+
+    fail()
+    post(f"jobs/{job_of(other)}/failure", {"retries": 0})
+    go(page, "#incidents?q=no offer")
+    has(page, "incidents have different messages", "incidents-rows", jobs[0])
+    press(page, "incidents", "Resolve all matches…")
+    press(page, "dialog", "Resolve 27 incidents")
+    has(page, "and are resolved together", "notice", "Resolved 27 of 27 incidents.")
+    fail()
+    go(page, "#instances?q=many")
+    has(page, "tags are listed", "instances-rows", "many")
+    for button, verb, done in [("Retry", "Retry", "Retried"), ("Cancel…", "Cancel", "Canceled")]:
+        press(page, "instance-list", "Select all matches")
+        has(page, "all matches are selected", "selection-count", "27 instances")
+        press(page, "instance-list", button)
+        press(page, "dialog", f"{verb} 27 instances")
+        has(page, "and an action applies to them", "notice", f"{done} 27 instances.")
+    post(f"process-instances/{other}/cancellation", {})
+
+
+def explains_a_backoff_and_a_stopped_clock(page: Page) -> None:
+    instance = start_loan({"loanId": "late"})
+    post(f"jobs/{job_of(instance)}/failure", {"retries": 2, "retryBackOff": 600_000, "errorMessage": HOSTILE})
+    page.browser.run(STOP_CLOCK)
+    go(page, f"#instances/{instance}")
+    has(page, "a backoff is explained", "waits-rows", "backoff", "2 retries left", HOSTILE, "Next attempt not before")
+    has(page, "and so is a stopped clock", "stopped-clock", "beegate clock reset")
+    looks(page, "backoff")
+    post("clock/reset", {})
+    eventually("until it runs again", lambda: page.text("stopped-clock") == "")
+    post(f"process-instances/{instance}/cancellation", {})
 
 
 def starts_by_events(page: Page) -> None:
@@ -280,6 +327,8 @@ def main() -> None:
             starts_by_events,
             explains,
             never_misleads,
+            acts_on_all_matches,
+            explains_a_backoff_and_a_stopped_clock,
             leaves_out_what_a_cluster_lacks,
         )
 

@@ -151,6 +151,10 @@ def main() -> None:
         faults(page, cluster)
         large(page)
         page.quiet("at the end")
+        page.browser.open(cluster.rest)
+        shows(page, "no-search", "has no search")
+        is_calm = "return document.getElementById('lost').hidden && !document.getElementById('no-search').hidden"
+        eventually("the processes page explains that without an error", lambda: page.browser.run(is_calm))
 
 
 if __name__ == "__main__":
