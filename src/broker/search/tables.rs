@@ -206,10 +206,10 @@ pub static JOBS: Table = Table {
         // Jobs of earlier releases have none.
         number("priority").computed("coalesce(t.priorityGiven, 0)"),
         number("priorityGiven").visibility(Visibility::Never),
-        date("lockedUntil").visibility(Visibility::Never),
-        date("retryAt").visibility(Visibility::Never),
-        number("timeouts").visibility(Visibility::Never),
-        number("timeoutPosition").visibility(Visibility::Never),
+        date("lockedUntil").visibility(Visibility::Private),
+        date("retryAt").visibility(Visibility::Private),
+        number("timeouts").visibility(Visibility::Private),
+        number("timeoutPosition").visibility(Visibility::Private),
         // These two are beegate's own, for the gateway's count of open jobs.
         flag("isSuspended").visibility(Visibility::Never).computed(
             "EXISTS (SELECT 1 FROM \"process-instances\" p \
