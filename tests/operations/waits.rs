@@ -169,6 +169,7 @@ async fn the_reason_for_a_wait_predicts_what_a_worker_gets() {
     let runs = [
         (None, "the end of the backoff"),
         (Some(json!({"after": 1})), "the circuit breaker, which holds"),
+        (Some(json!({"after": 100, "grace": "1h"})), "in its grace period"),
     ];
     let seed = std::env::var("SIM_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     for (protection, expected) in runs {

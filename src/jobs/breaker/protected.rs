@@ -8,11 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::circuit::Circuit;
 use super::evidence::Evidence;
 use super::failed_jobs::{Event, FailedJob, FailedJobs};
-use super::job::{HELD, IN_GRACE, JobFacts, TaskId, Verdict, WAIT_MAX, WAIT_MIN};
+use super::job::{JobFacts, TaskId, Verdict, WAIT_MAX, WAIT_MIN};
 use super::schedule::Schedule;
 use beegate_model::jobs::BreakerSettings;
 use beegate_model::text::shortened;
 use beegate_model::{Key, Millis};
+use beegate_rest_model::items::{HELD, IN_GRACE};
 use beegate_rest_model::workers::Retrying;
 
 /// Beyond this many tasks, the least recently used one is evicted.
