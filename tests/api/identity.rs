@@ -320,7 +320,8 @@ async fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_cl
     let mut other = claims.clone();
     other["iss"] = json!("https://elsewhere");
     let refused = fixture.get("/v2/topology", &signer().token(&other)).await;
-    assert_eq!(refused.json()["detail"], "the provided claims are invalid");
+    let detail = refused.json()["detail"].to_string();
+    assert!(detail.contains("the token's issuer is 'https://elsewhere'"), "{detail}");
 
     // Keys are rotated: both are valid, then only the new one.
     let new = Signer::rsa("k2", RSA_2, "RS512");
