@@ -9,7 +9,7 @@
 //!   briefly, and is refused before its broker would time out. Results play no part.
 //! - Without a rule, the gateway polls only for a worker that does not, and only while a client has
 //!   fewer than `limits.polled_jobs` in progress (ADR 0017). For a worker that has stopped polling,
-//!   it polls only while that has no job at all.
+//!   it polls only outside a fleet, and while that has no job at all.
 //! - Each job that is offered leaves once: it is sent to one client, or it is refused.
 
 mod assignment;

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::state::{Client, Effect, JobStreams, Poll, PollLimits, Stream};
 use crate::job_rules::Coverage;
 use crate::job_timing::{
-    POLLER_CHECK, POLLER_SILENCE, POLLER_SILENCE_AGAIN, STREAM_POLL_PAUSE, STREAM_POLL_TIMEOUT,
+    POLLER_CHECK, POLLER_SILENCE, POLLER_SILENCE_AGAIN, STOPPED_JOB_TIMEOUT_MIN, STREAM_POLL_PAUSE,
 };
 use crate::workers::PollSize;
 use beegate_model::{Millis, StreamJobs};
@@ -30,7 +30,9 @@ impl<J> Stream<J> {
         let configured =
             if client.library_polls { limits.library.min(limits.any) } else { limits.any };
         match (self.coverage, self.own_polls) {
-            (Coverage::None, Some(_)) => limits.library.min(limits.any),
+            (Coverage::None, Some(_)) if self.params.timeout_ms < STOPPED_JOB_TIMEOUT_MIN.0 => 0,
+            // A second job could time out while it waits for the first.
+            (Coverage::None, Some(_)) => limits.library.min(limits.any).min(1),
             // It may still be working on the jobs that a poll would fetch again.
             (Coverage::None, None) if let Some(proven) = client.proven => {
                 configured.min(proven.most.max(1))
@@ -46,11 +48,6 @@ impl<J> Stream<J> {
     /// Whether a burst of pushes has taken all the room that a large, waiting poll was opened for.
     /// That poll would fetch the burst again when it times out.
     pub(super) fn has_outdated_poll(&self, limits: PollLimits) -> bool {
-        if self.relies_on_own_polls() {
-            // The poll was for an idle worker, so one push that can time out meanwhile is enough.
-            return matches!(self.poll, Poll::Open { received: 0, .. })
-                && Millis(self.params.timeout_ms) <= STREAM_POLL_TIMEOUT;
-        }
         matches!(self.poll, Poll::Open { asked: CLIENT_BATCH.., received: 0, .. })
             && self.clients.values().all(|client| self.demand(client, limits) == 0)
     }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::observations::{Busy, Calls};
 use super::poll::{PollSize, PollerId};
@@ -13,12 +13,10 @@ use beegate_model::Millis;
 /// How many of the latest pollers are remembered at least. Each takes a few hundred bytes.
 const POLLERS_MIN: usize = 100_000;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Poller {
-    size: Option<PollSize>,
+    size: PollSize,
     next_reminder: Millis,
-    /// Until then, it may have polled at another gateway without a reminder.
-    elsewhere_until: Option<Millis>,
     /// Its latest polls at this gateway.
     calls: Weak<Calls>,
     busy: Weak<()>,
@@ -37,32 +35,28 @@ impl Pollers {
             .0
             .get(&poller.0)
             .filter(|row| row.last_seen >= since)
-            .and_then(|row| row.value.size)
+            .map(|row| row.value.size)
     }
 
-    /// Whether the worker has no jobs, and has not polled after `since`. That is unknown if its
-    /// latest poll may have gone to another gateway.
+    /// Whether the worker has no jobs, and has not polled after `since`. False unless it is followed.
     #[must_use]
     pub fn has_stopped(&self, poller: PollerId, since: Millis) -> bool {
         let table = self.0.lock();
         let Some(Row { last_seen, value, .. }) = table.0.get(&poller.0) else { return false };
         // The ledger has one reference to each.
         let is_idle = value.calls.strong_count() <= 1 && value.busy.strong_count() == 1;
-        is_idle && Some(*last_seen) > value.elsewhere_until && *last_seen <= since
+        is_idle && *last_seen <= since
     }
 
-    /// Records a poll at another gateway.
-    pub fn record(&self, poller: PollerId, size: PollSize, now: Millis) {
-        self.touch(poller, size, now).elsewhere_until = Some(now + POLLER_REMINDER);
-    }
-
-    /// Records calls at this gateway, if they are polls. Returns whether the fleet is due to be
-    /// reminded of their worker.
-    pub(super) fn record_own(&self, calls: &Arc<Calls>, busy: &Busy, now: Millis) -> bool {
-        let Some((poller, size)) = calls.poll else { return false };
-        let mut poller = self.touch(poller, size, now);
-        poller.calls = Arc::downgrade(calls);
-        poller.busy = Arc::downgrade(busy);
+    /// Records a poll. Returns whether the fleet is due to be reminded of this worker.
+    pub fn record(&self, poller: PollerId, size: PollSize, now: Millis) -> bool {
+        let mut table = self.0.lock();
+        if table.0.len() >= POLLERS_MIN + POLLERS_MIN / 4 {
+            table.trim(Millis(i64::MIN), POLLERS_MIN);
+        }
+        let new = || Poller { size, next_reminder: now, calls: Weak::new(), busy: Weak::new() };
+        let poller = table.touch(poller.0, now, new);
+        poller.size = size;
         let is_due = poller.next_reminder <= now;
         if is_due {
             poller.next_reminder = now + POLLER_REMINDER;
@@ -70,14 +64,11 @@ impl Pollers {
         is_due
     }
 
-    fn touch(&self, poller: PollerId, size: PollSize, now: Millis) -> MappedMutexGuard<'_, Poller> {
-        let mut table = self.0.lock();
-        if table.0.len() >= POLLERS_MIN + POLLERS_MIN / 4 {
-            table.trim(Millis(i64::MIN), POLLERS_MIN);
+    /// Follows the polls and jobs of a recorded worker, to know when it is idle.
+    pub(super) fn follow(&self, poller: PollerId, calls: &Arc<Calls>, busy: &Busy) {
+        if let Some(row) = self.0.lock().0.get_mut(&poller.0) {
+            row.value.calls = Arc::downgrade(calls);
+            row.value.busy = Arc::downgrade(busy);
         }
-        let mut poller =
-            MutexGuard::map(table, |table| table.touch(poller.0, now, Poller::default));
-        poller.size = Some(size);
-        poller
     }
 }

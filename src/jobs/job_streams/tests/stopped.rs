@@ -1,7 +1,7 @@
 //! A worker whose own polls stop beside its stream.
 
 use super::*;
-use crate::job_timing::{POLLER_CHECK, POLLER_REMINDER, POLLER_SILENCE, POLLER_SILENCE_AGAIN};
+use crate::job_timing::{POLLER_CHECK, POLLER_SILENCE, POLLER_SILENCE_AGAIN};
 use crate::workers::{ClientRef, JobResult, Ledger, Mode, NewJob, Observations, Outcome, Presence};
 use beegate_model::{Frontend, Key};
 
@@ -19,7 +19,7 @@ struct Scene {
 impl Scene {
     fn new(timeout: Millis) -> Self {
         let mut rig = Rig { timeout, ..Rig::new() };
-        let ledger = Ledger::new(true, Arc::clone(&rig.streams.pollers));
+        let ledger = Ledger::new(false, Arc::clone(&rig.streams.pollers));
         Self { client: rig.join(true), rig, ledger }
     }
 
@@ -95,14 +95,14 @@ fn it_gets_nothing_while_a_job_of_its_own_poll_runs() {
 }
 
 #[test]
-fn a_job_that_timed_out_counts_until_it_polls_again() {
+fn a_job_that_timed_out_still_counts_after_another_poll() {
     let mut scene = Scene::new(TIMEOUT);
     scene.poll(1);
     assert_eq!(scene.requests_within(HOUR), []);
     assert_eq!(scene.ledger.next_deadline(), None, "the job has timed out");
     assert_eq!(scene.requests_within(HOUR), []);
     scene.poll(0);
-    assert_eq!(scene.requests_within(HOUR), [poll(1, 1)]);
+    assert_eq!(scene.requests_within(HOUR), []);
 }
 
 #[test]
@@ -115,24 +115,28 @@ fn it_gets_nothing_while_its_own_poll_is_open() {
 }
 
 #[test]
-fn it_gets_nothing_if_its_latest_poll_may_have_gone_to_another_gateway() {
-    for (gap, polls) in [(Millis(1), 0), (POLLER_REMINDER, 0), (POLLER_REMINDER + Millis(1), 1)] {
-        let mut scene = Scene::new(TIMEOUT);
-        scene.rig.streams.pollers.record(poller("w"), SIZE, scene.rig.now);
-        scene.rig.wait(gap);
+fn it_gets_nothing_in_a_fleet() {
+    let mut scene = Scene::new(TIMEOUT);
+    scene.ledger = Ledger::new(true, Arc::clone(&scene.rig.streams.pollers));
+    scene.poll(0);
+    assert_eq!(scene.requests_within(HOUR), []);
+}
+
+#[test]
+fn it_gets_nothing_if_a_job_could_time_out_during_a_poll() {
+    for (timeout, expected) in [(14_999, vec![]), (15_000, vec![poll(1, 1)])] {
+        let mut scene = Scene::new(Millis(timeout));
         scene.poll(0);
-        assert_eq!(scene.ledger.take_polls_to_forward().len(), 1, "that gateway must know too");
-        assert_eq!(scene.requests_within(HOUR).len(), polls, "{gap:?}");
+        assert_eq!(scene.requests_within(HOUR), expected);
     }
 }
 
 #[test]
-fn a_push_ends_a_poll_that_could_fetch_the_job_again() {
-    for (timeout, expected) in [(Millis(2_000), vec![cancel(1)]), (TIMEOUT, vec![])] {
-        let mut scene = Scene::new(timeout);
+fn the_setting_can_turn_these_polls_off_but_not_enlarge_them() {
+    for (library, expected) in [(0, vec![]), (32, vec![poll(1, 1)])] {
+        let mut scene = Scene::new(TIMEOUT);
+        scene.rig.streams.polled_jobs.library = library;
         scene.poll(0);
-        assert_eq!(scene.requests_within(HOUR), [poll(1, 1)]);
-        scene.rig.push(1);
-        assert_eq!(scene.requests_within(Millis(0)), expected);
+        assert_eq!(scene.requests_within(HOUR), expected);
     }
 }
