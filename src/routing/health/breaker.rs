@@ -3,19 +3,20 @@
 //! Each data thread has its own connection to the leader, with a [`CircuitBreaker`]. A fault of that
 //! connection ejects the partition only for its thread. A *stall* ([`Fault::Stuck`] or
 //! [`Fault::TimingOut`]) is a fault of the partition, so [`PartitionHealth`] judges it from the
-//! commands of all threads.
+//! commands of all threads. Silence on several connections is a stall too, or each thread would
+//! lose a client's call to find the same frozen broker. It ends as soon as one of them recovers.
 //!
-//! Invariants: only a response or a new leader ends a stall, and nothing from before that counts
-//! towards the next one; a partition gets one probe per [`PROBE_INTERVAL`], and none while a command
-//! is pending on a thread that has ejected it; a healthy call takes no lock, and writes only to
-//! its own thread's `Connection`.
+//! Invariants: only a response or a new leader ends any other stall, and nothing from before that
+//! counts towards the next one; a partition gets one probe per [`PROBE_INTERVAL`], and none while a
+//! command is pending on a thread that has ejected it; a healthy call takes no lock, and writes only
+//! to its own thread's `Connection`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
-use super::{Fault, HealthLog, PROBE_INTERVAL, STUCK, TIMEOUTS};
+use super::{Fault, HealthLog, PING_AFTER, PROBE_INTERVAL, STUCK, TIMEOUTS};
 use beegate_model::{BrokerId, Millis};
 
 /// A fault, and since when it has ejected the partition.
@@ -85,6 +86,14 @@ impl State {
             }
         }
         &mut self.evidence
+    }
+
+    /// Whether several connections have become silent since the last response, which is not recent.
+    fn is_frozen(&mut self, now: Millis) -> bool {
+        let responded = self.current_evidence().start;
+        let faults = self.connections.iter().filter_map(|(_, fault)| *fault);
+        let silent = faults.filter(|(fault, since)| *fault == Fault::Silent && *since > responded);
+        silent.count() > 1 && now >= responded + PING_AFTER
     }
 
     fn take_probe(&mut self, now: Millis) -> bool {
@@ -215,9 +224,15 @@ impl CircuitBreaker {
             state.begin_ejection(now);
         }
         let (_, own) = &mut state.connections[self.index];
+        let has_recovered = own.is_some() && fault.is_none();
         let since = own.map_or(now, |(_, since)| since);
         *own = fault.map(|fault| (fault, since));
         self.connection.has_fault.store(fault.is_some(), Relaxed);
+        if fault == Some(Fault::Silent) && state.is_frozen(now) {
+            self.partition.begin_stall(&mut state, Fault::Silent, now);
+        } else if has_recovered && matches!(state.stall, Some((Fault::Silent, _))) {
+            self.partition.end_stall(&mut state, now);
+        }
     }
 
     /// Records whether a command is pending, which serves as a probe.

@@ -90,6 +90,31 @@ fn a_broken_connection_ejects_only_for_its_thread() {
 }
 
 #[test]
+fn two_silent_connections_eject_for_all_threads_until_one_recovers() {
+    let (partition, [first, second, idle]) = threads();
+    first.set_fault(Some(Fault::Silent), at(1_000));
+    assert!(idle.is_healthy());
+    second.set_fault(Some(Fault::Silent), at(1_200));
+    idle.set_fault(None, at(1_300));
+    assert_eq!(idle.ejected(), Some((Fault::Silent, at(1_200))), "despite its new connection");
+    first.set_fault(None, at(2_000));
+    assert!(first.is_healthy() && idle.is_healthy() && !second.is_healthy());
+    assert_eq!(partition.counts(), (1, 0));
+}
+
+#[test]
+fn silent_connections_do_not_eject_a_leader_that_responds_on_another() {
+    // The response comes just before both findings, or between them.
+    for (responded, second_finding) in [(900, 1_000), (2_000, 60_000)] {
+        let (_, [first, second, working]) = threads();
+        first.set_fault(Some(Fault::Silent), at(1_000));
+        working.responded(at(responded));
+        second.set_fault(Some(Fault::Silent), at(second_finding));
+        assert!(working.is_healthy());
+    }
+}
+
+#[test]
 fn a_pending_command_is_the_probe_of_all_threads() {
     for fault in [Fault::Stuck, Fault::Silent] {
         let (partition, [first, second]) = threads();
