@@ -33,7 +33,8 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
             max_jobs_to_activate: 1,
             ..Default::default()
         };
-        let batch = grpc.activate_jobs(poll).await.expect("polls").into_inner().message().await;
+        let batch =
+            grpc.activate_jobs(poll.clone()).await.expect("polls").into_inner().message().await;
         let job = batch.expect("polls").expect("a batch").jobs.remove(0);
         assert_eq!(job.variables.len(), variables.to_string().len());
         offloads(each);
@@ -47,6 +48,11 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
         let mut gzip = grpc.clone().accept_compressed(CompressionEncoding::Gzip);
         let result = gzip.create_process_instance_with_result(request).await.expect("completes");
         assert!(result.into_inner().variables.len() > bytes);
+        offloads(3 * each);
+        let request = creation("task", variables.to_string());
+        gzip.create_process_instance(request).await.expect("creates");
+        let batch = gzip.activate_jobs(poll).await.expect("polls").into_inner().message().await;
+        assert!(batch.expect("polls").expect("a batch").jobs[0].variables == job.variables);
         offloads(3 * each);
 
         let mut body = json!({"processDefinitionId": "task", "variables": variables});

@@ -19,7 +19,7 @@ use super::jobs::{Encoder, Form, Jobs};
 use super::library::{Library, workers_poll};
 use super::renewal::{Owner, Renewal, Renewals};
 use super::request::{self, BodyRules};
-use super::response::{Response, Stop};
+use super::response::{Response, Stop, compress};
 use super::rpcs::{Action, Input, Rpc};
 use super::services::{self, Services};
 use super::status::status;
@@ -154,10 +154,16 @@ impl Connection {
             response.expire_after(timeout);
         }
         if self.common.compression && call.rpc.is_some() && call.head.accepts_gzip() {
-            response.compress();
+            response.use_gzip();
         }
-        let content = response.wait(pin!(self.execute(call, body))).await;
+        let mut content = response.wait(pin!(self.execute(call, body))).await;
         response.note().request_bytes = call.bytes.held() as u64;
+        if response.uses_gzip()
+            && let Ok(Content::Message(message, _)) = &mut content
+        {
+            // Boxed, so that other calls do not carry its state.
+            *message = Box::pin(compress(std::mem::take(message))).await?.into();
+        }
         match content? {
             Content::Message(message, None) => response.send(message).await?,
             // After UNAVAILABLE, the client would repeat a command that was executed.

@@ -15,7 +15,7 @@ use super::convert::activated;
 use super::framing::{self, PREFIX};
 use super::library::Library;
 use super::renewal::Renewal;
-use super::response::{Response, Stop, unless};
+use super::response::{Response, Stop, compress, unless};
 use super::status::status;
 use super::transport::ClientSocket;
 use crate::call::{self, unread};
@@ -134,8 +134,9 @@ impl Jobs {
         response: &mut Response,
     ) -> Result<(), Stop> {
         let mut burst = self.begin_burst(first, response).await?;
-        // If this fails, the deliveries before the error are still sent.
-        let outcome = self.fill_window(&mut burst);
+        // Compression may wait for another thread, which only the first delivery may do. If filling
+        // fails, the deliveries before the error are still sent.
+        let outcome = if response.uses_gzip() { Ok(()) } else { self.fill_window(&mut burst) };
         let is_empty = burst.messages.is_empty();
         self.hand_to_http2(&mut burst, response).await?;
         burst.last.into_iter().for_each(Outgoing::delivered);
@@ -156,6 +157,9 @@ impl Jobs {
         let failed = |error| status(&error, self.encoder.compatibility);
         let first = self.encoder.clone().first(first.map_err(failed)?).await;
         let (first, mut messages) = first.map_err(failed)?;
+        if response.uses_gzip() {
+            messages = response.wait(pin!(compress(messages.into()))).await?;
+        }
         let window = unless(|| self.stalled(Some(&first)), response.window(BURST)).await?;
         let last = Some(first).filter(|first| !first.delivery.time_left().is_zero());
         if last.is_none() {

@@ -90,9 +90,14 @@ impl Response {
         self.deadline = Some(Box::pin(tokio::time::sleep(timeout)));
     }
 
-    /// Enables compression of response messages.
-    pub fn compress(&mut self) {
+    /// Announces compressed messages in the headers.
+    pub fn use_gzip(&mut self) {
         self.gzip = true;
+    }
+
+    /// Whether to [`compress`] messages before they are sent.
+    pub fn uses_gzip(&self) -> bool {
+        self.gzip
     }
 
     /// Awaits `work`, unless the client cancels or the deadline passes first.
@@ -157,10 +162,6 @@ impl Response {
         stalled: impl AsyncFn() -> Status,
         mut messages: Bytes,
     ) -> Result<(), Stop> {
-        if self.gzip {
-            // Boxed, so that other calls do not carry its state.
-            messages = Box::pin(compress(messages)).await?;
-        }
         self.entry.add_response_bytes(messages.len());
         if let Some(counted) = self.counted.as_ref().filter(|counted| counted.streams()) {
             counted.sent(framing::messages(&messages).count() as u64);
@@ -263,10 +264,11 @@ pub async fn unless<T>(
     }
 }
 
-async fn compress(messages: Bytes) -> Result<Bytes, Status> {
-    offload_if_large(messages.len(), move || Ok(framing::gzipped(&messages).into()))
+/// Compresses each message, on another thread if they are large.
+pub async fn compress(messages: Bytes) -> Result<Vec<u8>, Stop> {
+    offload_if_large(messages.len(), move || Ok(framing::gzipped(&messages)))
         .await
-        .map_err(|error: GatewayError| Status::new(error.grpc_code(), error.to_string()))
+        .map_err(|error: GatewayError| Status::new(error.grpc_code(), error.to_string()).into())
 }
 
 async fn window(body: &mut SendStream<Bytes>, most: usize) -> Result<usize, Stop> {
