@@ -8,6 +8,7 @@ use crate::process::{beegate, run};
 const V8_8: &str = "[broker]\ncamunda_version = '8.8'";
 const V8_9: &str = "[broker]\ncamunda_version = '8.9'";
 const FOREIGN: &str = "title = 'Site'\nbroker = 'amqp'\n[rest]\nreject_unknown_fields = 3";
+const SITE: &str = "title = 'Site'\n[params]\ncamunda_version = '7.20'";
 const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data', new_key = 1 }
     cluster.initial_contact_points = '127.0.0.1:1'\nauthentication.mode = 'basic'";
 const CASES: &str = r#"{"testCases": [{"name": "starts", "instructions": [{
@@ -32,6 +33,7 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "{{ template }} # camunda_version"), ("..", V8_8)], "a", ".", Ok(("8.10", ""))),
     (&[("a", V8_8), ("b", V8_9)], ".", "a b", Err("differs from a/config.toml")),
     (&[("a", V8_8), ("b", V8_9)], ".", "a b --set broker.camunda_version=8.7", Ok(("8.7", ""))),
+    (&[("a", "[broker]\nurl = 'amqp://queue'"), (".", SITE)], "a", ".", Ok(("8.10", ""))),
     // What it reads.
     (&[("a", PRODUCTION)], "a", ".", Ok(("8.8", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = 8.8")], "a", ".", Ok(("8.8", "in config.toml:1"))),
@@ -44,6 +46,7 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "[broker]\ncamunda_version = '8.8")], "a", ".", Err("config.toml:2")),
     (&[("a", "camunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
+    (&[("a", "[dev]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("write `camunda_version`")),
 ];
@@ -84,6 +87,37 @@ fn check_and_test_find_the_same_release() {
                 Err(error) => assert!(code == failure && output.contains(error), "{context}"),
             }
         }
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn an_unreadable_file_above_the_project_causes_only_a_warning() {
+    let folder = Folder::new();
+    folder.write("a/p.bpmn", &script("p", "1"));
+    folder.write("a/p.test.json", CASES);
+    let root = Path::new(folder.path());
+    std::os::unix::fs::symlink("unmounted", root.join("config.toml")).unwrap();
+    for arguments in [["check", "."], ["test", "."], ["--print-config", "dev"]] {
+        let (code, _, err) = run(beegate().current_dir(root.join("a")).args(arguments));
+        assert!(code == 0 && err.matches("config.toml").count() == 1, "{arguments:?}: {err}");
+    }
+}
+
+#[test]
+fn dev_follows_the_project_that_it_watches() {
+    for (directory, arguments, expected) in [
+        (".", "--watch a", "camunda_version = \"8.8\""),
+        (".", "--watch .", "using the release in a/config.toml:2"),
+        ("b", "--watch ../a/models/p.bpmn", "camunda_version = \"8.8\""),
+        (".", "--watch a --camunda 8.7", "camunda_version = \"8.7\""),
+        (".", "--watch a --config b/config.toml", "camunda_version = \"8.9\""),
+        (".", "--watch a --watch b", "differs from a/config.toml"),
+    ] {
+        let line = format!("--print-config dev {arguments}");
+        let (_, output) =
+            run_in(&[("a", V8_8), ("b", V8_9)], directory, &Vec::from_iter(line.split(' ')));
+        assert!(output.contains(expected), "`{line}` in {directory}: {output}");
     }
 }
 

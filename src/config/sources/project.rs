@@ -3,6 +3,7 @@
 //! That file may also describe a production gateway, or belong to another program. So only
 //! [`KEYS`] are taken from it, and only if it names a release.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -35,6 +36,8 @@ pub struct ProjectRelease {
     pub source: Source,
     /// The release and its exceptions, as far as they are set, in the form of `--set`.
     pub settings: Vec<(String, String)>,
+    /// Why files were skipped that may have been meant to name a release.
+    pub skipped: BTreeSet<String>,
 }
 
 impl ProjectRelease {
@@ -62,26 +65,43 @@ impl ProjectRelease {
         }
         let version = merge.config().expect("every value was checked").broker.camunda_version;
         let source = merge.sources.remove(RELEASE).unwrap_or(Source::Default);
-        Ok(Self { version, source, settings })
+        Ok(Self { version, source, settings, skipped: BTreeSet::new() })
     }
 }
 
 /// The nearest file that names a release, from the folder of `path` up to its repository's root.
-pub(super) fn find(path: &Path) -> Result<Option<File>, ConfigError> {
+/// The errors of files that may be another program's go to `skipped`.
+pub(super) fn find(
+    path: &Path,
+    skipped: &mut BTreeSet<String>,
+) -> Result<Option<File>, ConfigError> {
     let start = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
     let here = resolved(".".into());
     for folder in resolved(here.join(start)).ancestors() {
         let file = folder.strip_prefix(&here).unwrap_or(folder).join(DEFAULT_FILE);
-        if (file.is_file() || file.is_symlink())
-            && let Some(found) = read(&file)?
-        {
-            return Ok(Some(found));
+        if file.is_file() || file.is_symlink() {
+            match read(&file) {
+                Ok(None) => {}
+                Err(error) if may_be_foreign(&file) => {
+                    skipped.insert(error.to_string());
+                }
+                found => return found,
+            }
         }
         if folder.join(".git").exists() {
             break;
         }
     }
     Ok(None)
+}
+
+/// Whether a file is unreadable, or has none of our sections and is about more than a release.
+fn may_be_foreign(path: &Path) -> bool {
+    let Ok(bytes) = std::fs::read(path) else { return true };
+    let Ok(table) = toml::from_slice::<toml::Table>(&bytes) else { return false };
+    let defaults = Merge::new();
+    let is_ours = |name: &String| name == NAME || defaults.value(name).is_some();
+    table.len() > 1 && !table.keys().any(is_ours)
 }
 
 fn resolved(path: PathBuf) -> PathBuf {

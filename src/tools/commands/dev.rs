@@ -2,13 +2,14 @@
 //! `bootstrap` runs it.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::output::{json_line, printable};
-use beegate_config::{Config, Loaded, Preset};
+use crate::output::{json_line, printable, warn};
+use crate::project::{models, warn_of_skipped};
+use beegate_config::{Config, ConfigError, Loaded, Loader, Preset, Source};
 use beegate_model::Release;
 
 /// What differs from the defaults of plain `beegate`. The file and the environment override it.
@@ -181,6 +182,31 @@ impl DevArguments {
             is_ephemeral: self.ephemeral,
             dev_control: self.control,
         }
+    }
+
+    /// The release of the watched models or the working directory, with its exceptions, unless the
+    /// loader finds it by itself.
+    pub(crate) fn project_settings(
+        &self,
+        loader: &Loader,
+    ) -> Result<Vec<(String, String)>, ConfigError> {
+        let mut paths = self.watch.clone();
+        // The watcher reports a path that it cannot read.
+        if let Ok(found) = models::find(&self.watch) {
+            paths.extend(found.into_iter().map(|(path, _)| path));
+        }
+        let release = loader.project_release(&paths)?;
+        if !self.is_member() {
+            warn_of_skipped(&release);
+        }
+        let Source::File { name, .. } = &release.source else { return Ok(Vec::new()) };
+        if loader.path() == Path::new(name) {
+            return Ok(Vec::new());
+        }
+        if !self.is_member() {
+            warn(format!("using the release in {}", release.source));
+        }
+        Ok(release.settings)
     }
 
     /// The end of a banner. Without the offset, commands would reach another `dev`.
