@@ -49,3 +49,26 @@ async fn an_http_client_explains_a_refusal_and_sends_credentials_only_to_a_trust
     // The example of RFC 7617.
     assert_eq!(received, ["authorization: Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="]);
 }
+
+#[tokio::test]
+async fn a_connection_that_a_gateway_is_about_to_close_is_not_used_again() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    // It closes each connection just when the second request arrives.
+    std::thread::spawn(move || {
+        for socket in listener.incoming().take(2).map(Result::unwrap) {
+            let mut lines = BufReader::new(&socket).lines().map_while(Result::ok);
+            lines.find(String::is_empty).expect("a request");
+            (&socket).write_all(b"HTTP/1.1 204 \r\n\r\n").unwrap();
+            lines.next();
+        }
+    });
+    let (folder, timeout) = (Folder::new(&valid()), Duration::from_secs(90));
+    let tls = crate::client("the_key", &folder.config.grpc.tls.certificate_chain_file).unwrap();
+    let client = HttpClient::new(tls, Peer::Gateway, timeout, Egress::Direct);
+    for idle_seconds in [0, 4] {
+        tokio::time::sleep(Duration::from_secs(idle_seconds)).await;
+        let request = http::Request::get(&url).body(Default::default()).unwrap();
+        assert_eq!(client.fetch(request, timeout, 0).await.unwrap().status(), 204);
+    }
+}
