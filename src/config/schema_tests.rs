@@ -10,8 +10,10 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use crate::sources::key_aliases::KEY_ALIASES;
+use crate::sources::merge::RELEASE;
 use crate::value::{duration, size};
 use crate::{CertificateSource, Config, DEFAULTS, TenantRule, User};
+use beegate_model::Release;
 
 /// The comment above each section and key, by its path.
 fn comments() -> HashMap<String, String> {
@@ -71,6 +73,20 @@ fn choices(path: &str) -> Option<Vec<String>> {
     Some(names.iter().flat_map(|name| [name.to_lowercase(), name.to_uppercase()]).collect())
 }
 
+/// A release by its name, with a patch number, or without quotes.
+fn releases() -> Value {
+    let names = Release::NAMES.join("|").replace('.', r"\.");
+    let numbers = Release::NAMES.map(|name| name.parse::<f64>().expect("a number"));
+    let lowest = numbers.into_iter().reduce(f64::min);
+    let highest = numbers.into_iter().reduce(f64::max);
+    json!([
+        { "enum": choices(RELEASE) },
+        { "type": "string", "pattern": format!(r"^({names})\.[0-9]") },
+        // Not a list, from which an editor would suggest 8.1 for 8.10.
+        { "type": "number", "minimum": lowest, "maximum": highest },
+    ])
+}
+
 /// The schema of a list's items. Lists of tables are empty by default, so a sample gives their keys.
 fn items(path: &str) -> Value {
     let sample = match path {
@@ -115,7 +131,10 @@ fn section(
         if default.is_array() {
             schema["items"] = items(&path);
         }
-        if let Some(choices) = choices(&path) {
+        if path == RELEASE {
+            schema["type"] = json!(["string", "number"]);
+            schema["anyOf"] = releases();
+        } else if let Some(choices) = choices(&path) {
             schema["enum"] = json!(choices);
         }
         if !comments[&path].is_empty() {

@@ -21,6 +21,9 @@ VALID = [
     'cluster.initial_contact_points = "zeebe-0:26502"',
     'authentication.mode = "OIDC"',
     'log.level = "DEBUG"',
+    'broker.camunda_version = "8.8.3"',
+    "broker.camunda_version = 8.8",
+    "broker.camunda_version = 8.10",
     "tracing.sampling = 1",
     "fleet.admit_unauthenticated = true",
 ]
@@ -32,7 +35,7 @@ INVALID = [
     ('[[authentication.users]]\npassword = "demo"', "'password' was unexpected"),
     ('[grpc]\nport = "26500"', "integer"),
     ('[authentication]\nmode = "oicd"', "is not one of"),
-    ('[broker]\ncamunda_version = "8.8.0"', "is not one of"),
+    ('[broker]\ncamunda_version = "8.5.0"', "8.5.0"),
 ]
 
 
