@@ -1,8 +1,9 @@
 //! Tests of the fleet information that gateways report to clients and operators.
 
 use beegate::actors::Gateway;
-use beegate::actors::gateway::RuleRequest;
-use beegate::config::{Config, JobRule, TopologyAddresses};
+use beegate::actors::gateway::{Effect, RuleRequest, Scope};
+use beegate::config::{Config, TopologyAddresses};
+use beegate::model::DEFAULT_GROUP;
 use harness::eventually;
 use harness::views::one_broker;
 use serde_json::{Value, json};
@@ -130,7 +131,12 @@ async fn a_command_that_another_one_undoes_names_it() {
     let sees_both = |gateway: &Gateway| gateway.fleet().view().members.len() == 2;
     eventually("a fleet", || sees_both(first) && sees_both(second)).await;
     let request = |remove| RuleRequest {
-        rule: JobRule { job_type: "mail".to_owned(), ..JobRule::default() },
+        scope: Scope {
+            physical_tenant: DEFAULT_GROUP.to_owned(),
+            job_type: "mail".to_owned(),
+            tenant: None,
+        },
+        effects: vec![Effect::Pause],
         duration: None,
         remove,
         by: None,
