@@ -29,7 +29,7 @@ pub(super) struct FailedJob {
     due: Option<Millis>,
 }
 
-/// What happened to a failed job. Gateways exchange these, so that only one of them counts it.
+/// What happened to a failed job. Gateways exchange these, so that all know it and one counts it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Event {
@@ -107,7 +107,11 @@ impl FailedJobs {
             self.failed.remove(&key);
             return;
         };
-        let Some(job) = self.failed.peek_mut(&key) else { return };
+        let Some(job) = self.failed.peek_mut(&key) else {
+            // After a failure without a message, its last retry would look like a first attempt.
+            self.failed.insert(key, FailedJob::default());
+            return;
+        };
         job.due.take_if(|due| *due + TRANSIT_MAX < at + backoff);
         if matches!(event, Event::Tried(_)) {
             job.delayed_at = None;

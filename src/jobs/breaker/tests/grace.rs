@@ -112,3 +112,13 @@ fn in_a_fleet_only_the_gateway_that_had_a_job_last_reports_it() {
     second.completed(waited(1), Millis(20_000));
     assert_eq!(reported(21_000), (0, 0));
 }
+
+#[test]
+fn other_gateways_learn_of_a_job_that_fails_without_a_message() {
+    let (first, second) = (with_grace(600), with_grace(600));
+    let silent = JobFacts { error: "", ..last(1) };
+    first.failed(silent, Millis(0));
+    second.merge_activity(&first.activity(Millis(1_000)), Millis(1_000));
+    let expected = Hold { backoff: Millis(5_000), message: format!("{IN_GRACE}no message") };
+    assert_eq!(judge(&second, silent, 5_000), expected);
+}
