@@ -79,7 +79,7 @@ impl Protected {
 
     pub(super) fn retain_tenants(&mut self, keeps: impl Fn(&str) -> bool) {
         self.tenants.retain(|tenant, _| keeps(tenant));
-        for (_, task) in self.tasks.iter_mut() {
+        for (_, task) in &mut self.tasks {
             task.description.take_if(|description| !keeps(&description.tenant));
         }
     }
@@ -219,6 +219,15 @@ impl Protected {
         let after = self.settings.breaker.after;
         if self.tenant(tenant, now).merge(evidence.shifted(now), after) {
             self.outage_interrupted();
+        }
+    }
+
+    /// Counts a completion for each of the tenant's tasks whose jobs were retried.
+    pub(super) fn completed_in_any_task(&mut self, tenant: &str, at: Millis) {
+        for (_, task) in &mut self.tasks {
+            if task.description.as_ref().is_some_and(|description| description.tenant == tenant) {
+                task.circuit.completed_in_fleet(at, self.settings.breaker.after);
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! The breakers of single tasks.
 
 use super::*;
+use crate::job_rules::{Effect, JobRules, Rule, Source};
 
 fn of_other_task(job: JobFacts<'_>) -> JobFacts<'_> {
     JobFacts { element: "refund", ..job }
@@ -60,4 +61,26 @@ fn a_rule_remembers_a_thousand_tasks() {
     }
     let sent = serde_json::json!(breakers.activity(Millis(0))[0].1);
     assert_eq!(["tasks", "jobs"].map(|list| sent[list].as_array().unwrap().len()), [1_000; 2]);
+}
+
+#[test]
+fn any_completion_of_its_tenant_at_an_older_release_closes_it() {
+    let gateway = || {
+        let mut rules = JobRules::new(false, Millis(0));
+        let effect = Effect::Breaker(Protection::default());
+        rules.configure(vec![Rule::new(scope(None), effect, Source::Configuration)]);
+        rules.refresh(Millis(0));
+        rules
+    };
+    for (is_older, expected) in [(true, Deliver), (false, hold(5_000))] {
+        let (mut own, peer) = (gateway(), gateway());
+        judge(&own.breakers(), held(1), 0);
+        peer.breakers().completed(of_other_task(new(9)), Millis(500));
+        let mut message = serde_json::json!(peer.update_for("own", Millis(1_000)));
+        if is_older {
+            message["activity"].take();
+        }
+        own.responded("peer", serde_json::from_value(message).unwrap(), Millis(1_000));
+        assert_eq!(judge(&own.breakers(), held(2), 1_000), expected);
+    }
 }
