@@ -93,6 +93,16 @@ fn a_grace_period_survives_an_older_release_that_passes_its_rule_on() {
 }
 
 #[test]
+fn a_command_overrides_a_configured_grace_period_only_with_its_own() {
+    for (commanded, expected) in [(None, 9_000), (Some(2_000), 2_000)] {
+        let mut rules = alone(&[protected(commanded)]);
+        rules.configure(vec![protected(Some(9_000))]);
+        rules.refresh(Millis(0));
+        assert_eq!(Vec::from_iter(rules.active()), [&protected(Some(expected))]);
+    }
+}
+
+#[test]
 fn among_configurations_the_longest_grace_period_applies() {
     let mut rules = alone(&[]);
     rules.configure([None, Some(9_000), Some(2_000)].map(protected).into());
