@@ -101,19 +101,8 @@ fn a_denial_waits_for_an_open_job_and_a_failure_says_why_no_worker_acts() {
 
 #[cfg(unix)]
 #[test]
-fn only_the_new_javascript_sdk_is_spared_the_variables_that_it_warns_about() {
+fn a_worker_gets_the_old_and_the_new_address_variables() {
     let folder = project();
-    std::os::unix::fs::symlink("/bin/sh", format!("{}/node", folder.path())).expect("a link");
-    let path = format!("{}:{}", folder.path(), std::env::var("PATH").expect("a PATH"));
-    for (version, worker, is_set) in
-        [("8.10.0", "node -c env", false), ("8.7.9", "node -c env", true), ("8.8.0", "env", true)]
-    {
-        let manifest = json!({"version": version}).to_string();
-        folder.write("node_modules/@camunda8/sdk/package.json", &manifest);
-        let (_, _, err) = run(test_in(folder.path(), &["--worker", worker]).env("PATH", &path));
-        assert_has(&err, &["ZEEBE_GRPC_ADDRESS="]);
-        for variable in ["ZEEBE_ADDRESS=", "ZEEBE_INSECURE_CONNECTION="] {
-            assert_eq!(err.contains(variable), is_set, "{version}: {worker}");
-        }
-    }
+    let (_, _, err) = run(&mut test_in(folder.path(), &["--worker", "env"]));
+    assert_has(&err, &["ZEEBE_GRPC_ADDRESS=", "ZEEBE_ADDRESS=", "ZEEBE_INSECURE_CONNECTION=true"]);
 }

@@ -52,6 +52,7 @@ pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: 
         ("CAMUNDA_GRPC_ADDRESS", grpc_url.clone()),
         ("CAMUNDA_REST_ADDRESS", rest.clone()),
         ("CAMUNDA_AUTH_STRATEGY", "NONE".to_owned()),
+        // The JavaScript SDK warns about this and the insecure flag, but a worker may read them itself.
         ("ZEEBE_ADDRESS", grpc.clone()),
         // The JavaScript SDK accepts no other scheme.
         ("ZEEBE_GRPC_ADDRESS", format!("grpc://{grpc}")),
@@ -72,23 +73,6 @@ pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: 
     if names_a_saas_cluster() {
         command.envs([("ZEEBE_CLIENT_CONNECTIONMODE", "ADDRESS"), ("CAMUNDA_CLIENT_MODE", "")]);
     }
-}
-
-/// From 8.8 on, the JavaScript SDK ignores two variables that other clients need, and warns about them
-/// again and again. So a plain Node command in a project with that SDK does not get them.
-pub(super) fn omit_deprecated(command: &mut Command, line: &str) {
-    let program = line.split_whitespace().next().unwrap_or_default();
-    let is_node = ["node", "npm", "npx", "pnpm", "tsx", "yarn"].contains(&program);
-    if is_node && !line.contains(['&', ';', '|']) && node_sdk_version() >= Some((8, 8)) {
-        command.env_remove("ZEEBE_ADDRESS").env_remove("ZEEBE_INSECURE_CONNECTION");
-    }
-}
-
-fn node_sdk_version() -> Option<(u32, u32)> {
-    let manifest = std::fs::read("node_modules/@camunda8/sdk/package.json").ok()?;
-    let manifest: serde_json::Value = serde_json::from_slice(&manifest).ok()?;
-    let mut numbers = manifest["version"].as_str()?.split('.');
-    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
 /// Whether Spring settings below the working directory may have `zeebe.client.cloud.cluster-id`.

@@ -58,7 +58,6 @@ impl Workers {
         for line in lines {
             let shell = Shell::start(line, |shell| {
                 environment::connect(shell, &broker.addresses, &broker.addresses.monitoring);
-                environment::omit_deprecated(shell, line);
             })?;
             workers.commands.push((line.clone(), shell));
             let (known, started) = (workers.asked.len(), Instant::now());
