@@ -18,21 +18,26 @@ pub struct Attempts {
     pub timeouts: u32,
 }
 
-/// The end of a job's lock, if its search shows one. A failure keeps the old deadline,
-/// and so do the updates after it.
-pub fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
-    let deadline = UtcTime::parse(job.deadline.as_deref()?)?.millis();
-    let is_current = matches!(job.state.as_str(), "CREATED" | "TIMED_OUT" | "TIMEOUT_UPDATED");
+/// Whether a worker may have a job, so that a command must leave it alone.
+pub fn may_be_locked(job: &Job, now: Millis) -> bool {
+    job.state != "FAILED" && deadline(job) > Some(now)
+}
+
+fn deadline(job: &Job) -> Option<Millis> {
+    Some(UtcTime::parse(job.deadline.as_deref()?)?.millis())
+}
+
+/// The end of a job's lock, if its search proves one. A failure keeps the old deadline,
+/// and so do the updates after it. After a timeout, it may seem current if the cluster's clock is ahead.
+fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
+    let deadline = deadline(job)?;
+    let is_current = matches!(job.state.as_str(), "CREATED" | "TIMEOUT_UPDATED");
     (is_current && deadline > now).then_some(deadline)
 }
 
 /// `recorded` is `None` on a cluster.
 pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, now: Millis) -> Wait {
-    let mut searched = Attempts::default();
-    // A cluster's clock may be ahead, so that an expired deadline still seems to be in the future.
-    if job.state != "TIMED_OUT" {
-        searched.locked_until = locked_until(job, now);
-    }
+    let searched = Attempts { locked_until: locked_until(job, now), ..Attempts::default() };
     let Attempts { locked_until, retry_at, timeouts } = *recorded.unwrap_or(&searched);
     let message = job.error_message.as_deref().unwrap_or_default();
     let was_held = message.starts_with(HELD);

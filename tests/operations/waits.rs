@@ -229,3 +229,11 @@ async fn a_stopped_clock_is_named_with_the_way_to_start_it() {
     success(dev.request("monitoring", "DELETE /actuator/clock", Value::Null)).await;
     assert_eq!(dev.get("clock/status").await, json!({"stoppedClock": null}));
 }
+
+#[tokio::test]
+async fn a_command_leaves_an_updated_job_to_its_worker() {
+    let scene = Scene::start(None).await;
+    assert!(scene.activate().await);
+    scene.update(json!({"retries": 5})).await;
+    assert_has(&scene.dev.fails("jobs a --response {}", 1), "a worker has job");
+}
