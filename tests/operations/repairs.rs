@@ -24,6 +24,8 @@ fn several_keys_and_a_filter_resolve_incidents_with_different_messages() {
     let errors = dev.fails(&format!("resolve 123 {0} {1} {0}", open[0], open[1]), 2);
     assert_has(&errors, "2 resolved, 0 recurred, 1 failed");
 
+    let (code, out, _) = run(&mut dev.command("resolve 123 --group --json"));
+    assert_eq!((code, out.as_str()), (2, ""));
     assert_has(&dev.fails("resolve --yes", 2), "required");
     assert_has(&dev.fails("resolve 123 --process a", 2), "cannot be used with");
     assert_eq!(dev.ok("resolve --element end --yes"), "0 resolved, 0 recurred, 0 failed\n");

@@ -105,6 +105,7 @@ pub(crate) async fn run(
         match look_up(key, arguments.group, client).await {
             Ok(Some(found)) => incidents.extend(found),
             Ok(None) => outcome.resolve_unseen(key, client).await,
+            Err(error) if arguments.keys.len() == 1 => return Err(error),
             Err(error) => outcome.failures.push(error.report()),
         }
     }
