@@ -36,7 +36,7 @@ fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
 }
 
 /// `recorded` is `None` on a cluster.
-pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, now: Millis) -> Wait {
+pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, is_suspended: bool, now: Millis) -> Wait {
     let searched = Attempts { locked_until: locked_until(job, now), ..Attempts::default() };
     let Attempts { locked_until, retry_at, timeouts } = *recorded.unwrap_or(&searched);
     let message = job.error_message.as_deref().unwrap_or_default();
@@ -48,7 +48,9 @@ pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, now: Millis) -> Wait {
     let listener = if job.is_listener() { "listener " } else { "" };
     let its_job = format!("its {listener}job of type '{}'", job.r#type);
     let mut parts = Vec::new();
-    if locked_until.is_some() {
+    if is_suspended {
+        parts.push(format!("the resumption of its instance, which is suspended with {its_job}"));
+    } else if locked_until.is_some() {
         parts.push(match job.worker.as_deref().unwrap_or_default() {
             "" => format!("the worker that has {its_job}"),
             worker => format!("the worker '{worker}', which has {its_job}"),
@@ -90,7 +92,7 @@ pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, now: Millis) -> Wait {
     let kind = WaitKind::Job {
         job_key: job.job_key,
         job_type: job.r#type.clone(),
-        needs_worker: locked_until.is_none() && retry_at.is_none(),
+        needs_worker: !is_suspended && locked_until.is_none() && retry_at.is_none(),
         is_connector: Some(job.is_connector()),
         locked_until: locked_until.and_then(date),
         retry_at: retry_at.and_then(date),

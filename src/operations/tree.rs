@@ -103,14 +103,16 @@ impl<'a, R: Rest> Searcher<'a, R> {
         }
         let is_cut = !scopes.is_empty();
         nodes.append(&mut scopes);
+        let suspended = waits::suspended(nodes.iter());
         let mut running: Vec<_> = nodes.iter_mut().filter(|node| node.end_date.is_none()).collect();
         for chunk in running.chunks_mut(KEYS_MAX) {
             let mut work = self.work(key, chunk).await?;
             for node in chunk {
                 let subscriptions = &work.assign(node);
                 let process = self.process(node).await?;
-                node.waits =
-                    waits::of(node, &Facts { process, subscriptions, recorded: None, now });
+                let is_suspended = suspended.contains(&node.process_instance_key);
+                let facts = Facts { process, subscriptions, recorded: None, is_suspended, now };
+                node.waits = waits::of(node, &facts);
             }
         }
         let mut tree = arrange(nodes);

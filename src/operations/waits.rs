@@ -1,6 +1,6 @@
 //! What a running node of a tree waits for, on the embedded broker and on a cluster.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use crate::job_wait::{self, Attempts};
 use crate::outline::{Element, Process};
@@ -17,6 +17,8 @@ pub struct Facts<'a> {
     pub subscriptions: &'a [Subscription],
     /// `None` on a cluster.
     pub recorded: Option<Recorded<'a>>,
+    /// Whether its process instance is suspended.
+    pub is_suspended: bool,
     /// The current time.
     pub now: Millis,
 }
@@ -37,7 +39,7 @@ pub struct Recorded<'a> {
 
 /// The waits of a node: first the work that it needs, then the events that it listens to.
 pub fn of(node: &Node, facts: &Facts<'_>) -> Vec<Wait> {
-    let Facts { process, subscriptions, recorded, now } = facts;
+    let Facts { process, subscriptions, recorded, is_suspended, .. } = facts;
     let mut waits = Vec::new();
     if node.state == State::Suspended {
         waits.push(wait(WaitKind::Suspended, "its resumption: it is suspended"));
@@ -51,7 +53,7 @@ pub fn of(node: &Node, facts: &Facts<'_>) -> Vec<Wait> {
     }
     let mut jobs = node.jobs.iter().filter(|job| job.end_time.is_none());
     let open = jobs.clone().filter(|job| !blocked.contains(&Some(job.job_key)));
-    waits.extend(open.map(|open| job(open, recorded.as_ref(), *now)));
+    waits.extend(open.map(|open| job(open, facts)));
     if let Some(task) = node.user_task.as_ref().filter(|task| task.state == State::Created) {
         waits.push(user_task(task.assignee.as_ref(), Some(task.user_task_key), None));
     }
@@ -67,7 +69,17 @@ pub fn of(node: &Node, facts: &Facts<'_>) -> Vec<Wait> {
         let events = events(process, node).into_iter();
         waits.extend(events.filter_map(|event| from_model(event, recorded.as_ref())));
     }
+    for wait in &mut waits {
+        if *is_suspended && !matches!(wait.kind, WaitKind::Suspended | WaitKind::Job { .. }) {
+            wait.text += ", once its instance is resumed";
+        }
+    }
     waits
+}
+
+/// The keys of the suspended process instances among these nodes.
+pub fn suspended<'a>(nodes: impl Iterator<Item = &'a Node>) -> HashSet<Key> {
+    nodes.filter(|node| node.state == State::Suspended).map(|node| node.key).collect()
 }
 
 fn wait(kind: WaitKind, text: impl Into<String>) -> Wait {
@@ -88,11 +100,12 @@ fn without_work(node: &Node, recorded: &Recorded<'_>) -> Option<Wait> {
     }
 }
 
-fn job(job: &Job, recorded: Option<&Recorded<'_>>, now: Millis) -> Wait {
+fn job(job: &Job, facts: &Facts<'_>) -> Wait {
     if job.r#type == USER_TASK_JOB {
         return user_task(job.task_header("assignee"), None, Some(job.job_key));
     }
-    job_wait::of(job, recorded.and_then(|recorded| recorded.attempts.get(&job.job_key)), now)
+    let attempts = facts.recorded.as_ref().and_then(|recorded| recorded.attempts.get(&job.job_key));
+    job_wait::of(job, attempts, facts.is_suspended, facts.now)
 }
 
 fn user_task(assignee: Option<&String>, user_task_key: Option<Key>, job_key: Option<Key>) -> Wait {

@@ -237,3 +237,23 @@ async fn a_command_leaves_an_updated_job_to_its_worker() {
     scene.update(json!({"retries": 5})).await;
     assert_has(&scene.dev.fails("jobs a --response {}", 1), "a worker has job");
 }
+
+#[tokio::test]
+async fn the_elements_of_a_suspended_instance_wait_for_its_resumption() {
+    let scene = Scene::start(None).await;
+    let Scene { dev, instance, .. } = &scene;
+    dev.ok(&format!("instances suspend {instance}"));
+    assert!(!scene.activate().await);
+    for wait in [scene.wait().await, scene.searched_wait().await] {
+        assert_has(&text(&wait["text"]), "the resumption of its instance");
+        assert_eq!(wait["needsWorker"], false);
+    }
+    let described = dev.ok(&format!("instances describe {instance}"));
+    assert!(!described.contains("worker") && !described.contains("clock"), "{described}");
+
+    dev.ok(&format!("instances resume {instance}"));
+    assert_eq!(scene.wait().await["needsWorker"], true);
+    dev.ok("jobs a --fail down");
+    dev.ok(&format!("instances suspend {instance}"));
+    assert_has(&text(&scene.wait().await["text"]), "resolved, once its instance is resumed");
+}

@@ -81,7 +81,10 @@ fn waits(tree: &Tree, node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String
             let job = node.jobs.iter().find(|job| job.job_key == *job_key);
             lines.extend(job.and_then(|job| stand_in(job)));
         }
-        if matches!(wait.kind, WaitKind::Timer(_) | WaitKind::Job { needs_worker: false, .. }) {
+        if let WaitKind::Timer(_)
+        | WaitKind::Job { locked_until: Some(_), .. }
+        | WaitKind::Job { retry_at: Some(_), .. } = wait.kind
+        {
             lines.extend(tree.stopped_clock.iter().map(|notice| format!("  {}", cell(notice))));
         }
         waits.push(lines);

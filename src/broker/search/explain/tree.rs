@@ -77,6 +77,7 @@ pub fn tree(
     let (mut rows, mut work, mut timers) = read(database, &kept, access)?;
     let bodies = rows.values().filter(|node| node.r#type == "MULTI_INSTANCE_BODY");
     let bodies: HashSet<Key> = bodies.map(|node| node.key).collect();
+    let suspended = waits::suspended(rows.values());
     let mut processes = HashMap::new();
     let mut nodes = Vec::with_capacity(kept.len());
     for Kept { place, children } in &kept {
@@ -108,7 +109,9 @@ pub fn tree(
                 has_children: *children > 0,
                 has_running_children: shown.any(|kept| !matches!(kept.place.rank, Rank::Ended(_))),
             });
-            node.waits = waits::of(&node, &Facts { process, subscriptions, recorded, now });
+            let is_suspended = suspended.contains(&node.process_instance_key);
+            let facts = Facts { process, subscriptions, recorded, is_suspended, now };
+            node.waits = waits::of(&node, &facts);
             if let Some(process) = process.filter(|_| *children > 0) {
                 node.waits.extend(joins::of(database, &node, process)?);
             }

@@ -31,8 +31,8 @@ const ACTIONS = {
     [verbOf(wait), buttonAction(() => resolveOne(wait))],
     ['Set its variables…', () => setVariables(node.key)],
   ],
-  // During a backoff, the broker refuses a job's result.
-  JOB: (wait, node) => (wait.retryAt ? [] : jobActions(wait, node)),
+  // During a backoff or a suspension, the broker refuses a job's result.
+  JOB: (wait, node) => (wait.retryAt || node.process.state === 'SUSPENDED' ? [] : jobActions(wait, node)),
   USER_TASK: (wait, node) => [
     (wait.userTaskKey || wait.jobKey) && ['Open', () => openTask(wait)],
     ...(wait.jobKey ? jobActions(wait, node) : []),
