@@ -176,6 +176,7 @@ def explains_a_backoff_and_a_stopped_clock(page: Page) -> None:
     go(page, f"#instances/{instance}")
     has(page, "a backoff is explained", "waits-rows", "backoff", "2 retries left", HOSTILE, "Next attempt not before")
     has(page, "and so is a stopped clock", "stopped-clock", "beegate clock reset")
+    check("(in " not in page.text("waits-rows"), "with which nothing counts down")
     looks(page, "backoff")
     post("clock/reset", {})
     eventually("until it runs again", lambda: page.text("stopped-clock") == "")

@@ -10,7 +10,7 @@ const selected = new Set();
 export async function loadTree(instance, { explains, selectedKey }, signal) {
   if (/^\d{1,18}$/.test(selectedKey)) selected.add(selectedKey);
   const key = instance.processInstanceKey;
-  const { items, isTruncated } = explains
+  const { items, isTruncated, stoppedClock } = explains
     ? await get(`process-instances/${key}/tree`, signal)
     : await query(`${OPERATIONS}/instances/${key}/nodes`, { selected: [...selected] }, signal);
   const byKey = new Map(items.map((node) => [node.key, node]));
@@ -18,7 +18,7 @@ export async function loadTree(instance, { explains, selectedKey }, signal) {
     node.parent = byKey.get(node.parentKey);
     node.process = byKey.get(node.processInstanceKey);
   }
-  return { nodes: items, byKey, isTruncated };
+  return { nodes: items, byKey, isTruncated, isClockStopped: Boolean(stoppedClock) };
 }
 
 export const isProcess = (node) => node.type === 'PROCESS';

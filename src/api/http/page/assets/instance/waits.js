@@ -9,7 +9,7 @@ import { statusOf } from '../client/job-types.js';
 import { isProcess, itemOf, lineage, pathOf } from './nodes.js';
 import { buttonAction } from '../ui/notice.js';
 import { resolveOne, verbOf } from '../actions/resolution.js';
-import { due } from '../ui/times.js';
+import { due, when } from '../ui/times.js';
 
 const ROWS_MAX = 50;
 
@@ -46,23 +46,25 @@ const ACTIONS = {
   SUSPENDED: (_, node) => [['Resume', buttonAction(() => send('POST', `process-instances/${node.key}/resumption`))]],
 };
 
-function schedule({ dueDate, repetitions, lockedUntil, retryAt }) {
-  if (lockedUntil) return make('div', {}, `Locked until ${due(lockedUntil)}`);
-  if (retryAt) return make('div', {}, `Next attempt not before ${due(retryAt)}`);
+function schedule({ dueDate, repetitions, lockedUntil, retryAt }, isClockStopped) {
+  /** @param {string} moment */
+  const at = (moment) => (isClockStopped ? `${when(moment).text} (the clock is stopped)` : due(moment));
+  if (lockedUntil) return make('div', {}, `Locked until ${at(lockedUntil)}`);
+  if (retryAt) return make('div', {}, `Next attempt not before ${at(retryAt)}`);
   if (!dueDate) return '';
   const again = repetitions < 0 ? 'without end' : `${count(repetitions)} more ${repetitions === 1 ? 'time' : 'times'}`;
-  return `, due ${due(dueDate)}${repetitions ? `; it then repeats ${again}` : ''}`;
+  return `, due ${at(dueDate)}${repetitions ? `; it then repeats ${again}` : ''}`;
 }
 
 const jobOf = ({ wait, node }) => ({ type: wait.jobType, tenantId: node.tenantId });
 
-function description({ wait, node }, status) {
+function description({ wait, node }, status, isClockStopped) {
   const incident = node.incidents.find((one) => one.incidentKey === wait.incidentKey);
   const item = lineage(node).map(itemOf).find(Boolean);
   const isRelevant = status && (wait.needsWorker || (wait.retryAt && ['PAUSED', 'HELD'].includes(status.state)));
   return [
     wait.text,
-    schedule(wait),
+    schedule(wait, isClockStopped),
     incident ? make('div', { class: 'bad pre' }, incident.errorMessage) : '',
     isRelevant ? make('div', { class: status.tone }, status.reason) : '',
     item ? make('div', { class: 'muted code' }, item) : '',
@@ -78,7 +80,7 @@ function nothing({ state, endDate, type }) {
 }
 
 /** `inside` are the nodes of the subtree of `node`. */
-export async function drawWaits({ node: top, inside, explains, select }, signal) {
+export async function drawWaits({ node: top, inside, explains, select, isClockStopped }, signal) {
   const all = inside
     .flatMap((node) => node.waits.map((wait, index) => ({ wait, node, index })))
     .sort((a, b) => rank(a) - rank(b));
@@ -94,7 +96,7 @@ export async function drawWaits({ node: top, inside, explains, select }, signal)
         key: `${node.key} ${wait.kind} ${wait.incidentKey ?? wait.jobKey ?? wait.elementId ?? index}`,
         cells: [
           { ...buttons([pathOf(node, top), () => select(node)]), class: 'names' },
-          { parts: description(one, status(jobOf(one))), class: 'below' },
+          { parts: description(one, status(jobOf(one)), isClockStopped), class: 'below' },
           buttons(...(ACTIONS[wait.kind]?.(wait, node) ?? [])),
         ],
       };
