@@ -169,6 +169,20 @@ def acts_on_all_matches(page: Page) -> None:
     post(f"process-instances/{other}/cancellation", {})
 
 
+def admits_a_partial_search(page: Page) -> None:
+    instances = [start_loan({"loanId": f"p-{number}", "office": {"city": "Oslo"}}) for number in range(101)]
+    for instance in instances:
+        post(f"jobs/{job_of(instance)}/failure", {"retries": 0, "errorMessage": "flooded"})
+    for text in ["flooded", "office.city=Oslo"]:
+        find(page, text)
+        has(page, "a search names its limit", "instance-list", "More instances may match", "Select those found")
+        find(page, "loanId=p-1")
+        eventually("a narrower search is complete", lambda: listed(page) == [instances[1]])
+        has(page, "and offers all its matches", "select-matches", "Select all matches")
+    for instance in instances:
+        post(f"process-instances/{instance}/cancellation", {})
+
+
 def explains_a_backoff_and_a_stopped_clock(page: Page) -> None:
     instance = start_loan({"loanId": "late"})
     post(f"jobs/{job_of(instance)}/failure", {"retries": 2, "retryBackOff": 600_000, "errorMessage": HOSTILE})
@@ -329,6 +343,7 @@ def main() -> None:
             explains,
             never_misleads,
             acts_on_all_matches,
+            admits_a_partial_search,
             explains_a_backoff_and_a_stopped_clock,
             leaves_out_what_a_cluster_lacks,
         )

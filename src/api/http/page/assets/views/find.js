@@ -9,6 +9,7 @@ const PROCESSES_MAX = 10000;
 /** Maximum number of process ids, business ids or keys in one filter. */
 const MATCHES_MAX = 100;
 const KEY_MAX = 2n ** 63n;
+const NO_VARIABLES = { items: [], isPartial: false };
 
 const escaped = (text) => text.replace(/[\\*?]/g, '\\$&');
 const isKey = (text) => /^\d+$/.test(text) && BigInt(text) < KEY_MAX;
@@ -116,10 +117,10 @@ function spellings(value) {
   return [...all];
 }
 
-/** The variables that have a value at a path such as `applicant.name`. */
+/** The variables that have a value at a path such as `applicant.name`, and whether there may be more. */
 async function withNestedValue(path, value, signal) {
   const [name, ...fields] = path.split('.');
-  if (fields.length === 0) return [];
+  if (fields.length === 0) return NO_VARIABLES;
   const wanted = spellings(value);
   const containing = (json) => {
     const filter = { name, value: { $like: `*${escaped(`${JSON.stringify(fields.at(-1))}:${json}`)}*` } };
@@ -131,27 +132,32 @@ async function withNestedValue(path, value, signal) {
   );
   const valueAt = (json) => fields.reduce((outer, field) => outer?.[field], JSON.parse(json));
   const texts = wanted.map((json) => JSON.stringify(JSON.parse(json)));
-  return whole.filter((one) => texts.includes(JSON.stringify(valueAt(one.value))));
+  const items = whole.filter((one) => texts.includes(JSON.stringify(valueAt(one.value))));
+  return { items, isPartial: found.length >= MATCHES_MAX };
 }
 
-/** The alternatives of a filter for the instances that match a text; empty if none can. */
+/** The alternatives of a filter for the instances that match a text, and whether a limit may have left some out. */
 export async function alternatives(text, processes, signal) {
-  const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))].slice(0, MATCHES_MAX);
+  const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))];
   const [, name, value] = text.match(/^([^=]+?)\s*=\s*(.*)$/s) ?? [];
   const [business, tagged, incidents, nested] = await Promise.all([
     businessIds(text, signal),
     itemsOrNone('process-instances', { filter: { tags: [text] }, page: { limit: 1 } }, signal),
     activeIncidents(signal),
-    name ? withNestedValue(name, value, signal) : [],
+    name ? withNestedValue(name, value, signal) : NO_VARIABLES,
   ]);
-  const keys = [...new Set([...nested, ...withMessage(incidents.items, text)].map((one) => one.processInstanceKey))];
-  return [
+  const found = [...nested.items, ...withMessage(incidents.items, text)];
+  const keys = [...new Set(found.map((one) => one.processInstanceKey))];
+  const isCut = [keys, ids, business].some((list) => list.length > MATCHES_MAX);
+  const isPartial = isCut || nested.isPartial || incidents.page.totalItems > incidents.items.length;
+  const $or = [
     keys.length > 0 && { processInstanceKey: { $in: keys.slice(0, MATCHES_MAX) } },
-    ids.length > 0 && { processDefinitionId: { $in: ids } },
+    ids.length > 0 && { processDefinitionId: { $in: ids.slice(0, MATCHES_MAX) } },
     business.length > 0 && { businessId: { $in: business.slice(0, MATCHES_MAX) } },
     tagged.length > 0 && { tags: [text] },
     name && { variables: [{ name, value: { $in: spellings(value) } }] },
   ].filter(Boolean);
+  return { $or, isPartial };
 }
 
 export function wireFind() {

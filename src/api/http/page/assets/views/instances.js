@@ -5,7 +5,7 @@ import { filterValue } from '../ui/address.js';
 import { search } from '../client/api.js';
 import { alternatives, latestProcesses, named, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
-import { drawList, placeList } from './instance-list.js';
+import { drawList, markPartial, placeList } from './instance-list.js';
 
 const VERSIONS_MAX = 100;
 /** Maximum number of processes that the results of a search link to. */
@@ -49,7 +49,8 @@ function linkProcesses(processes) {
 async function filterOf(wanted, processes, signal) {
   if (!wanted) return {};
   linkProcesses(named(processes, wanted));
-  const $or = await alternatives(wanted, processes, signal);
+  const { $or, isPartial } = await alternatives(wanted, processes, signal);
+  markPartial(isPartial);
   return $or.length > 1 ? { $or } : ($or[0] ?? null);
 }
 
