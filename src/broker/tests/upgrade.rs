@@ -10,6 +10,9 @@
 //!
 //! `released/4c4dacc/` has the same clock, and an instance of each process in the snapshot and in the
 //! log. That release raised an incident for a secret, and accepted one in quotes.
+//!
+//! `released/1c94101/` has that clock too, and jobs that are locked, in a backoff, or failed without one.
+//! That release's search could not tell them apart.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,8 +21,10 @@ use std::io::Read as _;
 use serde_json::{Value as Json, json};
 
 use super::batches::found;
+use super::directory::send_request;
 use super::process::send_to;
 use super::*;
+use crate::rest::ApiResponse;
 use beegate_model::CommandKind;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 use beegate_wire::record::{Document, Record as _, VariableDocumentRecord};
@@ -233,4 +238,25 @@ async fn what_a_more_lenient_release_stored_can_be_finished() {
     // That release must refuse the log now, because it cannot read shared values.
     let log = rusqlite::Connection::open(dir.path().join("partition-1.db")).unwrap();
     assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(4));
+}
+
+#[tokio::test]
+async fn stored_jobs_get_the_ends_of_their_locks_and_backoffs() {
+    let (_dir, broker) = start_on([
+        ("partition-1.db", include_bytes!("released/1c94101/partition-1.db.gz")),
+        ("search.db", include_bytes!("released/1c94101/search.db.gz")),
+    ]);
+    for (job_type, expected) in [
+        ("t0", json!(["2031-01-01T00:10:00.000Z", null])),
+        ("t1", json!([null, "2031-01-01T00:01:00.000Z"])),
+        ("t2", json!([null, null])),
+    ] {
+        let jobs = found(&broker, "jobs", json!({"type": job_type})).await;
+        let path = format!("process-instances/{}/tree", text(&jobs[0], "processInstanceKey"));
+        let response = send_request(&broker, &path, Json::Null).await;
+        let ApiResponse::Json(tree) = response else { panic!("{response:?}") };
+        let wait = &tree["items"][2]["waits"][0];
+        assert_eq!(json!([wait["lockedUntil"], wait["retryAt"]]), expected, "{wait}");
+    }
+    broker.stop();
 }
