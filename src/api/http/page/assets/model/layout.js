@@ -8,6 +8,7 @@ const LANE = 45;
 const SMALL = 36;
 /** Width reserved for the label below an event. */
 const LABEL_WIDTH = 90;
+const LABEL_HEIGHT = 20;
 /** The room for a boundary event with its label, along its activity and below it. */
 const BOUNDARY = 45;
 
@@ -128,7 +129,7 @@ function draw(elements, scope) {
     add(boundary.id, host.x + host.width - BOUNDARY * (before + 1), host.y + host.height - SMALL / 2, size(boundary));
   });
 
-  // A flow changes its row only between two columns, where no shape is.
+  // A flow changes its row where no shape is: between two columns, or below its boundary event.
   const path = (flow) => {
     const [from, to] = [positions.get(flow.from), positions.get(flow.to)];
     const source = start(flow.from);
@@ -137,7 +138,10 @@ function draw(elements, scope) {
       points.push([from.x + from.width, middle(row.get(source))]);
     } else {
       const x = from.x + from.width / 2;
-      points.push([x, from.y + from.height], [x, down.at(row.get(source) + 1) - GAP / 2]);
+      const [top, next] = [row.get(source), lanes.get(flow.id) ?? row.get(flow.to)];
+      const isInTheWay = ({ id }) => column.get(id) === column.get(source) && row.get(id) > top && row.get(id) <= next;
+      const dropsStraight = next > top && !nodes.some(isInTheWay);
+      points.push([x, from.y + from.height], [x, dropsStraight ? middle(next) : down.at(top + 1) - GAP / 2]);
     }
     const turn = (beforeColumn, toRow) => {
       const [x, y] = [across.at(beforeColumn) - GAP / 2, points.at(-1)[1]];
@@ -165,4 +169,17 @@ function draw(elements, scope) {
   return { shapes, edges, width, height };
 }
 
-export const layout = (elements, processId) => ({ of: processId, ...draw(elements, processId) });
+/**
+ * @param {Map<string, object>} elements
+ * @param {string} processId
+ */
+export function layout(elements, processId) {
+  const drawing = draw(elements, processId);
+  for (const edge of drawing.edges) {
+    if (edge.points.length < 4) continue;
+    // A branch is named in its own row, because halfway there it passes other branches.
+    const [x, y] = edge.points[2];
+    edge.label = { x: x - LABEL_WIDTH, y: y - LABEL_HEIGHT, width: LABEL_WIDTH, height: LABEL_HEIGHT };
+  }
+  return { of: processId, ...drawing };
+}

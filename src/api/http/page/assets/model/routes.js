@@ -36,20 +36,23 @@ function reserve(parallels, { wanted, start, end, side }) {
 }
 
 /**
- * Moves horizontal and vertical lines apart, in place. Paths with fewer bends keep their position.
+ * Moves horizontal and vertical lines apart, in place. The flattest paths keep their position.
  * @param {number[][][]} paths the corners of each flow
  */
 export function separate(paths) {
-  const parallels = [new Map(), new Map()];
-  for (const points of paths.toSorted((a, b) => a.length - b.length)) {
+  const [rows, columns] = [new Map(), new Map()];
+  const height = (points) => Math.max(...points.map(([, y]) => y)) - Math.min(...points.map(([, y]) => y));
+  for (const points of paths.toSorted((a, b) => height(a) - height(b))) {
     const planned = structuredClone(points);
     for (let at = 1; at < points.length; at += 1) {
-      const [from, to] = [planned[at - 1], planned[at]];
+      const [before, from, to, after] = [at - 2, at - 1, at, at + 1].map((index) => planned[index]);
       const [across, along] = from[0] === to[0] ? [0, 1] : [1, 0];
-      // Moving towards the rest of the flow avoids a crossing.
-      const rest = planned[at + 1] ?? planned[at - 2] ?? to;
-      const side = rest[across] < from[across] ? -1 : 1;
-      const position = reserve(parallels[across], { wanted: from[across], start: from[along], end: to[along], side });
+      // A line that follows a moved one turns earlier, so that the branches of a split do not cross.
+      const followsMovedLine = points[at - 1][along] !== from[along];
+      const towards = followsMovedLine ? before : (after ?? before ?? to);
+      const side = towards[across] < from[across] ? -1 : 1;
+      const line = { wanted: from[across], start: from[along], end: to[along], side };
+      const position = reserve(across === 0 ? columns : rows, line);
       points[at - 1][across] = position;
       points[at][across] = position;
     }
