@@ -41,15 +41,6 @@ const _: () = assert!(2 * COLLECT_AFTER.0 + PEER_TIMEOUT.0 < RESULT_FORWARDING.0
 pub const FIRST_POLL_WAIT: Millis = Millis(2_000);
 /// A poll also counts for a stream that opens up to this much later, or one job timeout later.
 pub const POLLER_MEMORY: Millis = Millis(60_000);
-/// An idle worker that has not polled for this long has stopped polling, as the Go client's can.
-pub const POLLER_SILENCE: Millis = Millis(60_000);
-/// The same until its backlog is empty. Streamed jobs revive the Go client's polls, but only briefly.
-pub const POLLER_SILENCE_AGAIN: Millis = Millis(1_000);
-/// The gateway polls for such a worker only from this job timeout on. Otherwise a waiting poll could
-/// fetch a job again that the worker has received since the poll began.
-pub const STOPPED_JOB_TIMEOUT_MIN: Millis = Millis(15_000);
-/// The longest time between two checks whether a worker has stopped polling.
-pub const POLLER_CHECK: Millis = Millis(5_000);
 /// How often the other gateways are reminded of a worker that polls.
 pub const POLLER_REMINDER: Millis = Millis(5_000);
 /// How long a poll for a stream waits. Then the gateway decides again whether to poll.
@@ -58,7 +49,6 @@ pub const STREAM_POLL_TIMEOUT: Millis = Millis(10_000);
 pub const STREAM_POLL_PAUSE: Millis = Millis(5_000);
 const _: () = assert!(2 * COLLECT_AFTER.0 < FIRST_POLL_WAIT.0);
 const _: () = assert!(POLLER_REMINDER.0 < POLLER_MEMORY.0);
-const _: () = assert!(STREAM_POLL_TIMEOUT.0 < STOPPED_JOB_TIMEOUT_MIN.0);
 const _: () = assert!(STREAM_POLL_PAUSE.0 <= STREAM_POLL_TIMEOUT.0);
 
 /// How often a gateway asks the others for tokens, and starts a round of claims on slots.

@@ -8,8 +8,7 @@
 //! - A pushed job goes to the next client in turn that has room in its buffer. Otherwise it waits
 //!   briefly, and is refused before its broker would time out. Results play no part.
 //! - Without a rule, the gateway polls only for a worker that does not, and only while a client has
-//!   fewer than `limits.polled_jobs` in progress (ADR 0017). For a worker that has stopped polling,
-//!   it polls only outside a fleet, and while that has no job at all.
+//!   fewer than `limits.polled_jobs` in progress (ADR 0017).
 //! - Each job that is offered leaves once: it is sent to one client, or it is refused.
 
 mod assignment;
@@ -107,8 +106,6 @@ impl<J> JobStreams<J> {
                 poller,
                 polls_count_since: now - POLLER_MEMORY.max(Millis(params.timeout_ms)),
                 own_polls: None,
-                check_at: now,
-                is_catching_up: false,
                 poll: Poll::NotBefore(now + FIRST_POLL_WAIT),
                 may_have_backlog: true,
                 job_bytes: 0,

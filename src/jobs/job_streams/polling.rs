@@ -7,9 +7,7 @@ use uuid::Uuid;
 
 use super::state::{Client, Effect, JobStreams, Poll, PollLimits, Stream};
 use crate::job_rules::Coverage;
-use crate::job_timing::{
-    POLLER_CHECK, POLLER_SILENCE, POLLER_SILENCE_AGAIN, STOPPED_JOB_TIMEOUT_MIN, STREAM_POLL_PAUSE,
-};
+use crate::job_timing::STREAM_POLL_PAUSE;
 use crate::workers::PollSize;
 use beegate_model::{Millis, StreamJobs};
 
@@ -20,19 +18,12 @@ const POLL_JOBS: usize = 256;
 const POLL_BYTES: usize = 1 << 20;
 
 impl<J> Stream<J> {
-    /// Whether the backlog is left to the worker's own polls, unless they stop.
-    fn relies_on_own_polls(&self) -> bool {
-        self.coverage == Coverage::None && self.own_polls.is_some()
-    }
-
     /// The gateway polls for the client while it has fewer jobs in progress than this.
     pub(super) fn poll_limit(&self, client: &Client, limits: PollLimits) -> usize {
         let configured =
             if client.library_polls { limits.library.min(limits.any) } else { limits.any };
         match (self.coverage, self.own_polls) {
-            (Coverage::None, Some(_)) if self.params.timeout_ms < STOPPED_JOB_TIMEOUT_MIN.0 => 0,
-            // A second job could time out while it waits for the first.
-            (Coverage::None, Some(_)) => limits.library.min(limits.any).min(1),
+            (Coverage::None, Some(_)) => 0,
             // It may still be working on the jobs that a poll would fetch again.
             (Coverage::None, None) if let Some(proven) = client.proven => {
                 configured.min(proven.most.max(1))
@@ -68,12 +59,7 @@ impl<J> JobStreams<J> {
         // Never cleared, because a worker does not poll while its jobs run, however long.
         let latest = self.pollers.latest(stream.poller, stream.polls_count_since);
         stream.own_polls = latest.or(stream.own_polls);
-        let silence = if stream.is_catching_up { POLLER_SILENCE_AGAIN } else { POLLER_SILENCE };
-        if stream.relies_on_own_polls() && !self.pollers.has_stopped(stream.poller, now - silence) {
-            if stream.check_at <= now {
-                stream.check_at = now + POLLER_CHECK.min(silence);
-                self.timers.insert((stream.check_at, id));
-            }
+        if stream.coverage == Coverage::None && stream.own_polls.is_some() {
             return;
         }
         let most = (POLL_BYTES / stream.job_bytes.max(1)).clamp(1, POLL_JOBS);
@@ -93,7 +79,6 @@ impl<J> JobStreams<J> {
         let ended = std::mem::replace(&mut stream.poll, Poll::NotBefore(now));
         if let Poll::Open { since, asked, received } = ended {
             stream.may_have_backlog = received >= asked;
-            stream.is_catching_up = received > 0 && stream.relies_on_own_polls();
             if received == 0 && now < since + STREAM_POLL_PAUSE {
                 stream.poll = Poll::NotBefore(since + STREAM_POLL_PAUSE);
                 self.timers.insert((since + STREAM_POLL_PAUSE, id));

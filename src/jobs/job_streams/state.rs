@@ -134,10 +134,6 @@ pub(super) struct Stream<J> {
     pub(super) polls_count_since: Millis,
     /// The size of the latest; `None` if the worker was not seen to poll.
     pub(super) own_polls: Option<PollSize>,
-    /// When to check again whether they have stopped.
-    pub(super) check_at: Millis,
-    /// Whether the latest poll found jobs that they had left waiting.
-    pub(super) is_catching_up: bool,
     pub(super) poll: Poll,
     /// False after a poll that got fewer jobs than it asked for.
     pub(super) may_have_backlog: bool,

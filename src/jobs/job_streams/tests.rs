@@ -1,7 +1,6 @@
 //! Tests of the registry's invariants.
 
 mod polls;
-mod stopped;
 
 use super::brokers::{REFRESH, RETRY, REVIEW};
 use super::*;

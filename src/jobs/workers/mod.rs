@@ -9,7 +9,6 @@
 
 mod ledger;
 mod observations;
-mod poll;
 mod pollers;
 mod table;
 #[cfg(test)]
@@ -26,6 +25,5 @@ pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
 pub use observations::{
     ClientRef, JobResult, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
 };
-pub use poll::{PollSize, PollerId};
-pub use pollers::Pollers;
+pub use pollers::{PollSize, PollerId, Pollers};
 pub use watch::{Observer, Watch};

@@ -1,25 +1,54 @@
 //! The workers that poll for themselves, at any gateway of the fleet.
 
-use std::sync::{Arc, Weak};
+use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
-use super::observations::{Busy, Calls};
-use super::poll::{PollSize, PollerId};
-use super::table::{Row, Table};
+use super::table::{Table, id};
 use crate::job_timing::POLLER_REMINDER;
-use beegate_model::Millis;
+use beegate_model::{ActivateJobs, DEFAULT_TENANT, Millis};
 
-/// How many of the latest pollers are remembered at least. Each takes a few hundred bytes.
+/// How many of the latest pollers are remembered at least. Each takes about 100 bytes.
 const POLLERS_MIN: usize = 100_000;
+
+/// What a worker's polls and its stream have in common. They may use different connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PollerId(u64);
+
+impl PollerId {
+    /// For the worker with this id. The default tenant has several spellings, so it is left out.
+    pub(super) fn new(worker: u64, tenants: &[String]) -> Self {
+        let is_named = |tenant: &&String| !tenant.is_empty() && *tenant != DEFAULT_TENANT;
+        Self(id(&(worker, tenants.iter().filter(is_named).collect::<BTreeSet<_>>())))
+    }
+}
+
+/// What a poll's maximum says about its worker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PollSize {
+    /// A long poll asks for as many jobs as its worker has room for.
+    FreeCapacity(usize),
+    /// A poll that does not wait, like the Node SDK's beside its stream, just fetches a batch.
+    Batch,
+}
+
+impl PollSize {
+    /// The size of this poll.
+    #[must_use]
+    pub fn of(poll: &ActivateJobs) -> Self {
+        if poll.request_timeout_ms < 0 {
+            return Self::Batch;
+        }
+        Self::FreeCapacity(poll.max_jobs.max(1).unsigned_abs() as usize)
+    }
+}
 
 #[derive(Debug)]
 struct Poller {
     size: PollSize,
     next_reminder: Millis,
-    /// Its latest polls at this gateway.
-    calls: Weak<Calls>,
-    busy: Weak<()>,
 }
 
 /// The latest poll of each worker. The ledger writes it, and the job stream actors read it.
@@ -38,37 +67,18 @@ impl Pollers {
             .map(|row| row.value.size)
     }
 
-    /// Whether the worker has no jobs, and has not polled after `since`. False unless it is followed.
-    #[must_use]
-    pub fn has_stopped(&self, poller: PollerId, since: Millis) -> bool {
-        let table = self.0.lock();
-        let Some(Row { last_seen, value, .. }) = table.0.get(&poller.0) else { return false };
-        // The ledger has one reference to each.
-        let is_idle = value.calls.strong_count() <= 1 && value.busy.strong_count() == 1;
-        is_idle && *last_seen <= since
-    }
-
     /// Records a poll. Returns whether the fleet is due to be reminded of this worker.
     pub fn record(&self, poller: PollerId, size: PollSize, now: Millis) -> bool {
         let mut table = self.0.lock();
         if table.0.len() >= POLLERS_MIN + POLLERS_MIN / 4 {
             table.trim(Millis(i64::MIN), POLLERS_MIN);
         }
-        let new = || Poller { size, next_reminder: now, calls: Weak::new(), busy: Weak::new() };
-        let poller = table.touch(poller.0, now, new);
+        let poller = table.touch(poller.0, now, || Poller { size, next_reminder: now });
         poller.size = size;
         let is_due = poller.next_reminder <= now;
         if is_due {
             poller.next_reminder = now + POLLER_REMINDER;
         }
         is_due
-    }
-
-    /// Follows the polls and jobs of a recorded worker, to know when it is idle.
-    pub(super) fn follow(&self, poller: PollerId, calls: &Arc<Calls>, busy: &Busy) {
-        if let Some(row) = self.0.lock().0.get_mut(&poller.0) {
-            row.value.calls = Arc::downgrade(calls);
-            row.value.busy = Arc::downgrade(busy);
-        }
     }
 }

@@ -43,7 +43,7 @@ fn the_worker_the_setting_and_the_rules_decide_how_much_of_a_backlog_is_polled()
 }
 
 #[test]
-fn a_recent_poll_of_the_same_worker_at_another_gateway_counts_for_the_life_of_the_stream() {
+fn only_a_recent_poll_of_the_same_worker_counts_and_then_for_the_life_of_the_stream() {
     for (worker, job_timeout, age, expected) in [
         ("w", 1_000, 60_000, 0),
         ("w", 1_000, 60_001, 32),
