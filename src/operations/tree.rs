@@ -22,7 +22,7 @@ const SCOPES_MAX: usize = 40;
 /// Maximum number of children in one search.
 const CHILDREN_MAX: usize = 200;
 /// Maximum number of keys in a filter.
-pub const KEYS_MAX: usize = 500;
+const KEYS_MAX: usize = 500;
 
 /// Orders nodes depth first, and sets their depths. Siblings get their keys from one partition, so
 /// the keys order them in time.

@@ -12,13 +12,16 @@ use crate::commands::listing::{ListOptions, print_list};
 use crate::error::{CallError, optional};
 use crate::output::shortened;
 use beegate_operations::Rest as _;
-use beegate_operations::tree::KEYS_MAX;
-use beegate_rest_model::items::{Element, Instance};
+use beegate_rest_model::items::{Element, Instance, Item as _};
 use beegate_rest_model::tree::label;
 use beegate_rest_model::{Json, Key, Whole, object};
 
 /// The maximum number of characters of an instance's active elements.
 const POSITION_CHARS: usize = 60;
+/// One search reads the active elements of this many instances.
+const INSTANCES_PER_SEARCH: usize = 100;
+/// A multi-instance activity can have thousands, and the list must not wait for them all.
+const ELEMENTS_PER_SEARCH: usize = 1_000;
 /// An ad-hoc sub-process is not among them, because it can wait while nothing in it is active.
 const CONTAINERS: [&str; 5] = [
     "PROCESS",
@@ -83,7 +86,7 @@ pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<Ex
     let mut active = BTreeMap::new();
     if !client.json {
         let elements = active_elements(&found.items, client).await;
-        active = optional(elements, "cannot tell where the instances are").unwrap_or_default();
+        active = optional(elements, "cannot determine where the instances are").unwrap_or_default();
     }
     Ok(print_list(client, &found, "process instances", |instance: &Whole<Instance>| {
         let names = active.get(&instance.process_instance_key).into_iter().flatten();
@@ -101,7 +104,8 @@ pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<Ex
     }))
 }
 
-/// The names of each instance's active elements, without those that contain others.
+/// The names of each instance's active elements, without those that contain others. An
+/// ellipsis marks the instances that may have more.
 async fn active_elements(
     instances: &[Whole<Instance>],
     client: &Client,
@@ -109,9 +113,15 @@ async fn active_elements(
     let running = instances.iter().filter(|instance| instance.end_date.is_none());
     let keys = Vec::from_iter(running.map(|instance| instance.process_instance_key));
     let mut names = BTreeMap::<Key, BTreeSet<String>>::new();
-    for keys in keys.chunks(KEYS_MAX) {
+    for keys in keys.chunks(INSTANCES_PER_SEARCH) {
         let filter = json!({"processInstanceKey": {"$in": keys}, "state": "ACTIVE"});
-        for element in client.all::<Element>(filter).await? {
+        let found = client.search::<Element>(filter, Element::ORDER, ELEMENTS_PER_SEARCH).await?;
+        if found.total_items > found.items.len() {
+            for key in keys {
+                names.entry(*key).or_default().insert("…".to_owned());
+            }
+        }
+        for element in found.items {
             if !CONTAINERS.contains(&element.r#type.as_str()) {
                 let name = label(element.element_name.as_deref(), &element.element_id);
                 names.entry(element.process_instance_key).or_default().insert(name);
