@@ -12,7 +12,7 @@
 //! log. That release raised an incident for a secret, and accepted one in quotes.
 //!
 //! `released/1c94101/` has that clock too, and jobs that are locked, in a backoff, or failed without one.
-//! That release's search could not tell them apart.
+//! That release's search could not distinguish them.
 
 use std::collections::BTreeMap;
 use std::fs;

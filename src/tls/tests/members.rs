@@ -178,7 +178,7 @@ fn load(renewal: &mut Renewal, files: &[&Cert], now: UnixTime) {
 fn an_earlier_certificate_outlives_its_end_only_while_a_member_presents_it() {
     let (before, after) = (start_of(2099), start_of(2101));
     let root = Cert::self_signed("root", ca);
-    let [old, stranger] = [(); 2].map(|()| root.issue("member", until(2100)));
+    let [old, unknown] = [(); 2].map(|()| root.issue("member", until(2100)));
     let (new, mut renewal) = (root.issue("member", plain), Renewal::default());
     load(&mut renewal, &[&old, &root], before);
     load(&mut renewal, &[&new, &root], before);
@@ -188,7 +188,7 @@ fn an_earlier_certificate_outlives_its_end_only_while_a_member_presents_it() {
         assert_eq!(renewal.verify(&old.der(), &[root.der()], now), Ok(()));
         assert_eq!(renewal.certificate_for(HOST, now).unwrap().cert[0], new.der());
     }
-    for other in [stranger, old.issue("member", plain)] {
+    for other in [unknown, old.issue("member", plain)] {
         assert!(renewal.verify(&other.der(), &[old.der(), root.der()], after).is_err());
     }
     renewal.met("running".into(), HOST, &[new.der(), root.der()], after);

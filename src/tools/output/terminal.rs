@@ -39,12 +39,12 @@ pub fn warn(message: impl Display) {
     let _closed = writeln!(io::stderr(), "beegate: {}", lines.join("\n  "));
 }
 
-/// Asks a question. Without a terminal, the answer is no.
-pub(crate) fn confirm(question: &str) -> io::Result<bool> {
+/// Asks for confirmation. Without a terminal, the answer is no.
+pub(crate) fn confirm(prompt: &str) -> io::Result<bool> {
     if !io::stdin().is_terminal() {
         return Ok(false);
     }
-    write!(io::stderr(), "beegate: {question} [y/N] ")?;
+    write!(io::stderr(), "beegate: {prompt} [y/N] ")?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
