@@ -56,7 +56,7 @@ pub use monitoring::{
     serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable,
     serve_with as serve_monitoring_with,
 };
-pub use problems::{Components, Diagnosis};
+pub use problems::{ClockNotice, Components, Diagnosis};
 
 pub use tap::EVENTS;
 pub use testing::{BrokerProblem, Pending, TestBroker, Time};

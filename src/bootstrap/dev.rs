@@ -105,14 +105,10 @@ impl Dev {
         if let Some((watcher, session)) = self.watcher.zip(self.session) {
             actix_rt::spawn(watcher.run(async move |models| deploy(&session, models).await));
         }
-        let stopped_clock = broker.controls().stopped_clock();
         if self.arguments.is_member() {
-            // The supervisor prints the banner, but does not know the clock.
-            if let Some(notice) = stopped_clock {
-                warn(notice);
-            }
             return;
         }
+        let stopped_clock = broker.controls().stopped_clock();
         let view = gateway.view();
         let version = view.oldest_leader().map_or("8", |(_, broker)| &broker.version);
         print(self.arguments.announcement(config, addresses, version, stopped_clock));

@@ -6,7 +6,9 @@ use std::time::Duration;
 use super::dev::{Dev, DevError};
 use super::seed::{Seed, SeedError};
 use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_admin::{BrokerProblem, Components, EVENTS, Lifecycle, Observation, TestBroker, Time};
+use beegate_admin::{
+    BrokerProblem, ClockNotice, Components, EVENTS, Lifecycle, Observation, TestBroker, Time,
+};
 use beegate_api::command_path::CommandPath;
 use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
@@ -152,13 +154,12 @@ impl Embedded {
             })
         };
         let fault = Box::new(move || controls.problem().or_else(&export_failure));
-        let for_clock = self.broker.controls();
-        Components {
-            broker: Some(fault),
-            stopped_clock: Some(Box::new(move || for_clock.stopped_clock())),
-            is_dev: self.dev.is_some(),
-            ..Components::default()
-        }
+        Components { broker: Some(fault), is_dev: self.dev.is_some(), ..Components::default() }
+    }
+
+    pub(super) fn clock_notice(&self) -> ClockNotice {
+        let controls = self.broker.controls();
+        Box::new(move || controls.stopped_clock())
     }
 
     /// The broker's endpoints on the admin port.

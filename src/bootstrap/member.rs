@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
+use super::embedded::Embedded;
 use beegate_actors::gateway::Gateway;
+use beegate_admin::Diagnosis;
 use beegate_broker::Node;
 use beegate_config::Config;
 use beegate_model::{BrokerId, PartitionId};
@@ -39,19 +41,23 @@ impl Member {
         config: &Config,
         addresses: Addresses,
         gateway: Gateway,
-        broker: Option<Arc<Node>>,
+        diagnosis: Arc<Diagnosis>,
+        embedded: Option<&Embedded>,
     ) {
+        let broker = embedded.map(Embedded::node);
+        let clock_notice = embedded.map(Embedded::clock_notice);
         let mut report = listeners(config, addresses, broker.as_deref());
         actix_rt::spawn(async move {
             let mut reported = Report::default();
             loop {
                 while let Ok(order) = self.orders.try_recv() {
-                    follow(order, &gateway, broker.as_deref(), &mut report).await;
+                    follow(order, &gateway, &diagnosis, broker.as_deref(), &mut report).await;
                 }
                 match &broker {
                     Some(node) => observe_broker(node, &mut report),
                     None => observe_gateway(&gateway, &mut report),
                 }
+                report.stopped_clock = clock_notice.as_ref().and_then(|notice| notice());
                 if report != reported {
                     print(serde_json::json!(report));
                     reported.clone_from(&report);
@@ -62,7 +68,13 @@ impl Member {
     }
 }
 
-async fn follow(order: Order, gateway: &Gateway, node: Option<&Node>, report: &mut Report) {
+async fn follow(
+    order: Order,
+    gateway: &Gateway,
+    diagnosis: &Diagnosis,
+    node: Option<&Node>,
+    report: &mut Report,
+) {
     match (order, node) {
         (Order::HandOver { partition, broker }, Some(node)) => {
             node.hand_over(PartitionId(partition), BrokerId(broker.into())).unwrap_or_else(warn);
@@ -71,6 +83,9 @@ async fn follow(order: Order, gateway: &Gateway, node: Option<&Node>, report: &m
             let known = gateway.inject_panics(&kind).await.err();
             report.known_kinds = known.map(|kinds| kinds.into_iter().map(str::to_owned).collect());
             report.panic_orders += 1;
+        }
+        (Order::StoppedClock(notice), None) => {
+            diagnosis.set_clock_notice(Box::new(move || notice.clone()))
         }
         (order, _) => warn(format!("unexpected order: {order:?}")),
     }

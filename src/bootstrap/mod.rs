@@ -201,10 +201,11 @@ async fn serve(
     report_readiness(true);
     #[cfg(feature = "broker")]
     if let Some(member) = member {
-        let broker = embedded.as_deref().map(Embedded::node);
-        member.start(config, frontends.addresses(), gateway.clone(), broker);
+        let (addresses, diagnosis) = (frontends.addresses(), Arc::clone(&frontends.diagnosis));
+        member.start(config, addresses, gateway.clone(), diagnosis, embedded.as_deref());
     }
     if let Some(embedded) = embedded {
+        frontends.diagnosis.set_clock_notice(embedded.clock_notice());
         embedded.announce(config, frontends.addresses(), &gateway, &frontends.lifecycle);
     }
     let authenticator = frontends.authenticator.clone();
@@ -313,6 +314,7 @@ async fn repeated(signals: &mut Signals, count: u32) -> &'static str {
 /// Everything that listens for clients and operators.
 struct Frontends {
     lifecycle: Lifecycle,
+    diagnosis: Arc<Diagnosis>,
     fleet: FleetHandle,
     grpc: GrpcServer,
     grpc_shutdown: CancellationToken,
@@ -384,7 +386,7 @@ impl Frontends {
         observations.push(security::observation(config, authenticator.clone()));
         let admin = match config.admin.enabled {
             true => Some(Http::new(
-                &serve_admin_with(config, diagnosis, lifecycle.clone(), observations)
+                &serve_admin_with(config, Arc::clone(&diagnosis), lifecycle.clone(), observations)
                     .map_err(|e| http_error("admin", &config.admin.host, config.admin.port, e))?,
             )),
             false => None,
@@ -399,9 +401,17 @@ impl Frontends {
         lifecycle.started();
         let rest_at = rest.as_ref().and_then(|rest| rest.address);
         gateway.fleet().serve(grpc.address().port(), rest_at.map(|at| at.port()));
-        let monitoring = Http::new(&monitoring);
-        let fleet = gateway.fleet().clone();
-        Ok(Self { lifecycle, fleet, grpc, grpc_shutdown, authenticator, rest, monitoring, admin })
+        Ok(Self {
+            lifecycle,
+            diagnosis,
+            fleet: gateway.fleet().clone(),
+            grpc,
+            grpc_shutdown,
+            authenticator,
+            rest,
+            monitoring: Http::new(&monitoring),
+            admin,
+        })
     }
 
     fn addresses(&self) -> Addresses {

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_admin::{Components, Lifecycle, Observation, TestBroker};
+use beegate_admin::{ClockNotice, Components, Lifecycle, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
 use beegate_config::Config;
 use beegate_tools::dev::{Addresses, DevArguments};
@@ -43,6 +43,10 @@ impl Embedded {
     }
 
     pub(super) fn components(&self, _: &Config) -> Components {
+        match self.0 {}
+    }
+
+    pub(super) fn clock_notice(&self) -> ClockNotice {
         match self.0 {}
     }
 

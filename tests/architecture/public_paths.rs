@@ -20,6 +20,10 @@ use beegate::api::{admin, lifecycle};
 // A program's own observer takes log records.
 const _: fn() = || beegate::logging::observe(|_: &log::Record<'_>| {});
 
+// A program may name all fields.
+const _: fn() -> Components =
+    || Components { config: None, authenticator: None, broker: None, is_dev: false };
+
 #[test]
 fn the_admin_module_has_the_lifecycle_of_the_frontends() {
     let lifecycle: admin::Lifecycle = lifecycle::Lifecycle::default();

@@ -68,8 +68,14 @@ async fn the_banner_names_a_clock_that_is_still_stopped() {
     let mut dev = Dev::start(&["--data", data.path()]);
     dev.ok("clock advance 1h");
     dev.stop().await;
-    let dev = Running::start(on_free_ports().args(["dev", "--data", data.path()]));
-    assert_has(&dev.out.until("Ctrl-C"), "`beegate clock reset` starts it again");
+    for options in [&[][..], &["--brokers=2"]] {
+        let mut dev =
+            Running::start(on_free_ports().args(["dev", "--data", data.path()]).args(options));
+        let banner = dev.out.until("Ctrl-C");
+        assert_has(&banner[banner.find("is ready").expect("a heading")..], "`beegate clock reset`");
+        signal(dev.child.id(), "TERM");
+        dev.ended().await;
+    }
 }
 
 #[cfg(target_os = "linux")]

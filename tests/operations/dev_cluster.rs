@@ -183,6 +183,30 @@ async fn gateways_in_front_of_one_broker_have_its_searches_and_its_release() {
 }
 
 #[tokio::test]
+async fn doctor_follows_the_clock_of_several_brokers_through_faults() {
+    let dev = Dev::start(&["--brokers=2"]);
+    let names_clock = |status: &Value| {
+        let admin = status["gateways"][0]["admin"].as_str().expect("an address");
+        let (_, out, _) = run(beegate().args(["doctor", "--admin-address", admin]));
+        out.contains("The clock is stopped at 2100-01-01T00:00:00.000Z")
+    };
+    let status = fault(&dev, "status");
+    dev.ok("clock pin 2100-01-01T00:00:00Z");
+    eventually("the clock is named", || names_clock(&status)).await;
+
+    // The last report of the dead broker still has the stopped clock.
+    fault(&dev, "kill broker 0");
+    dev.ok("clock reset");
+    eventually("it runs again", || !names_clock(&status)).await;
+
+    dev.ok("clock pin 2100-01-01T00:00:00Z");
+    eventually("the other broker reports it", || names_clock(&status)).await;
+    fault(&dev, "kill gateway 0");
+    let status = fault(&dev, "start gateway 0 --new-ports");
+    eventually("a new gateway learns of it", || names_clock(&status)).await;
+}
+
+#[tokio::test]
 async fn a_member_that_cannot_start_ends_the_cluster_with_its_cause() {
     let taken = std::net::TcpListener::bind(ports::address()).expect("free");
     let port = format!("rest.port={}", taken.local_addr().expect("bound").port());

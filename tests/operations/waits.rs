@@ -225,7 +225,7 @@ async fn a_stopped_clock_is_named_with_the_way_to_start_it() {
     assert!(!dev.ok(&describe).contains("clock"));
     assert_eq!(dev.fails("timers", 0), "");
     success(dev.request("monitoring", "POST /actuator/clock/pin", json!({"epochMilli": 1}))).await;
-    assert_has(&dev.ok(&describe), "`DELETE /actuator/clock` on the monitoring port");
+    assert_has(&dev.ok(&describe), "`DELETE /actuator/clock` on the broker's monitoring port");
     success(dev.request("monitoring", "DELETE /actuator/clock", Value::Null)).await;
     assert_eq!(dev.get("clock/status").await, json!({"stoppedClock": null}));
 }

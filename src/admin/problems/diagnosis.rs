@@ -29,6 +29,9 @@ use beegate_runtime::clock::wall;
 /// A count that found open jobs is repeated at this age, even if nobody asks.
 const RECOUNT_MS: i64 = 30_000;
 
+/// Returns the notice that the embedded brokers' clock is stopped, if it is.
+pub type ClockNotice = Box<dyn Fn() -> Option<String> + Send + Sync>;
+
 /// The parts of the process that the [`Gateway`] does not know.
 #[derive(Default)]
 pub struct Components {
@@ -38,8 +41,6 @@ pub struct Components {
     pub authenticator: Option<Authenticator>,
     /// Returns the embedded broker's fault, if it has one.
     pub broker: Option<Box<dyn Fn() -> Option<String> + Send + Sync>>,
-    /// Returns the notice that the embedded broker's clock is stopped, if it is.
-    pub stopped_clock: Option<Box<dyn Fn() -> Option<String> + Send + Sync>>,
     /// Whether this is `beegate dev`, where an unserved job is no reason for a log line.
     pub is_dev: bool,
 }
@@ -52,8 +53,7 @@ pub struct Diagnosis {
     pub(crate) components: Components,
     rest_api: Probe,
     identity_provider: Probe,
-    /// The notice that the clock of a broker in another process is stopped.
-    stopped_clock: Mutex<Option<String>>,
+    clock_notice: Mutex<Option<ClockNotice>>,
     tracker: Mutex<Tracker>,
 }
 
@@ -77,10 +77,15 @@ impl Diagnosis {
             components,
             rest_api: Probe::rest_api(config),
             identity_provider: Probe::identity_provider(config),
-            stopped_clock: Mutex::default(),
+            clock_notice: Mutex::default(),
             tracker: Mutex::new(Tracker::new(gateway.now())),
             gateway,
         })
+    }
+
+    /// Sets where it learns of a stopped clock.
+    pub fn set_clock_notice(&self, notice: ClockNotice) {
+        *self.clock_notice.lock() = Some(notice);
     }
 
     /// Also runs it periodically, for as long as the operator thread runs.
@@ -92,9 +97,7 @@ impl Diagnosis {
             }
         });
         self.gateway.thread_for_operator().executor.spawn(move || async move {
-            let config = self.gateway.config();
-            let clock = super::clock::watch(&config, &self.stopped_clock);
-            tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run(), clock);
+            tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run());
         });
     }
 
@@ -188,10 +191,7 @@ impl Diagnosis {
             backlog_error: backlog.failure(),
             reload_error: components.config.as_ref().and_then(reload_error),
             broker_error: components.broker.as_ref().and_then(|fault| fault()),
-            stopped_clock: match &components.stopped_clock {
-                Some(notice) => notice(),
-                None => self.stopped_clock.lock().clone(),
-            },
+            stopped_clock: self.clock_notice.lock().as_ref().and_then(|notice| notice()),
             waiting_keys: components.config.iter().flat_map(LiveConfig::waiting_keys).collect(),
             unprobed_address: gateway.unprobed_address(),
             awaits_job_rules: !gateway.workers().has_rules() && !gateway.view().brokers.is_empty(),

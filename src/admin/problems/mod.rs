@@ -8,7 +8,6 @@
 //! Only `diagnosis` and `probe` do I/O.
 
 mod calls;
-mod clock;
 mod cluster;
 mod diagnosis;
 mod facts;
@@ -23,4 +22,4 @@ mod shares;
 mod tests;
 mod tracker;
 
-pub use diagnosis::{Components, Diagnosis};
+pub use diagnosis::{ClockNotice, Components, Diagnosis};

@@ -45,7 +45,7 @@ impl Context {
         let (at, reset) = match self.node.partitions.iter().find_map(Partition::pinned_clock) {
             Some(at) => (at, "`beegate clock reset`"),
             None if self.time.is_pinned() => {
-                (self.time.now(), "`DELETE /actuator/clock` on the monitoring port")
+                (self.time.now(), "`DELETE /actuator/clock` on the broker's monitoring port")
             }
             None => return None,
         };

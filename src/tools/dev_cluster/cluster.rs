@@ -130,6 +130,24 @@ impl<'a> Cluster<'a> {
         self.members[0].report().version.clone()
     }
 
+    /// The notice that the brokers' clock is stopped. A frozen broker's report may be out of date.
+    pub(super) fn stopped_clock(&self) -> Option<String> {
+        let mut running = self.of(Role::Broker).filter(|broker| broker.state() == State::Running);
+        running.find_map(|broker| broker.report().stopped_clock.clone())
+    }
+
+    /// Passes that notice to the gateways, because Zeebe's protocol has no way to read the clock.
+    pub(super) fn relay_clock(&mut self) -> Result {
+        self.members.iter_mut().try_for_each(Member::reap)?;
+        let notice = self.stopped_clock();
+        for member in &mut self.members {
+            if member.name.role == Role::Gateway {
+                member.send_clock(notice.clone())?;
+            }
+        }
+        Ok(())
+    }
+
     async fn launch(&mut self, names: &[Name], new_ports: bool) -> Result {
         names.iter().try_for_each(|name| self.spawn(*name, new_ports))?;
         let are_up = |cluster: &Self| {

@@ -25,6 +25,8 @@ pub(super) struct Member {
 struct Process {
     child: Child,
     is_frozen: bool,
+    /// The last [`Order::StoppedClock`] that it got.
+    stopped_clock: Option<String>,
     log: JoinHandle<()>,
 }
 
@@ -50,7 +52,7 @@ impl Member {
             // There is nowhere to report a closed terminal.
             let _closed = writeln!(io::stderr(), "{name}: {line}");
         });
-        self.process = Some(Process { child, is_frozen: false, log });
+        self.process = Some(Process { child, is_frozen: false, stopped_clock: None, log });
         self.report = report;
         Ok(())
     }
@@ -83,6 +85,20 @@ impl Member {
     pub(super) fn order(&mut self, order: &Order) -> io::Result<()> {
         let input = self.process.as_mut().and_then(|process| process.child.stdin.as_mut());
         writeln!(input.ok_or(io::ErrorKind::BrokenPipe)?, "{}", json_line(order))
+    }
+
+    /// Sends the notice if it has changed. A frozen process gets it later, so its pipe cannot fill up.
+    pub(super) fn send_clock(&mut self, notice: Option<String>) -> io::Result<()> {
+        let Some(process) = &mut self.process else { return Ok(()) };
+        if process.is_frozen || process.stopped_clock == notice {
+            return Ok(());
+        }
+        process.stopped_clock.clone_from(&notice);
+        match self.order(&Order::StoppedClock(notice)) {
+            // It has just exited.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            result => result,
+        }
     }
 
     pub(super) const fn state(&self) -> State {

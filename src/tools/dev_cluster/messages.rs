@@ -128,6 +128,8 @@ pub enum Order {
     CleanUp(PathBuf),
     /// Makes the actors of this kind panic.
     Panic(String),
+    /// Gives a gateway the brokers' [`Report::stopped_clock`], for its list of problems.
+    StoppedClock(Option<String>),
     /// Hands a partition over to another broker.
     HandOver {
         /// The partition.
@@ -150,6 +152,8 @@ pub struct Report {
     pub peers: BTreeSet<String>,
     /// The Camunda version of the brokers.
     pub version: String,
+    /// A broker's notice that its clock is stopped.
+    pub stopped_clock: Option<String>,
     /// How many [`Order::Panic`] it has handled.
     pub panic_orders: u64,
     /// The kinds of actors that it had, if the last such order named none of them.

@@ -20,6 +20,8 @@ use beegate_runtime::os::{Signal, Signals, require_free_port};
 /// Faults are applied one at a time, so a silent connection must not hold up the next for long.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_BYTES: u64 = 1024;
+/// How soon the gateways learn that the clock has stopped or started.
+const CLOCK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs the cluster until it is interrupted.
 #[must_use]
@@ -75,7 +77,11 @@ async fn serve_faults(
     cluster: &mut Cluster<'_>,
 ) -> Result<(), ClusterError> {
     loop {
-        let (mut connection, _) = listener.accept().await?;
+        cluster.relay_clock()?;
+        let (mut connection, _) = tokio::select! {
+            accepted = listener.accept() => accepted?,
+            () = tokio::time::sleep(CLOCK_INTERVAL) => continue,
+        };
         let applied = match read_fault(&mut connection).await {
             Ok(fault) => cluster.apply(fault).await.map_err(|error| error.to_string()),
             Err(error) => Err(format!("this port is for `beegate fault`: {error}")),
@@ -119,6 +125,10 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
         "" => "in a temporary folder (--data FOLDER keeps it)".to_owned(),
         folder => printable(folder),
     };
+    let clock = match cluster.stopped_clock() {
+        Some(notice) => format!("Clock     {notice}\n"),
+        None => String::new(),
+    };
     // Broker 0 also deploys the watched files.
     let victim = usize::from(status.brokers.len() > 1);
     let limit = match status.brokers.len() {
@@ -129,7 +139,8 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
         "beegate dev is ready, with the API of Camunda {version}\n{}\n\
          Live map  {map}\n\
          Faults    beegate fault kill broker {victim}\n\
-         Data      {data}\n\n\
+         Data      {data}\n\
+         {clock}\n\
          {limit}",
         status.tables()
     )
