@@ -169,16 +169,20 @@ def acts_on_all_matches(page: Page) -> None:
     post(f"process-instances/{other}/cancellation", {})
 
 
-def admits_a_partial_search(page: Page) -> None:
+def selects_beyond_a_partial_list(page: Page) -> None:
     instances = [start_loan({"loanId": f"p-{number}", "office": {"city": "Oslo"}}) for number in range(101)]
     for instance in instances:
         post(f"jobs/{job_of(instance)}/failure", {"retries": 0, "errorMessage": "flooded"})
+    instances.append(start_loan({"loanId": "dry", "office": {"former": {"city": "Oslo"}}}))
+    post(f"jobs/{job_of(instances[-1])}/failure", {"retries": 0, "errorMessage": "closed"})
     for text in ["flooded", "office.city=Oslo"]:
         find(page, text)
-        has(page, "a search names its limit", "instance-list", "More instances may match", "Select those found")
+        has(page, "a search names its limit", "instance-list", "More instances may match")
+        press(page, "instance-list", "Select all matches")
+        has(page, "but all its matches can be selected", "selection-count", "101 instances")
         find(page, "loanId=p-1")
-        eventually("a narrower search is complete", lambda: listed(page) == [instances[1]])
-        has(page, "and offers all its matches", "select-matches", "Select all matches")
+        eventually("a narrower search has one match", lambda: listed(page) == [instances[1]])
+        check("More instances may match" not in page.text("instance-list"), "and is complete")
     for instance in instances:
         post(f"process-instances/{instance}/cancellation", {})
 
@@ -343,7 +347,7 @@ def main() -> None:
             explains,
             never_misleads,
             acts_on_all_matches,
-            admits_a_partial_search,
+            selects_beyond_a_partial_list,
             explains_a_backoff_and_a_stopped_clock,
             leaves_out_what_a_cluster_lacks,
         )

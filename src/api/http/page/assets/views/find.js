@@ -1,7 +1,7 @@
 // The search box: turns a text into a view or into a filter for process instances.
 
 import { $ } from '../dom.js';
-import { HttpError, get, search } from '../client/api.js';
+import { HttpError, get, search, searchAll } from '../client/api.js';
 
 const PAGE = 1000;
 /** Maximum number of processes whose names are compared with a text. */
@@ -10,6 +10,7 @@ const PROCESSES_MAX = 10000;
 const MATCHES_MAX = 100;
 const KEY_MAX = 2n ** 63n;
 const NO_VARIABLES = { items: [], isPartial: false };
+const ASSIGNMENT = /^([^=]+?)\s*=\s*(.*)$/s;
 
 const escaped = (text) => text.replace(/[\\*?]/g, '\\$&');
 const isKey = (text) => /^\d+$/.test(text) && BigInt(text) < KEY_MAX;
@@ -30,14 +31,27 @@ const KEYED = [
   ['decision-instances', 'decisionEvaluationKey', ofInstance],
 ];
 
-/** Returns no items instead of the error for a field that the cluster does not have, or may not show. */
-async function itemsOrNone(what, request, signal) {
-  try {
-    return (await search(what, request, signal)).items;
-  } catch (error) {
-    if (error instanceof HttpError && [400, 403].includes(error.status)) return [];
-    throw error;
-  }
+/**
+ * Returns no items instead of the error for a field that the cluster does not have, or may not show.
+ * @param {Error} error
+ */
+function noneIfRefused(error) {
+  if (error instanceof HttpError && [400, 403].includes(error.status)) return [];
+  throw error;
+}
+
+const itemsOrNone = (what, request, signal) => search(what, request, signal).then(({ items }) => items, noneIfRefused);
+
+/**
+ * Splits a list into parts that fit into a filter.
+ * @template T
+ * @param {T[]} list
+ * @returns {T[][]}
+ */
+function partsOf(list) {
+  const parts = [];
+  for (let start = 0; start < list.length; start += MATCHES_MAX) parts.push(list.slice(start, start + MATCHES_MAX));
+  return parts;
 }
 
 /** The view of whatever has this key; undefined if the text is no key of anything. */
@@ -117,19 +131,25 @@ function spellings(value) {
   return [...all];
 }
 
-/** The variables that have a value at a path such as `applicant.name`, and whether there may be more. */
-async function withNestedValue(path, value, signal) {
+/**
+ * The variables that match a text such as `applicant.name=Ada`, and whether there may be more.
+ * @param {string} text
+ * @param {(filter: object) => Promise<any[]>} searchVariables
+ * @param {AbortSignal} [signal]
+ */
+async function withNestedValue(text, searchVariables, signal) {
+  const [, path = '', value] = text.match(ASSIGNMENT) ?? [];
   const [name, ...fields] = path.split('.');
   if (fields.length === 0) return NO_VARIABLES;
   const wanted = spellings(value);
-  const containing = (json) => {
-    const filter = { name, value: { $like: `*${escaped(`${JSON.stringify(fields.at(-1))}:${json}`)}*` } };
-    return itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
-  };
+  const containing = (json) =>
+    searchVariables({ name, value: { $like: `*${escaped(`${JSON.stringify(fields.at(-1))}:${json}`)}*` } });
   const found = (await Promise.all(wanted.map(containing))).flat();
-  const whole = await Promise.all(
-    found.map((one) => (one.isTruncated ? get(`variables/${one.variableKey}`, signal) : one)),
-  );
+  const whole = [];
+  for (const part of partsOf(found)) {
+    const lookups = part.map((one) => (one.isTruncated ? get(`variables/${one.variableKey}`, signal) : one));
+    whole.push(...(await Promise.all(lookups)));
+  }
   const valueAt = (json) => fields.reduce((outer, field) => outer?.[field], JSON.parse(json));
   const texts = wanted.map((json) => JSON.stringify(JSON.parse(json)));
   const items = whole.filter((one) => texts.includes(JSON.stringify(valueAt(one.value))));
@@ -139,12 +159,13 @@ async function withNestedValue(path, value, signal) {
 /** The alternatives of a filter for the instances that match a text, and whether a limit may have left some out. */
 export async function alternatives(text, processes, signal) {
   const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))];
-  const [, name, value] = text.match(/^([^=]+?)\s*=\s*(.*)$/s) ?? [];
+  const [, name, value] = text.match(ASSIGNMENT) ?? [];
+  const someVariables = (filter) => itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
   const [business, tagged, incidents, nested] = await Promise.all([
     businessIds(text, signal),
     itemsOrNone('process-instances', { filter: { tags: [text] }, page: { limit: 1 } }, signal),
     activeIncidents(signal),
-    name ? withNestedValue(name, value, signal) : NO_VARIABLES,
+    withNestedValue(text, someVariables, signal),
   ]);
   const found = [...nested.items, ...withMessage(incidents.items, text)];
   const keys = [...new Set(found.map((one) => one.processInstanceKey))];
@@ -158,6 +179,27 @@ export async function alternatives(text, processes, signal) {
     name && { variables: [{ name, value: { $in: spellings(value) } }] },
   ].filter(Boolean);
   return { $or, isPartial };
+}
+
+/**
+ * Filters that together find the instances beyond the limits of `alternatives`. Messages are compared
+ * here, because a cluster's own filter matches other texts with each kind of database.
+ * @param {string} text
+ * @returns {Promise<object[]>}
+ */
+export async function filtersBeyondLimits(text) {
+  const allVariables = (filter) => searchAll('variables', filter, 'variableKey').catch(noneIfRefused);
+  const [processes, incidents, nested] = await Promise.all([
+    latestProcesses(),
+    searchAll('incidents', { state: 'ACTIVE' }, 'incidentKey'),
+    withNestedValue(text, allVariables),
+  ]);
+  const ids = named(processes, text).map((one) => one.processDefinitionId);
+  const keys = new Set([...nested.items, ...withMessage(incidents, text)].map((one) => one.processInstanceKey));
+  return [
+    ...partsOf(ids).map(($in) => ({ processDefinitionId: { $in } })),
+    ...partsOf([...keys]).map(($in) => ({ processInstanceKey: { $in } })),
+  ];
 }
 
 export function wireFind() {

@@ -3,9 +3,9 @@
 import { $, make, text } from '../dom.js';
 import { filterValue } from '../ui/address.js';
 import { search } from '../client/api.js';
-import { alternatives, latestProcesses, named, viewOfKey } from './find.js';
+import { alternatives, filtersBeyondLimits, latestProcesses, named, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
-import { drawList, markPartial, placeList } from './instance-list.js';
+import { drawList, placeList } from './instance-list.js';
 
 const VERSIONS_MAX = 100;
 /** Maximum number of processes that the results of a search link to. */
@@ -45,13 +45,12 @@ function linkProcesses(processes) {
   $('found-processes').hidden = links.length === 0;
 }
 
-/** The filter for a search text; null if nothing can match it. */
+/** The filter for a search text, which is null if nothing matches, and whether it may miss some instances. */
 async function filterOf(wanted, processes, signal) {
-  if (!wanted) return {};
+  if (!wanted) return { matching: {}, isPartial: false };
   linkProcesses(named(processes, wanted));
   const { $or, isPartial } = await alternatives(wanted, processes, signal);
-  markPartial(isPartial);
-  return $or.length > 1 ? { $or } : ($or[0] ?? null);
+  return { matching: $or.length > 1 ? { $or } : ($or[0] ?? null), isPartial };
 }
 
 export function open() {
@@ -68,6 +67,7 @@ export function open() {
   placeList($('instances'), false);
   // A search text is resolved once, and again only while nothing matches it.
   let matching = null;
+  let isPartial = false;
   return async (signal) => {
     const view = matching ? null : await viewOfKey(wanted, signal);
     if (view) return location.replace(view);
@@ -76,13 +76,15 @@ export function open() {
     offer($('instances-process'), [
       ...new Map(processes.map((one) => [one.processDefinitionId, one.name || one.processDefinitionId])),
     ]);
-    matching ??= await filterOf(wanted, processes, signal);
+    if (!matching) ({ matching, isPartial } = await filterOf(wanted, processes, signal));
     const chosen = id && {
       processDefinitionId: id,
       processDefinitionVersion: Number.isInteger(version) && version > 0 ? version : undefined,
     };
-    const scope =
-      matching && (id && matching.processDefinitionId ? { ...chosen, $or: [matching] } : { ...matching, ...chosen });
-    return drawList(scope, !wanted && !id && 'No instances are running. Start one under Processes.', signal);
+    const narrowed = (filter) =>
+      id && filter.processDefinitionId ? { ...chosen, $or: [filter] } : { ...filter, ...chosen };
+    const moreScopes = async () => (await filtersBeyondLimits(wanted)).map(narrowed);
+    const whenNoneRuns = !wanted && !id && 'No instances are running. Start one under Processes.';
+    return drawList(matching && narrowed(matching), whenNoneRuns, signal, isPartial ? moreScopes : null);
   };
 }

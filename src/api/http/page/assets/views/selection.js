@@ -1,7 +1,7 @@
 // The selection in a list of instances, and the actions on all selected ones.
 
 import { $, make, text } from '../dom.js';
-import { search, searchAll, send } from '../client/api.js';
+import { search, send } from '../client/api.js';
 import { openDialog } from '../ui/dialog.js';
 import { count } from '../format.js';
 import { applyToAll } from '../actions/many.js';
@@ -17,9 +17,11 @@ const LISTED_MAX = 3;
 const selected = new Map();
 /** The instances of the current page by key, each with its checkbox. */
 let listed = new Map();
-/** @type {object | null} The filter of the list; null if it has no matches, or is still loading. */
-let listFilter = null;
-/** Whether the selection comes from that filter, so that the user may not have seen all of it. */
+/** @type {(() => Promise<any[]>) | null} Finds all matches of the list; null if it has none, or is still loading. */
+let findMatches = null;
+/** @type {Promise<any[]> | null} The running search for them, unless the filter has changed since. */
+let searching = null;
+/** Whether the selection comes from that search, so that the user may not have seen all of it. */
 let isByFilter = false;
 
 const instances = (number) => `${count(number)} ${number === 1 ? 'instance' : 'instances'}`;
@@ -33,9 +35,10 @@ function update() {
   all.disabled = boxes.length === 0;
   all.checked = checked > 0 && checked === boxes.length;
   all.indeterminate = checked > 0 && !all.checked;
-  text($('selection-count'), selected.size > 0 ? `${instances(selected.size)} selected` : '');
+  const summary = selected.size > 0 ? `${instances(selected.size)} selected` : '';
+  text($('selection-count'), searching ? 'Searching…' : summary);
   $('selection-retry').disabled = ![...selected.values()].some((one) => one.hasIncident);
-  $('select-matches').disabled = !listFilter;
+  $('select-matches').disabled = !findMatches || Boolean(searching);
   $('selection-cancel').disabled = selected.size === 0;
 }
 
@@ -55,9 +58,9 @@ function entry(key) {
   return { box, cell: make('span', { class: 'code' }, box, make('a', { href: `#instances/${key}` }, key)) };
 }
 
-/** Takes the instances of the current page and their filter, and returns the first cell of each. */
-export function selectable(items, filter) {
-  listFilter = items.length > 0 ? filter : null;
+/** Takes the instances of the current page and the search for all matches, and returns the first cell of each. */
+export function selectable(items, findAll) {
+  findMatches = findAll;
   const before = listed;
   listed = new Map(
     items.map((instance) => {
@@ -72,19 +75,27 @@ export function selectable(items, filter) {
 
 export function clearSelection() {
   selected.clear();
-  [listFilter, isByFilter] = [null, false];
+  findMatches = null;
+  searching = null;
+  isByFilter = false;
   update();
 }
 
 async function selectMatches() {
-  const filter = listFilter;
-  const matches = await searchAll('process-instances', filter, 'processInstanceKey');
-  // The user may have changed the filter meanwhile.
-  if (JSON.stringify(filter) !== JSON.stringify(listFilter)) return;
+  const own = findMatches();
+  searching = own;
   selected.clear();
-  for (const one of matches) if (!one.endDate) selected.set(one.processInstanceKey, one);
-  isByFilter = true;
   update();
+  try {
+    const matches = await own;
+    if (searching !== own) return;
+    for (const one of matches) if (!one.endDate) selected.set(one.processInstanceKey, one);
+    isByFilter = true;
+    if (selected.size === 0) notice('warn', 'No running instance matches.');
+  } finally {
+    if (searching === own) searching = null;
+    update();
+  }
 }
 
 /** Applies an action to each instance, and reports the result. Those that failed stay selected. */
