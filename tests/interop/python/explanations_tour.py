@@ -29,6 +29,16 @@ return [...document.querySelectorAll('main button')].filter((one) => one.checkVi
   .map((one) => one.textContent);
 """
 
+# Delays resolutions until `window.proceed()`.
+HOLD_RESOLUTIONS = """
+const send = window.fetch;
+const released = new Promise((resolve) => (window.proceed = resolve));
+window.fetch = async (url, request) => {
+  if (/resolution$/.test(url)) await released;
+  return send(url, request);
+};
+"""
+
 STOP_CLOCK = """
 const body = JSON.stringify({ timestamp: Date.now() });
 return fetch('v2/clock', { method: 'PUT', headers: { 'content-type': 'application/json' }, body }).then(() => null);
@@ -155,7 +165,14 @@ def acts_on_all_matches(page: Page) -> None:
     go(page, "#incidents?q=no offer")
     has(page, "incidents have different messages", "incidents-rows", jobs[0])
     press(page, "incidents", "Resolve all matches…")
+    page.browser.run(HOLD_RESOLUTIONS)
     press(page, "dialog", "Resolve 27 incidents")
+    has(page, "progress is shown", "notice", "0 of 27 are done")
+    press(page, "incidents", "Resolve all matches…")
+    press(page, "dialog", "Resolve 27 incidents")
+    has(page, "a second action is refused meanwhile", "dialog", "still running")
+    press(page, "dialog", "Close")
+    page.browser.run("window.proceed()")
     has(page, "and are resolved together", "notice", "Resolved 27 of 27 incidents.")
     fail()
     go(page, "#instances?q=many")

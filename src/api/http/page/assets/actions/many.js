@@ -9,6 +9,9 @@ const CONCURRENCY = 4;
 /** Milliseconds between two reports of progress. */
 const INTERVAL = 1000;
 
+/** A second action could repeat the commands of the first. */
+let isRunning = false;
+
 /**
  * Acts once on each item, and returns the failures. They do not stop the rest.
  * @template T
@@ -17,6 +20,8 @@ const INTERVAL = 1000;
  * @returns {Promise<{ item: T, message: string }[]>}
  */
 export async function applyToAll(items, action) {
+  if (isRunning) throw new Error('An earlier action on several items is still running. Try again when it ends.');
+  isRunning = true;
   const [queue, failures] = [items.values(), []];
   let done = 0;
   const work = async () => {
@@ -31,5 +36,6 @@ export async function applyToAll(items, action) {
   const timer = setInterval(report, INTERVAL);
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
   clearInterval(timer);
+  isRunning = false;
   return failures;
 }

@@ -14,6 +14,8 @@ export function openDialog(title, action, fields, submit) {
   text($('dialog-title'), title);
   text($('dialog-do'), action);
   $('dialog-do').hidden = !action;
+  // The action of an earlier dialog may run for minutes.
+  $('dialog-do').disabled = false;
   text($('dialog-wrong'), '');
   $('dialog-fields').replaceChildren(...fields.map((field) => field.element ?? field));
   onSubmit = submit;
@@ -44,14 +46,14 @@ export function wireDialog() {
   $('dialog-form').addEventListener('submit', async (event) => {
     event.preventDefault();
     $('dialog-do').disabled = true;
+    const submit = onSubmit;
     try {
-      const submit = onSubmit;
       await submit();
       if (onSubmit === submit) dialog.close();
       reload().then(() => keepFocus());
     } catch (error) {
       text($('dialog-wrong'), error.message);
     }
-    $('dialog-do').disabled = false;
+    if (onSubmit === submit) $('dialog-do').disabled = false;
   });
 }
