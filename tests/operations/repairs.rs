@@ -80,4 +80,8 @@ async fn the_list_reads_only_a_part_of_a_large_multi_instance_activity() {
     let creation = json!({"processDefinitionId": "a", "variables": {"items": vec![0; 1_000]}});
     dev.post("process-instances", creation).await;
     eventually("the list is marked as partial", || dev.ok("instances").contains("step, …")).await;
+    let small = dev.instance("a", r#"{"items":[0]}"#);
+    let list = dev.ok("instances");
+    let row = list.lines().find(|row| row.starts_with(&small)).expect("listed");
+    assert!(row.contains("step") && !row.contains('…'), "{list}");
 }

@@ -22,6 +22,8 @@ const POSITION_CHARS: usize = 60;
 const INSTANCES_PER_SEARCH: usize = 100;
 /// A multi-instance activity can have thousands, and the list must not wait for them all.
 const ELEMENTS_PER_SEARCH: usize = 1_000;
+/// The limit for an instance that is searched alone.
+const ELEMENTS_PER_INSTANCE: usize = 100;
 /// An ad-hoc sub-process is not among them, because it can wait while nothing in it is active.
 const CONTAINERS: [&str; 5] = [
     "PROCESS",
@@ -116,12 +118,20 @@ async fn active_elements(
     for keys in keys.chunks(INSTANCES_PER_SEARCH) {
         let filter = json!({"processInstanceKey": {"$in": keys}, "state": "ACTIVE"});
         let found = client.search::<Element>(filter, Element::ORDER, ELEMENTS_PER_SEARCH).await?;
-        if found.total_items > found.items.len() {
+        let mut elements = found.items;
+        if found.total_items > elements.len() {
+            // One large instance must not hide where the others are.
+            elements.clear();
             for key in keys {
-                names.entry(*key).or_default().insert("…".to_owned());
+                let filter = json!({"processInstanceKey": key, "state": "ACTIVE"});
+                let own = client.search(filter, Element::ORDER, ELEMENTS_PER_INSTANCE).await?;
+                if own.total_items > own.items.len() {
+                    names.entry(*key).or_default().insert("…".to_owned());
+                }
+                elements.extend(own.items);
             }
         }
-        for element in found.items {
+        for element in elements {
             if !CONTAINERS.contains(&element.r#type.as_str()) {
                 let name = label(element.element_name.as_deref(), &element.element_id);
                 names.entry(element.process_instance_key).or_default().insert(name);
