@@ -200,6 +200,14 @@ def selects_beyond_a_partial_list(page: Page) -> None:
         find(page, "loanId=p-1")
         eventually("a narrower search has one match", lambda: listed(page) == [instances[1]])
         check("More instances may match" not in page.text("instance-list"), "and is complete")
+    find(page, "flooded")
+    eventually("the matches are listed", lambda: len(listed(page)) == 25)
+    page.focus("#instances-rows input")
+    page.browser.press("SPACE")
+    press(page, "instance-list", "Retry")
+    has(page, "one of them is repaired", "notice", "Retried 1 instance.")
+    press(page, "instance-list", "Select all matches")
+    has(page, "and no longer counts as a match", "selection-count", "100 instances")
     for instance in instances:
         post(f"process-instances/{instance}/cancellation", {})
 

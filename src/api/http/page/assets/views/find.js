@@ -156,50 +156,55 @@ async function withNestedValue(text, searchVariables, signal) {
   return { items, isPartial: found.length >= MATCHES_MAX };
 }
 
-/** The alternatives of a filter for the instances that match a text, and whether a limit may have left some out. */
-export async function alternatives(text, processes, signal) {
-  const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))];
-  const [, name, value] = text.match(ASSIGNMENT) ?? [];
-  const someVariables = (filter) => itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
-  const [business, tagged, incidents, nested] = await Promise.all([
+/**
+ * For each way in which an instance can match a text, the filters that together find those that do.
+ * @param {string} text
+ * @param {{ processes: any[], incidents: any[], nested: any[] }} candidates
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<object[][]>}
+ */
+async function waysToMatch(text, { processes, incidents, nested }, signal) {
+  const [business, tagged] = await Promise.all([
     businessIds(text, signal),
     itemsOrNone('process-instances', { filter: { tags: [text] }, page: { limit: 1 } }, signal),
+  ]);
+  // A cluster's own filter for messages matches other texts with each kind of database.
+  const keys = new Set([...nested, ...withMessage(incidents, text)].map((one) => one.processInstanceKey));
+  const ids = new Set(named(processes, text).map((one) => one.processDefinitionId));
+  const [, name, value] = text.match(ASSIGNMENT) ?? [];
+  return [
+    partsOf([...keys]).map(($in) => ({ processInstanceKey: { $in } })),
+    partsOf([...ids]).map(($in) => ({ processDefinitionId: { $in } })),
+    partsOf(business).map(($in) => ({ businessId: { $in } })),
+    tagged.length > 0 ? [{ tags: [text] }] : [],
+    name ? [{ variables: [{ name, value: { $in: spellings(value) } }] }] : [],
+  ];
+}
+
+/** The alternatives of a filter for the instances that match a text, and whether a limit may have left some out. */
+export async function alternatives(text, processes, signal) {
+  const someVariables = (filter) => itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
+  const [incidents, nested] = await Promise.all([
     activeIncidents(signal),
     withNestedValue(text, someVariables, signal),
   ]);
-  const found = [...nested.items, ...withMessage(incidents.items, text)];
-  const keys = [...new Set(found.map((one) => one.processInstanceKey))];
-  const isCut = [keys, ids, business].some((list) => list.length > MATCHES_MAX);
+  const ways = await waysToMatch(text, { processes, incidents: incidents.items, nested: nested.items }, signal);
+  const isCut = ways.some((filters) => filters.length > 1);
   const isPartial = isCut || nested.isPartial || incidents.page.totalItems > incidents.items.length;
-  const $or = [
-    keys.length > 0 && { processInstanceKey: { $in: keys.slice(0, MATCHES_MAX) } },
-    ids.length > 0 && { processDefinitionId: { $in: ids.slice(0, MATCHES_MAX) } },
-    business.length > 0 && { businessId: { $in: business.slice(0, MATCHES_MAX) } },
-    tagged.length > 0 && { tags: [text] },
-    name && { variables: [{ name, value: { $in: spellings(value) } }] },
-  ].filter(Boolean);
-  return { $or, isPartial };
+  return { $or: ways.flatMap((filters) => filters.slice(0, 1)), isPartial };
 }
 
 /**
- * Filters that together find the instances beyond the limits of `alternatives`. Messages are compared
- * here, because a cluster's own filter matches other texts with each kind of database.
+ * Filters that together find all instances that match a text now.
  * @param {string} text
+ * @param {any[]} processes
  * @returns {Promise<object[]>}
  */
-export async function filtersBeyondLimits(text) {
+export async function allFilters(text, processes) {
   const allVariables = (filter) => searchAll('variables', filter, 'variableKey').catch(noneIfRefused);
-  const [processes, incidents, nested] = await Promise.all([
-    latestProcesses(),
-    searchAll('incidents', { state: 'ACTIVE' }, 'incidentKey'),
-    withNestedValue(text, allVariables),
-  ]);
-  const ids = named(processes, text).map((one) => one.processDefinitionId);
-  const keys = new Set([...nested.items, ...withMessage(incidents, text)].map((one) => one.processInstanceKey));
-  return [
-    ...partsOf(ids).map(($in) => ({ processDefinitionId: { $in } })),
-    ...partsOf([...keys]).map(($in) => ({ processInstanceKey: { $in } })),
-  ];
+  const incidents = await searchAll('incidents', { state: 'ACTIVE' }, 'incidentKey');
+  const nested = await withNestedValue(text, allVariables);
+  return (await waysToMatch(text, { processes, incidents, nested: nested.items })).flat();
 }
 
 export function wireFind() {

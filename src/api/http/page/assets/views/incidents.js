@@ -89,9 +89,11 @@ async function refresh(signal) {
   const shown = [];
   // One after the other, so that groups of the same process share the request for its model.
   for (const group of groups.slice(0, GROUPS_MAX)) shown.push(await row(group, signal));
-  rows($('incidents-rows'), shown, wanted ? 'No incident has this text.' : 'There are no incidents.');
+  const isPartial = page.totalItems > items.length;
+  const whenNoneMatches = isPartial ? 'None of the newest incidents has this text.' : 'No incident has this text.';
+  rows($('incidents-rows'), shown, wanted ? whenNoneMatches : 'There are no incidents.');
   const notes = [
-    page.totalItems > items.length && `Of ${all(page)} incidents, the newest ${count(items.length)} are grouped.`,
+    isPartial && `Of ${all(page)} incidents, the newest ${count(items.length)} are grouped.`,
     groups.length > GROUPS_MAX && `Of ${count(groups.length)} groups, the largest ${GROUPS_MAX} are shown.`,
   ];
   text($('incidents-more'), notes.filter(Boolean).join(' '));

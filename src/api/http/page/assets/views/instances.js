@@ -3,7 +3,7 @@
 import { $, make, text } from '../dom.js';
 import { filterValue } from '../ui/address.js';
 import { search } from '../client/api.js';
-import { alternatives, filtersBeyondLimits, latestProcesses, named, viewOfKey } from './find.js';
+import { allFilters, alternatives, latestProcesses, named, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
 import { drawList, placeList } from './instance-list.js';
 
@@ -83,8 +83,9 @@ export function open() {
     };
     const narrowed = (filter) =>
       id && filter.processDefinitionId ? { ...chosen, $or: [filter] } : { ...filter, ...chosen };
-    const moreScopes = async () => (await filtersBeyondLimits(wanted)).map(narrowed);
-    const whenNoneRuns = !wanted && !id && 'No instances are running. Start one under Processes.';
-    return drawList(matching && narrowed(matching), whenNoneRuns, signal, isPartial ? moreScopes : null);
+    const scope = matching && narrowed(matching);
+    if (!wanted) return drawList(scope, !id && 'No instances are running. Start one under Processes.', signal);
+    const allScopes = async () => (await allFilters(wanted, processes)).map(narrowed);
+    return drawList(scope, false, signal, { isPartial, allScopes });
   };
 }
