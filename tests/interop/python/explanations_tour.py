@@ -202,12 +202,14 @@ def selects_beyond_a_partial_list(page: Page) -> None:
         check("More instances may match" not in page.text("instance-list"), "and is complete")
     find(page, "flooded")
     eventually("the matches are listed", lambda: len(listed(page)) == 25)
+    repaired = listed(page)[0]
     page.focus("#instances-rows input")
     page.browser.press("SPACE")
     press(page, "instance-list", "Retry")
     has(page, "one of them is repaired", "notice", "Retried 1 instance.")
     press(page, "instance-list", "Select all matches")
     has(page, "and no longer counts as a match", "selection-count", "100 instances")
+    eventually("the list agrees with the selection", lambda: repaired not in listed(page))
     for instance in instances:
         post(f"process-instances/{instance}/cancellation", {})
 

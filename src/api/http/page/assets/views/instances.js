@@ -65,7 +65,7 @@ export function open() {
       : '',
   );
   placeList($('instances'), false);
-  // A search text is resolved once, and again only while nothing matches it.
+  // A search text is resolved once, and again only while nothing matches it or when all matches are selected.
   let matching = null;
   let isPartial = false;
   return async (signal) => {
@@ -85,7 +85,12 @@ export function open() {
       id && filter.processDefinitionId ? { ...chosen, $or: [filter] } : { ...filter, ...chosen };
     const scope = matching && narrowed(matching);
     if (!wanted) return drawList(scope, !id && 'No instances are running. Start one under Processes.', signal);
-    const allScopes = async () => (await allFilters(wanted, processes)).map(narrowed);
+    const allScopes = async () => {
+      const filters = await allFilters(wanted, processes);
+      // The list must show the instances that get selected.
+      matching = null;
+      return filters.map(narrowed);
+    };
     return drawList(scope, false, signal, { isPartial, allScopes });
   };
 }
