@@ -336,6 +336,25 @@ def opens_readable(page: Page) -> None:
     eventually("a large diagram opens readable at its token", lambda: page.browser.run(is_readable))
 
 
+def lists_where_large_instances_are(page: Page) -> None:
+    model = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="tour"
+        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="wide" isExecutable="true">
+        <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="sign"/>
+        <userTask id="sign" name="Sign"><multiInstanceLoopCharacteristics><extensionElements>
+        <zeebe:loopCharacteristics inputCollection="=items"/>
+        </extensionElements></multiInstanceLoopCharacteristics></userTask></process></definitions>"""
+    open_new(page, "wide", model, variables={"items": [0]})
+    # Any four of these exceed the 1,000 elements of a search.
+    for _ in range(5):
+        post("process-instances", {"processDefinitionId": "wide", "variables": {"items": [0] * 250}})
+    tasks = {"filter": {"processDefinitionId": "wide", "type": "USER_TASK"}}
+    eventually("all tasks are active", lambda: post("element-instances/search", tasks)["page"]["totalItems"] == 1251)
+    go(page, "#instances?process=wide")
+    eventually("each row says where it is", lambda: page.text("instances-rows").count("Sign") == 6)
+    for instance in listed(page):
+        post(f"process-instances/{instance}/cancellation", {})
+
+
 def main() -> None:
     with tour("instance") as page:
         page.browser.open(f"{REST}/")
@@ -352,6 +371,7 @@ def main() -> None:
             tries_a_decision,
             stands_in,
             opens_readable,
+            lists_where_large_instances_are,
             logs_in_with_any_password,
             works_on_a_cluster,
         )
