@@ -1,7 +1,7 @@
 //! Finding and repairing many instances.
 
 use harness::eventually;
-use harness::models::{flows, for_each, process, repeated, start, task, with_name};
+use harness::models::{flows, for_each, process, start, sub_process, task, with_name};
 use serde_json::json;
 
 use crate::dev_process::{Dev, assert_has, failing, service};
@@ -73,11 +73,12 @@ async fn instances_are_found_by_variables_and_tags_and_show_where_they_are() {
 
 #[tokio::test]
 async fn the_list_reads_only_a_part_of_a_large_multi_instance_activity() {
-    let step = repeated(&task("step", "a"), &for_each("items", false));
-    let model = process("a", &[start("start"), step, flows("start>step")].concat());
+    let body = [start("begin"), task("step", "a"), flows("begin>step")].concat();
+    let each = sub_process("each", &(for_each("items", false) + &body));
+    let model = process("a", &[start("start"), each, flows("start>each")].concat());
     let (dev, _folder) = Dev::with(&[("a.bpmn", model)]);
-    // With the process and the activity itself, these exceed the 1,000 elements of a search.
-    let creation = json!({"processDefinitionId": "a", "variables": {"items": vec![0; 1_000]}});
+    // Each item has two elements. With the process, they exceed the 1,000 of a search.
+    let creation = json!({"processDefinitionId": "a", "variables": {"items": vec![0; 500]}});
     dev.post("process-instances", creation).await;
     eventually("the list is marked as partial", || dev.ok("instances").contains("step, …")).await;
     let small = dev.instance("a", r#"{"items":[0]}"#);

@@ -124,7 +124,9 @@ async fn active_elements(
             elements.clear();
             for key in keys {
                 let filter = json!({"processInstanceKey": key, "state": "ACTIVE"});
-                let own = client.search(filter, Element::ORDER, ELEMENTS_PER_INSTANCE).await?;
+                // Newest first, because the oldest may all be containers.
+                let own =
+                    client.search(filter, "-elementInstanceKey", ELEMENTS_PER_INSTANCE).await?;
                 if own.total_items > own.items.len() {
                     names.entry(*key).or_default().insert("…".to_owned());
                 }
