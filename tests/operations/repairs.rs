@@ -28,6 +28,7 @@ fn several_keys_and_a_filter_resolve_incidents_with_different_messages() {
     let (code, out, _) = run(&mut dev.command("resolve 123 --group --json"));
     assert_eq!((code, out.as_str()), (2, ""));
     assert_has(&dev.fails("resolve --yes", 2), "required");
+    assert_has(&dev.fails("resolve --tenant= --yes", 2), "--tenant is empty");
     assert_has(&dev.fails("resolve 123 --process a", 2), "cannot be used with");
     assert_eq!(dev.ok("resolve --element end --yes"), "0 resolved, 0 recurred, 0 failed\n");
     assert_has(&dev.fails("resolve --process a", 2), "matches 2 open incidents");

@@ -143,6 +143,11 @@ impl TenantOption {
         self.tenant.clone().or_else(variable).filter(|id| !id.is_empty())
     }
 
+    /// Whether the option is given with an empty value.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tenant.as_deref() == Some("")
+    }
+
     /// The tenant as gRPC takes it: empty for the default one.
     pub(crate) fn id(&self) -> String {
         self.named().unwrap_or_default()

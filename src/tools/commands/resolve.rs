@@ -122,6 +122,10 @@ async fn confirmed_matches(
     client: &Client,
 ) -> Result<Vec<Incident>, CallError> {
     let ResolveArguments { process, filter, tenant, yes, .. } = arguments;
+    // An unset variable in a script must not select the incidents of all tenants.
+    if tenant.is_empty() {
+        return Err(CallError::Failed("--tenant is empty; name a tenant".to_owned()));
+    }
     let incidents = client.all(filter.open(process.as_deref(), tenant, client).await?).await?;
     warn(format!("the filter matches {}", counted(incidents.len(), "open incident")));
     if *yes || incidents.is_empty() || confirm("resolve them?")? {
