@@ -39,6 +39,14 @@ window.fetch = async (url, request) => {
 };
 """
 
+# Reads a search that always has another page, and returns the error.
+ENDLESS_SEARCH = """
+const send = window.fetch;
+const full = { items: Array(1000).fill({}), page: { endCursor: 'next' } };
+window.fetch = async (url, request) => (/endless/.test(url) ? Response.json(full) : send(url, request));
+return import('/page/client/api.js').then((api) => api.searchAll('endless', {}, 'key')).catch((error) => error.message);
+"""
+
 STOP_CLOCK = """
 const body = JSON.stringify({ timestamp: Date.now() });
 return fetch('v2/clock', { method: 'PUT', headers: { 'content-type': 'application/json' }, body }).then(() => null);
@@ -210,6 +218,7 @@ def selects_beyond_a_partial_list(page: Page) -> None:
     press(page, "instance-list", "Select all matches")
     has(page, "and no longer counts as a match", "selection-count", "100 instances")
     eventually("the list agrees with the selection", lambda: repaired not in listed(page))
+    check("over 200,000 results" in page.browser.run(ENDLESS_SEARCH), "too many matches are refused")
     for instance in instances:
         post(f"process-instances/{instance}/cancellation", {})
 
