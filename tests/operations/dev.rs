@@ -71,8 +71,9 @@ async fn the_banner_names_a_clock_that_is_still_stopped() {
     for options in [&[][..], &["--brokers=2"]] {
         let mut dev =
             Running::start(on_free_ports().args(["dev", "--data", data.path()]).args(options));
-        let banner = dev.out.until("Ctrl-C");
-        assert_has(&banner[banner.find("is ready").expect("a heading")..], "`beegate clock reset`");
+        let output = dev.out.until("Ctrl-C");
+        let (_, banner) = output.split_once("is ready").expect("a heading");
+        assert_has(banner, "`beegate clock reset` starts it again");
         signal(dev.child.id(), "TERM");
         dev.ended().await;
     }

@@ -187,7 +187,8 @@ async fn doctor_follows_the_clock_of_several_brokers_through_faults() {
     let dev = Dev::start(&["--brokers=2"]);
     let names_clock = |status: &Value| {
         let admin = status["gateways"][0]["admin"].as_str().expect("an address");
-        let (_, out, _) = run(beegate().args(["doctor", "--admin-address", admin]));
+        let (_, out, err) = run(beegate().args(["doctor", "--admin-address", admin]));
+        assert!(!out.is_empty(), "{err}");
         out.contains("The clock is stopped at 2100-01-01T00:00:00.000Z")
     };
     let status = fault(&dev, "status");
