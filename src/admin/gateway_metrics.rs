@@ -215,7 +215,7 @@ fn partitions(connections: &BTreeMap<u16, LeaderStatus>, limit: usize, out: &mut
     counter("beegate_partition_losses_total", help, |leader| leader.losses);
     let help = "Times that a leader stopped responding.";
     counter("beegate_partition_ejections_total", help, |leader| leader.ejections);
-    let help = "Probes of an ejected leader.";
+    let help = "Probes of a leader that was slow to respond, or ejected.";
     counter("beegate_partition_probes_total", help, |leader| leader.probes);
 }
 

@@ -40,6 +40,8 @@ impl Purpose {
     pub fn of(kind: CommandKind) -> Self {
         match kind {
             CommandKind::CreateProcessInstanceWithResult => Self::Waiting,
+            // Commands that wait for a listener can fill a partition, and only a poll ends their wait.
+            CommandKind::ActivateJobs => Self::Priority,
             _ if Class::of(kind) == Class::Completion => Self::JobResult,
             _ => Self::Ordinary,
         }

@@ -55,6 +55,12 @@ impl KeepAlive {
         self.timers.sent(self.millis(now));
     }
 
+    /// Records a request that every peer replies to at once. As after a heartbeat, the connection
+    /// times out unless something arrives, but the reply says nothing about the peer's heartbeats.
+    pub fn pinged(&mut self, now: Instant) {
+        self.timers.sent(self.millis(now));
+    }
+
     /// Inspects a received frame. Returns true if it belongs to the heartbeat protocol and needs no
     /// further handling.
     pub fn intercept(&mut self, frame: &Frame) -> bool {

@@ -22,6 +22,7 @@ pub use concurrency::{Class, Concurrency, Throttle};
 pub use correlation::correlation_partition;
 pub use creation::Candidates;
 pub use health::breaker::{CircuitBreaker, PartitionHealth};
+pub use health::probe::Prober;
 pub use health::{FailureDetector, Fault};
 pub use hold::{Awaited, HoldEvent, HoldQueue, Place, Slot, Windows};
 pub use idempotency::IdempotencyKey;

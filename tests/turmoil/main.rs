@@ -4,7 +4,8 @@
 //! randomness come from [turmoil](https://docs.rs/turmoil) (feature `simulation`). A run has one
 //! broker with three partitions and two gateways under load. It injects faults, repairs the
 //! network, and then applies the checks in `scenario.rs`. A second simulation, in `jobs`, follows
-//! jobs through a fleet, and `comparison` runs workloads against a plain gateway too.
+//! jobs through a fleet, `stalls` delays and stalls partitions, and `comparison` runs workloads
+//! against a plain gateway too.
 //!
 //! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n in addition to the pinned ones, and
 //! `SIM_STEPS=n` sets the number of faults per run. A failure prints its seed; add it to
@@ -21,6 +22,7 @@ mod ledger;
 mod scenario;
 mod slots;
 mod stage;
+mod stalls;
 
 /// Default number of seeds in addition to the pinned ones (`SIM_SEEDS`).
 const SEEDS: u64 = 1;
@@ -32,6 +34,9 @@ const JOB_SEEDS: u64 = 2;
 const JOB_EVENTS: u64 = 14;
 /// Three consecutive seeds give each workload to each library.
 const COMPARISON_SEEDS: u64 = 3;
+/// Four consecutive seeds give each number of data threads a run with stalls.
+const STALL_SEEDS: u64 = 4;
+const STALL_EVENTS: u64 = 6;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {
@@ -87,6 +92,12 @@ fn jobs_run_once_and_none_starves() {
 #[test]
 fn no_workload_is_worse_than_with_a_plain_gateway() {
     run_all(seeds("", COMPARISON_SEEDS), comparison::run);
+}
+
+#[test]
+fn only_stalls_eject_a_partition_and_each_ejection_ends() {
+    let events = setting("SIM_STEPS").unwrap_or(STALL_EVENTS);
+    run_all(seeds("", STALL_SEEDS), |seed| stalls::run(seed, events));
 }
 
 #[test]

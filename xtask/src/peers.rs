@@ -5,6 +5,7 @@
 mod commands;
 mod heartbeats;
 mod membership;
+mod probes;
 mod procedures;
 mod process;
 mod recordings;
@@ -112,6 +113,7 @@ fn unsecured(version: &Version, peers: &mut Peers, binary: &Path, short: bool) -
     let creations = if short { CREATIONS_SHORT } else { CREATIONS };
     let spread = creations_follow_scaling(peers, &gateway, creations)?;
     check_envelopes(version, peers)?;
+    probes::a_delayed_response_ejects_nothing(peers, &gateway)?;
 
     let before = peers.mark();
     let mut sent = client.each_command()?;

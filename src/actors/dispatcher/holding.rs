@@ -117,7 +117,7 @@ impl Dispatcher {
                     ticket.release(slot);
                     match awaited {
                         Awaited::Partition(partition) => self.transmit(ticket, partition, context),
-                        Awaited::Any => self.choose(ticket, now, context),
+                        Awaited::Any => self.choose(ticket, context),
                     }
                 }
                 HoldEvent::Expired(HeldCommand { ticket, place, cause, waiting, .. }) => {

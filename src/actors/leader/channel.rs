@@ -35,6 +35,11 @@ use beegate_wire::heartbeat::Role;
 const SEQUENCE_BITS: u32 = 46;
 /// The slot of heartbeats, which no partition gets.
 const HEARTBEATS: usize = u16::MAX as usize;
+/// The slot of pings, which no partition gets either.
+const PINGS: usize = HEARTBEATS - 1;
+/// No broker handles this subject, and each says so at once. A heartbeat would not do, because
+/// brokers of 8.6.7 to 8.7 never reply to one (cluster-protocol §9).
+const PING_SUBJECT: &str = "beegate-ping";
 /// A reply to one partition counts as a sign of life for the others, at most this often.
 const SIGN_OF_LIFE: Millis = Millis(50);
 
@@ -51,7 +56,7 @@ struct State {
     users: RefCell<Vec<Option<User>>>,
     /// Slots with commands that are not encoded yet.
     ready: RefCell<VecDeque<usize>>,
-    /// Whether to send a heartbeat now, ahead of the regular one.
+    /// Whether to send a ping.
     ping: Cell<bool>,
     wake: Notify,
     keep_alive: RefCell<KeepAlive>,
@@ -126,7 +131,7 @@ impl Slot {
         self.channel.state.wake.notify_one();
     }
 
-    /// Sends a heartbeat.
+    /// Asks the broker for a sign of life.
     pub fn ping(&self) {
         self.channel.state.ping.set(true);
         self.channel.state.wake.notify_one();
@@ -142,6 +147,10 @@ impl Drop for Slot {
     fn drop(&mut self) {
         self.channel.state.users.borrow_mut()[self.number] = None;
     }
+}
+
+fn slot_of(id: i64) -> usize {
+    (id.cast_unsigned() >> SEQUENCE_BITS) as usize
 }
 
 impl State {
@@ -182,7 +191,8 @@ impl State {
             self.keep_alive.borrow_mut().read(at);
             for frame in frames.drain(..) {
                 let is_heartbeat = self.keep_alive.borrow_mut().intercept(&frame);
-                if is_heartbeat || now >= all_notified + SIGN_OF_LIFE {
+                let is_ping = matches!(frame, Frame::Reply { id, .. } if slot_of(id) == PINGS);
+                if is_heartbeat || is_ping || now >= all_notified + SIGN_OF_LIFE {
                     all_notified = now;
                     self.users
                         .borrow()
@@ -194,7 +204,7 @@ impl State {
                     // Saves the writer a timer wakeup that would only find the connection idle.
                     self.pause_heartbeats_if_idle();
                     self.wake.notify_one();
-                } else {
+                } else if !is_ping {
                     self.receive(frame, now);
                 }
             }
@@ -206,12 +216,10 @@ impl State {
 
     fn receive(&self, frame: Frame, now: Millis) {
         match frame {
-            Frame::Reply { id, status, payload } => {
-                match self.mux((id.cast_unsigned() >> SEQUENCE_BITS) as usize) {
-                    Some(mux) => mux.complete(id, status, &payload, now),
-                    None => event!(Debug, "reply_without_partition", id),
-                }
-            }
+            Frame::Reply { id, status, payload } => match self.mux(slot_of(id)) {
+                Some(mux) => mux.complete(id, status, &payload, now),
+                None => event!(Debug, "reply_without_partition", id),
+            },
             Frame::Request { subject, .. } => {
                 // Peers send requests over their own connections (cluster-protocol §1.4).
                 event!(Debug, "request_on_own_connection", subject);
@@ -227,6 +235,12 @@ impl State {
         let mut timer = pin!(tokio::time::sleep(HEARTBEAT_TIMEOUT));
         // Commands still unsent when the reader ends can be retried elsewhere.
         while self.ended.get().is_none() {
+            if self.ping.take() {
+                if let Err(error) = writer.request(self.next_id(PINGS), PING_SUBJECT, &[]) {
+                    return error.into();
+                }
+                self.keep_alive.borrow_mut().pinged(instant());
+            }
             self.fill(&mut writer);
             if writer.buffered() > 0 {
                 if let Err(error) = writer.flush_within(HEARTBEAT_TIMEOUT).await {
@@ -258,9 +272,6 @@ impl State {
     }
 
     fn due(&self) -> Due {
-        if self.ping.take() {
-            return Due::Send;
-        }
         let now = instant();
         let due = || self.keep_alive.borrow().due(now);
         match due() {

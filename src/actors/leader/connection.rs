@@ -17,7 +17,7 @@ use beegate_error::GatewayError;
 use beegate_metrics::messaging::Outcome;
 use beegate_model::{ClusterView, CommandKind, Millis, Route};
 use beegate_routing::health::PING_AFTER;
-use beegate_routing::{Concurrency, versions};
+use beegate_routing::{Concurrency, FailureDetector, versions};
 use beegate_runtime::clock::iso_duration;
 
 /// Why a connection is no longer used.
@@ -45,17 +45,24 @@ impl Drop for OpenConnection {
 }
 
 impl OpenConnection {
-    /// Joins a channel. `lost` is called with the cause when the channel closes.
+    /// Joins a channel. `was_silent` is about the previous connection to this target. `lost` is called
+    /// with the cause when the channel closes.
     pub fn open(
         partition: &Partition,
         generation: u64,
         target: Target,
         channel: Rc<Channel>,
+        was_silent: bool,
         lost: impl Fn(String) + 'static,
     ) -> Self {
         let opened = partition.shared.clock().now();
-        let health = HealthCheck::new(partition, opened);
-        health.suspect(is_suspected(&partition.shared.view(), target.broker), opened);
+        let detector = if was_silent {
+            FailureDetector::after_silence(opened)
+        } else {
+            FailureDetector::new(opened)
+        };
+        let health = HealthCheck::new(partition, detector);
+        health.suspect(is_suspected(&partition.shared.view(), target.broker));
         let max = partition.shared.admission().adaptive_max();
         if let Some(max) = max {
             partition.gauges.throttle.set(max);
@@ -75,6 +82,8 @@ impl OpenConnection {
             confirmed: Cell::new(false),
             denied: Cell::new(false),
             health,
+            probe_id: Cell::new(None),
+            is_probe_queued: Cell::new(false),
             concurrency: RefCell::new(max.map(Concurrency::new)),
         });
         let slot = channel.join(Rc::clone(&mux), lost);
@@ -94,6 +103,11 @@ impl OpenConnection {
     /// Whether anything has been received.
     pub fn has_received(&self) -> bool {
         self.mux.has_received.get()
+    }
+
+    /// Whether nothing has arrived for too long.
+    pub fn is_silent(&self) -> bool {
+        self.mux.health.is_silent()
     }
 
     /// Whether no request is pending.
@@ -118,9 +132,10 @@ impl OpenConnection {
             && !self.mux.denied.get()
     }
 
-    /// Whether it is idle and has no concurrency limit that has yet to expire.
+    /// Whether it is idle, needs no probe, and has no concurrency limit that has yet to expire.
     pub fn is_quiescent(&self) -> bool {
         self.is_idle()
+            && self.mux.health.is_idle()
             && !self.mux.concurrency.borrow().as_ref().is_some_and(Concurrency::is_limited)
     }
 
@@ -140,24 +155,31 @@ impl OpenConnection {
 
     /// When [`OpenConnection::expire`] or [`OpenConnection::check`] is next due.
     pub fn next_deadline(&self) -> Option<Millis> {
-        let mux = &self.mux;
+        let (mux, now) = (&self.mux, self.mux.now());
         // Health checks of a queued request start once it is written, so check again soon.
         let unsent = !mux.unsent.borrow().is_empty() && !mux.health.is_retired();
-        let recheck = unsent.then(|| mux.now() + PING_AFTER);
+        let recheck = unsent.then(|| now + PING_AFTER);
         let deadline = mux.table.borrow().next_deadline();
-        deadline.into_iter().chain(mux.health.next_check()).chain(recheck).min()
+        deadline.into_iter().chain(mux.health.next_check(now)).chain(recheck).min()
     }
 
-    /// Checks that the broker responds, and sends a heartbeat if needed.
+    /// Checks that the broker and the partition respond, and sends a ping or a probe if needed.
     pub fn check(&self, now: Millis) {
-        if self.mux.health.check(now) {
+        let mux = &self.mux;
+        if mux.health.check_connection(now) {
             self.slot.ping();
+        }
+        if mux.health.check_partition(now) {
+            mux.probe_id.update(|id| id.or_else(|| Some(self.slot.next_id())));
+            mux.is_probe_queued.set(true);
+            self.slot.schedule();
         }
     }
 
     /// Records whether gossip suspects the broker.
     pub fn suspect(&self, suspected: bool, now: Millis) {
-        if self.mux.health.suspect(suspected, now) {
+        self.mux.health.suspect(suspected);
+        if self.mux.health.check_connection(now) {
             self.slot.ping();
         }
     }
@@ -185,7 +207,7 @@ impl OpenConnection {
             request.count(Outcome::Timeout);
             let (ticket, began) = (&request.ticket, request.started_at);
             if request.written.is_some() {
-                mux.health.timed_out(ticket.command().kind, began, now);
+                mux.health.ended(ticket.command().kind);
             }
             mux.partition.gauges.timeouts.fetch_add(1, Relaxed);
             // The first attempt gets the full timeout, later ones the remainder.

@@ -40,8 +40,10 @@ impl LeaderConnection {
                 self.partition.gauges.connects.fetch_add(1, Relaxed);
                 let (mailbox, generation) = (self.mailbox.clone(), self.generation);
                 let lost = move |cause| mailbox.send(ConnectionLost { generation, cause });
+                let (partition, was_silent) =
+                    (&self.partition, std::mem::take(&mut self.was_silent));
                 let connection =
-                    OpenConnection::open(&self.partition, generation, target, channel, lost);
+                    OpenConnection::open(partition, generation, target, channel, was_silent, lost);
                 // Time spent connecting does not count as queue time.
                 let connected = instant();
                 for mut ticket in self.pending.drain(..) {
@@ -110,6 +112,7 @@ impl LeaderConnection {
                 let steady =
                     connection.has_received() && self.now() - connection.opened() >= STEADY;
                 let target = connection.target().clone();
+                self.was_silent = connection.is_silent();
                 connection.fail_pending(ending);
                 if self.target.is_none() {
                     self.publish();

@@ -1,26 +1,28 @@
-//! Feeds a connection's [`FailureDetector`] and publishes its verdict.
+//! Feeds a connection's [`FailureDetector`] and [`Prober`], and publishes their verdicts.
 
 use std::cell::{Cell, RefCell};
 
 use super::partition::Partition;
 use beegate_model::{CommandKind, Millis};
 use beegate_routing::health::is_prompt;
-use beegate_routing::{FailureDetector, Fault};
+use beegate_routing::{FailureDetector, Fault, Prober};
 
 /// The health check of one connection.
 pub(super) struct HealthCheck {
     detector: RefCell<FailureDetector>,
+    prober: RefCell<Prober>,
     partition: Partition,
     /// Whether another connection now determines the partition's health.
     retired: Cell<bool>,
 }
 
 impl HealthCheck {
-    /// Clears the fault of the previous connection. A stall of the partition remains.
-    pub fn new(partition: &Partition, now: Millis) -> Self {
-        partition.set_fault(None);
+    /// Replaces the fault of the previous connection. A stall of the partition remains.
+    pub fn new(partition: &Partition, detector: FailureDetector) -> Self {
+        partition.set_fault(detector.fault());
         Self {
-            detector: RefCell::new(FailureDetector::new(now)),
+            detector: RefCell::new(detector),
+            prober: RefCell::default(),
             partition: partition.clone(),
             retired: Cell::new(false),
         }
@@ -28,29 +30,22 @@ impl HealthCheck {
 
     /// Records a sent command.
     pub fn sent(&self, kind: CommandKind, now: Millis) {
+        self.prober.borrow_mut().sent(now);
         if is_prompt(kind) {
-            self.note(|detector| detector.sent(now));
+            self.detector.borrow_mut().sent(now);
         }
     }
 
     /// Records that a sent command is no longer pending.
     pub fn ended(&self, kind: CommandKind) {
         if is_prompt(kind) {
-            self.note(FailureDetector::ended);
+            self.detector.borrow_mut().ended();
         }
     }
 
-    /// Like [`Self::ended`], for a command that reached its deadline.
-    pub fn timed_out(&self, kind: CommandKind, sent: Millis, now: Millis) {
-        if is_prompt(kind) && !self.retired.get() && self.detector.borrow().is_working(now) {
-            self.partition.health().timed_out(sent, now);
-        }
-        self.ended(kind);
-    }
-
-    /// Records a response, even to a command that had already ended.
+    /// Records a response, to a probe or to a command that has ended.
     pub fn responded(&self, now: Millis) {
-        self.detector.borrow_mut().responded(now);
+        self.prober.borrow_mut().responded(&mut self.detector.borrow_mut(), now);
         if !self.retired.get() {
             self.partition.gauges.breaker.responded(now);
         }
@@ -61,27 +56,40 @@ impl HealthCheck {
         self.note(|detector| detector.received(now));
     }
 
-    /// Records whether gossip suspects the broker. Returns whether to send a heartbeat.
-    pub fn suspect(&self, suspected: bool, now: Millis) -> bool {
+    /// Records whether gossip suspects the broker.
+    pub fn suspect(&self, suspected: bool) {
         self.note(|detector| detector.suspect(suspected));
-        self.check(now)
     }
 
-    /// Updates the verdict. Returns whether to send a heartbeat.
-    pub fn check(&self, now: Millis) -> bool {
+    /// Updates the verdict on the connection. Returns whether to send a ping.
+    pub fn check_connection(&self, now: Millis) -> bool {
         self.note(|detector| detector.check(now));
-        if self.retired.get() {
-            return false;
-        }
-        if let Some(since) = self.detector.borrow().overdue_since(now) {
-            self.partition.health().waited(since, now);
-        }
-        self.detector.borrow_mut().take_ping(now)
+        !self.retired.get() && self.detector.borrow_mut().take_ping(now)
     }
 
-    /// When [`HealthCheck::check`] is next due.
-    pub fn next_check(&self) -> Option<Millis> {
-        self.detector.borrow().next_check().filter(|_| !self.retired.get())
+    /// Updates the verdict on the partition. Returns whether to send a probe.
+    pub fn check_partition(&self, now: Millis) -> bool {
+        let (detector, health) = (&mut self.detector.borrow_mut(), self.partition.health());
+        !self.retired.get() && self.prober.borrow_mut().check(detector, health, now)
+    }
+
+    /// When one of the two checks is next due.
+    pub fn next_check(&self, now: Millis) -> Option<Millis> {
+        if self.retired.get() {
+            return None;
+        }
+        let probe = self.prober.borrow().next_check(now);
+        probe.into_iter().chain(self.detector.borrow().next_check()).min()
+    }
+
+    /// See [`Prober::is_idle`].
+    pub fn is_idle(&self) -> bool {
+        self.prober.borrow().is_idle(self.partition.health())
+    }
+
+    /// Whether nothing has arrived for too long.
+    pub fn is_silent(&self) -> bool {
+        self.detector.borrow().fault() == Some(Fault::Silent)
     }
 
     /// Whether the entire broker may be gone.
@@ -91,9 +99,8 @@ impl HealthCheck {
 
     /// Stops publishing the partition's health.
     pub fn retire(&self) {
-        if !self.retired.replace(true) {
-            self.partition.gauges.breaker.set_waiting(false);
-        }
+        self.retired.set(true);
+        self.prober.borrow_mut().retire(self.partition.health());
     }
 
     pub fn is_retired(&self) -> bool {
@@ -104,11 +111,7 @@ impl HealthCheck {
         let mut detector = self.detector.borrow_mut();
         let before = detector.fault();
         change(&mut detector);
-        if self.retired.get() {
-            return;
-        }
-        self.partition.gauges.breaker.set_waiting(detector.is_waiting());
-        if detector.fault() != before {
+        if !self.retired.get() && detector.fault() != before {
             self.partition.set_fault(detector.fault());
         }
     }

@@ -18,6 +18,7 @@ mod health;
 mod mux;
 mod partition;
 mod pool;
+mod probe;
 mod reply;
 mod status;
 mod target;
@@ -104,6 +105,8 @@ pub struct LeaderConnection {
     failures: u32,
     /// The error of the last of them.
     last_error: Option<String>,
+    /// Whether the last connection to the target was silent when it closed.
+    was_silent: bool,
     generation: u64,
     next_sweep: Option<Millis>,
     alarm: Alarm,
@@ -163,6 +166,7 @@ impl LeaderConnection {
             retiring: Vec::new(),
             failures: 0,
             last_error: None,
+            was_silent: false,
             generation: 0,
             next_sweep: None,
             alarm: Alarm::default(),
@@ -225,10 +229,11 @@ impl LeaderConnection {
             self.partition.health().set_leader(Some((found.broker, found.term)), self.now());
             if self.last_dialed.as_ref() != Some(&found) {
                 self.failures = 0;
+                self.was_silent = false;
             }
             let cause = format!("broker {} leads in term {}", found.broker, found.term);
             self.retire(cause, context);
-            if self.failures == 0 {
+            if self.failures == 0 && !self.was_silent {
                 self.partition.set_fault(None);
             }
             self.dial(context);

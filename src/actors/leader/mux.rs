@@ -14,13 +14,14 @@ use tokio::io::AsyncWrite;
 use super::connector::Evidence;
 use super::health::HealthCheck;
 use super::partition::{Attempt, Partition, denies_leadership};
+use super::probe;
 use super::reply::interpret;
 use super::target::Target;
 use crate::request_table::{Completion, RequestTable};
 use crate::ticket::{CommandResult, Ticket};
 use beegate_error::GatewayError;
 use beegate_metrics::messaging::{Outcome, PendingRequest, Row};
-use beegate_model::{CommandKind, ErrorCode, Millis};
+use beegate_model::{CommandKind, ErrorCode, Millis, event};
 use beegate_net::{FramedWriter, counted_as};
 use beegate_routing::QueueTime;
 use beegate_routing::concurrency::{Concurrency, Feedback};
@@ -73,6 +74,10 @@ pub(super) struct Mux {
     /// Whether the broker has denied that.
     pub denied: Cell<bool>,
     pub health: HealthCheck,
+    /// The id of all its probes, so that a late response to any of them is recognised.
+    pub probe_id: Cell<Option<i64>>,
+    /// Whether the next burst begins with a probe.
+    pub is_probe_queued: Cell<bool>,
     /// The adaptive concurrency limit, if enabled.
     pub concurrency: RefCell<Option<Concurrency>>,
 }
@@ -94,6 +99,12 @@ impl Mux {
     {
         let at = instant();
         let now = self.partition.shared.clock().at(at);
+        if self.is_probe_queued.take()
+            && let Some(id) = self.probe_id.get()
+            && let Err(error) = writer.command(id, &self.subject, &probe::request(&self.target))
+        {
+            event!(Warn, "probe_not_sent", partition = self.partition.id, cause = quoted(error));
+        }
         while writer.buffered() < BURST_BYTES {
             let Some(id) = self.unsent.borrow_mut().pop_front() else { return };
             let mut table = self.table.borrow_mut();
@@ -166,8 +177,8 @@ impl Mux {
                 request.count(counted_as(status));
                 gauges.received.fetch_add(1, Relaxed);
                 let kind = request.ticket.command().kind;
-                self.health.responded(now);
                 self.health.ended(kind);
+                self.health.responded(now);
                 let response = interpret(kind, &self.subject, &self.target, status, payload);
                 self.confirm(&response);
                 self.settle(request, response);
@@ -180,6 +191,16 @@ impl Mux {
                     if let Ok(reply) = response {
                         self.partition.shared.late_jobs(self.partition.id, reply, started_at);
                     }
+                }
+            }
+            Completion::Unknown if self.probe_id.get() == Some(id) => {
+                self.health.responded(now);
+                let response = interpret(probe::KIND, &self.subject, &self.target, status, payload);
+                self.confirm(&response);
+                if let Err(error) = response
+                    && denies_leadership(&error)
+                {
+                    self.partition.leader_lost(&self.target, &error.to_string());
                 }
             }
             Completion::Unknown => {

@@ -21,7 +21,7 @@ pub struct LeaderStatus {
     pub ejected_since: Option<Millis>,
     /// Times that the leader was ejected, on all threads.
     pub ejections: u64,
-    /// Probes of an ejected leader, by all threads.
+    /// Probes of a leader that was slow or ejected, by all threads.
     pub probes: u64,
     /// The connection; `None` until the actor has run.
     pub connection: Option<ConnectionStatus>,

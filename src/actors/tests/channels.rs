@@ -154,6 +154,7 @@ async fn only_the_unresponsive_partition_is_ejected() {
             arrived.complete();
         }
     });
+    relayed.broker.on_probe(drop);
     let waits = call(&session, keyed(9, 2));
     while health(&gateway, 9) != "stuck" {
         assert!(!waits.is_finished(), "it is {}", health(&gateway, 9));

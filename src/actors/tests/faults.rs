@@ -1,9 +1,8 @@
 //! Leaders that go silent or lose their partition while commands are in flight.
 
-use std::time::Instant;
-
 use super::broker::{Arrived, FakeBroker, view};
 use super::failures::raw_broker;
+use super::holding::patient;
 use super::*;
 
 fn rest(command: Command) -> Command {
@@ -18,14 +17,15 @@ fn brief(command: Command) -> Command {
 async fn creations_avoid_a_stalled_leader_until_it_recovers() {
     let (stalled, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
     let mut held = stalled.hold();
+    stalled.on_probe(drop);
     let both = view(1, &[Some(&stalled.address), Some(&well.address)]);
-    let (gateway, shutdown) = gateway(config(), both);
+    let (gateway, shutdown) = gateway(patient(), both);
     let session = session(&gateway);
     let stuck = call(&session, creation());
     let arrived = held.recv().await.unwrap();
     // Meanwhile the other partition is unaffected.
     let keyed_elsewhere = async {
-        while observed(&gateway, 1)["health"] != "silent" {
+        while observed(&gateway, 1)["health"] != "stuck" {
             assert!(execute(&session, keyed(2, 1)).await.is_ok());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -42,10 +42,9 @@ async fn creations_avoid_a_stalled_leader_until_it_recovers() {
         ..rest(keyed(1, 1))
     };
     let error = execute(&session, poll).await.unwrap_err();
-    assert!(error.to_string().contains("partition 1 does not respond (silent)"), "{error}");
+    assert!(error.to_string().contains("partition 1 does not respond (stuck)"), "{error}");
     let own = call(&session, keyed(1, 7));
     let own_arrived = held.recv().await.unwrap();
-    assert_eq!(observed(&gateway, 1)["probes"], 0, "the pending commands act as probes");
 
     stalled.on_command(Arrived::complete);
     [arrived, own_arrived].into_iter().for_each(Arrived::complete);
@@ -60,54 +59,57 @@ async fn creations_avoid_a_stalled_leader_until_it_recovers() {
 }
 
 #[tokio::test]
-async fn a_partition_that_times_out_is_probed_until_it_responds() {
-    let (bad, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
-    let mut held = bad.hold();
+async fn timeouts_name_their_partition_and_do_not_eject_it() {
+    let (slow, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    slow.on_command(drop);
     let (gateway, shutdown) =
-        gateway(config(), view(1, &[Some(&bad.address), Some(&well.address)]));
+        gateway(config(), view(1, &[Some(&slow.address), Some(&well.address)]));
     let session = session(&gateway);
     connected(&gateway).await;
-    // Only these commands reveal that the partition is unhealthy, because its broker is alive.
-    let mut timed_out = Vec::new();
-    for n in 0..3 {
+    for n in 0..4 {
         let error = execute(&session, brief(rest(keyed(1, n)))).await.unwrap_err();
         assert!(error.to_string().ends_with("timed out in PT0.1S (partition 1)"), "{error}");
-        timed_out.push(held.recv().await.unwrap());
     }
-    assert_eq!(observed(&gateway, 1)["health"], "timing_out");
-    assert_eq!(observed(&gateway, 1)["ejections"], 1);
-    // One command per second probes it, since nothing else would detect its recovery.
-    let begin = Instant::now();
-    while observed(&gateway, 1)["probes"] != 2 {
-        let response = execute(&session, brief(creation())).await;
-        // On a busy machine the healthy partition may miss the brief timeout, too.
-        let timed_out = matches!(response, Err(GatewayError::Timeout { .. }));
-        assert!(timed_out || response.is_ok_and(|reply| reply.partition.0 == 2));
-        assert!(begin.elapsed() < TEST_TIMEOUT, "no second probe");
-    }
-    timed_out.extend(std::iter::from_fn(|| held.try_recv().ok()));
-    assert!(timed_out.len() <= 3 + 2, "only the probes reach it");
-    assert!(begin.elapsed() >= Duration::from_millis(1_000), "{:?}", begin.elapsed());
-    bad.on_command(Arrived::complete);
-    let healed = async {
-        while execute(&session, creation()).await.is_ok_and(|reply| reply.partition.0 == 2) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, healed).await.expect("probed again");
-    assert_eq!(observed(&gateway, 1)["health"], "healthy");
+    assert_eq!(observed(&gateway, 1)["ejections"], 0);
     shutdown.stop(TEST_TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn a_frozen_broker_stays_ejected_although_it_accepts_a_new_connection() {
+    let (sender, mut sockets) = tokio::sync::mpsc::unbounded_channel();
+    let frozen = raw_broker(move |socket, _| {
+        sender.send(socket).unwrap();
+        async {}
+    })
+    .await;
+    let well = FakeBroker::start(&[2]).await;
+    let (gateway, _shutdown) = gateway(patient(), view(1, &[Some(&frozen), Some(&well.address)]));
+    let session = session(&gateway);
+    let lost = call(&session, unrepeatable(1, 1));
+    eventually("ejected", || observed(&gateway, 1)["health"] == "silent").await;
+    drop(sockets.recv().await);
+    lost.await.unwrap().unwrap_err();
+    eventually("reconnected", || {
+        let status = observed(&gateway, 1);
+        status["connects"] == 2 && status["connection"]["state"] == "connected"
+    })
+    .await;
+    assert_eq!(observed(&gateway, 1)["health"], "silent");
+    for _ in 0..4 {
+        assert_eq!(execute(&session, creation()).await.unwrap().partition.0, 2);
+    }
 }
 
 #[tokio::test]
 async fn no_partition_is_avoided_if_all_are_unresponsive() {
     let broker = FakeBroker::start(&[1]).await;
     let mut held = broker.hold();
-    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    broker.on_probe(drop);
+    let (gateway, shutdown) = gateway(patient(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let first = call(&session, creation());
     let one = held.recv().await.unwrap();
-    eventually("ejected", || observed(&gateway, 1)["health"] == "silent").await;
+    eventually("ejected", || observed(&gateway, 1)["health"] == "stuck").await;
     let second = call(&session, creation());
     let two = tokio::time::timeout(TEST_TIMEOUT, held.recv()).await.expect("sent").unwrap();
     [one, two].into_iter().for_each(Arrived::complete);
@@ -183,11 +185,10 @@ async fn unsent_commands_go_to_the_new_leader() {
 }
 
 #[tokio::test]
-async fn a_suspected_leader_that_responds_is_restored() {
+async fn a_suspected_leader_that_replies_to_a_ping_is_restored() {
     let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
     let clear = view(1, &[Some(&first.address), Some(&second.address)]);
     let (gateway, shutdown) = gateway(config(), clear.clone());
-    let session = session(&gateway);
     connected(&gateway).await;
     let mut suspicious = clear.clone();
     suspicious.members.push(beegate_model::MemberView {
@@ -200,11 +201,8 @@ async fn a_suspected_leader_that_responds_is_restored() {
         last_seen: beegate_model::Millis(0),
     });
     gateway.publish(suspicious);
-    eventually("suspected", || observed(&gateway, 1)["health"] == "suspected").await;
-    for _ in 0..4 {
-        assert_eq!(execute(&session, creation()).await.unwrap().partition.0, 2);
-    }
-    assert!(execute(&session, keyed(1, 1)).await.is_ok(), "keyed commands are not held back");
-    assert_eq!(observed(&gateway, 1)["health"], "healthy", "its response refutes the suspicion");
+    eventually("suspected", || observed(&gateway, 1)["ejections"] == 1).await;
+    eventually("restored", || observed(&gateway, 1)["health"] == "healthy").await;
+    assert_eq!(observed(&gateway, 1)["sent"], 0, "no client's call was needed");
     shutdown.stop(TEST_TIMEOUT).await;
 }

@@ -165,6 +165,7 @@ async fn held_results_beyond_their_budget_are_refused_instead_of_stopping_others
 async fn commands_for_an_unresponsive_leader_count_as_held() {
     let (stalled, healthy) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
     let _unanswered = stalled.hold();
+    stalled.on_probe(drop);
     let leaders = [Some(&stalled.address), Some(&healthy.address)];
     let (gateway, _shutdown) = gateway(patient(), view(1, &leaders));
     let session = session(&gateway);

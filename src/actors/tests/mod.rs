@@ -13,6 +13,7 @@ mod overload;
 mod panics;
 mod path;
 mod polls;
+mod probes;
 mod procedures;
 mod releases;
 mod threads;

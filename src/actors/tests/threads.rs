@@ -45,18 +45,14 @@ impl Stage {
         of_first.map(|actor| actor.observed.health).collect()
     }
 
-    /// Lets commands time out on a few connections, until partition 1 is ejected.
+    /// Lets partition 1 respond to nothing, until it is ejected.
     async fn stall(&self) {
+        self.first.on_command(drop);
+        self.first.on_probe(drop);
         let brief = Command { timeout: Some(Duration::from_millis(100)), ..unrepeatable(1, 1) };
         for n in (0..3).cycle() {
-            if self.health().contains(&"silent") {
-                // A busy machine made a timeout late, and those of a silent connection do not count.
-                self.first.on_command(Arrived::complete);
-                execute(self.session(n), keyed(1, 1)).await.unwrap();
-            }
-            self.first.on_command(drop);
             execute(self.session(n), brief.clone()).await.unwrap_err();
-            if self.health().contains(&"timing_out") {
+            if self.health().contains(&"stuck") {
                 return;
             }
         }
@@ -102,25 +98,26 @@ fn the_default_is_a_thread_for_each_core_up_to_eight() {
 
 #[tokio::test]
 async fn a_stalled_partition_is_avoided_and_restored_on_all_threads() {
-    for row in ROWS {
+    let check = async |row| {
         let stage = Stage::start(row).await;
         soon(stage.stall()).await;
         let mut arrived = stage.first.hold();
         let pending = call(stage.session(5), keyed(1, 7));
-        let probe = soon(arrived.recv()).await.unwrap();
+        let command = soon(arrived.recv()).await.unwrap();
         for n in 0..32 {
             assert_eq!(stage.create(n).await, 2, "{row:?}");
         }
-        assert!(stage.health().iter().all(|health| *health == "timing_out"), "{row:?}");
-        probe.complete();
+        assert!(stage.health().iter().all(|health| *health == "stuck"), "{row:?}");
+        command.complete();
         pending.await.unwrap().unwrap();
         stage.is_restored().await;
-    }
+    };
+    join_all(ROWS.map(&check)).await;
 }
 
 #[tokio::test]
 async fn a_new_leader_ends_a_stall_and_gets_one_window_of_held_commands() {
-    for row in ROWS {
+    let check = async |row| {
         let stage = Stage::start(row).await;
         soon(stage.stall()).await;
         let next = Some(&stage.second.address);
@@ -129,7 +126,8 @@ async fn a_new_leader_ends_a_stall_and_gets_one_window_of_held_commands() {
         stage.gateway.publish(view(3, &[None, next]));
         let calls = stage.hold_completions().await;
         stage.release(calls, &stage.second, 4).await;
-    }
+    };
+    join_all(ROWS.map(&check)).await;
 }
 
 #[tokio::test]

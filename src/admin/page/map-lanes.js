@@ -19,7 +19,7 @@ const CLIENT_LANES = 5;
 const SESSION_CHIPS = 4;
 /** A broker is marked as slow above this latency, or above a fifth of it and five times the median. */
 const SLOW_MS = 250;
-const FAULTS = { silent: 'not responding', stuck: 'not responding', timing_out: 'timing out' };
+const FAULTS = { silent: 'not responding', stuck: 'not responding' };
 
 /** @type {(number: number, noun: string) => string} */
 export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;

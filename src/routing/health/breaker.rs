@@ -1,22 +1,22 @@
-//! Ejects a partition whose leader has a fault, and lets probes through to it.
+//! Ejects a partition whose leader has a fault.
 //!
 //! Each data thread has its own connection to the leader, with a [`CircuitBreaker`]. A fault of that
-//! connection ejects the partition only for its thread. A *stall* ([`Fault::Stuck`] or
-//! [`Fault::TimingOut`]) is a fault of the partition, so [`PartitionHealth`] judges it from the
-//! commands of all threads. Silence on several connections is a stall too, or each thread would
-//! lose a client's call to find the same frozen broker. It ends as soon as one of them recovers.
+//! connection ejects the partition only for its thread. A *stall* ([`Fault::Stuck`]) is a fault of
+//! the partition, which [`PartitionHealth`] keeps for all threads. Silence on several connections is
+//! a stall too, or each thread would lose a client's call to find the same frozen broker. It ends as
+//! soon as one of them recovers.
 //!
 //! Invariants: only a response or a new leader ends any other stall, and nothing from before that
-//! counts towards the next one; a partition gets one probe per [`PROBE_INTERVAL`], and none while a
-//! command is pending on a thread that has ejected it; a healthy call takes no lock, and writes only
-//! to its own thread's `Connection`.
+//! counts towards the next one; all threads share one probe; a healthy call takes no lock, and
+//! writes only to its own thread's `Connection`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
-use super::{Fault, HealthLog, PING_AFTER, PROBE_INTERVAL, STUCK, TIMEOUTS};
+use super::probe::PROBE_INTERVAL;
+use super::{Fault, HealthLog, PING_AFTER};
 use beegate_model::{BrokerId, Millis};
 
 /// A fault, and since when it has ejected the partition.
@@ -36,30 +36,19 @@ struct State {
     leader: Option<(BrokerId, i64)>,
     connections: Vec<(Arc<Connection>, Option<Ejection>)>,
     stall: Option<Ejection>,
-    evidence: Evidence,
-    next_probe: Millis,
+    /// When the last stall ended, or the leader changed.
+    restored: Millis,
+    /// When the latest probe was sent, unless its connection is gone.
+    probed: Option<Millis>,
     ejections: u64,
     probes: u64,
     log: HealthLog,
-}
-
-/// The signs of a stall.
-#[derive(Debug, Default)]
-struct Evidence {
-    /// The last response or change of leader.
-    start: Millis,
-    /// Timeouts of commands that were sent since then.
-    timeouts: u32,
-    /// The latest period in which some thread was always waiting for a response.
-    waited_from: Millis,
-    waited_until: Millis,
 }
 
 /// What one thread records without the lock. Others read it only when they suspect a fault.
 #[derive(Debug, Default)]
 struct Connection {
     has_fault: AtomicBool,
-    is_waiting: AtomicBool,
     responded: AtomicI64,
 }
 
@@ -70,42 +59,26 @@ impl State {
     }
 
     /// Must be called before a fault is stored.
-    fn begin_ejection(&mut self, now: Millis) {
+    fn begin_ejection(&mut self) {
         if self.ejected().is_none() {
             self.ejections += 1;
-            self.next_probe = now + PROBE_INTERVAL;
         }
     }
 
-    /// Discards the evidence if any thread has had a response since it was collected.
-    fn current_evidence(&mut self) -> &mut Evidence {
+    fn responded(&self) -> Millis {
+        let mut latest = self.restored;
         for (connection, _) in &self.connections {
-            let responded = Millis(connection.responded.load(Relaxed));
-            if responded > self.evidence.start {
-                self.evidence = Evidence { start: responded, ..Evidence::default() };
-            }
+            latest = latest.max(Millis(connection.responded.load(Relaxed)));
         }
-        &mut self.evidence
+        latest
     }
 
     /// Whether several connections have become silent since the last response, which is not recent.
-    fn is_frozen(&mut self, now: Millis) -> bool {
-        let responded = self.current_evidence().start;
+    fn is_frozen(&self, now: Millis) -> bool {
+        let responded = self.responded();
         let faults = self.connections.iter().filter_map(|(_, fault)| *fault);
         let silent = faults.filter(|(fault, since)| *fault == Fault::Silent && *since > responded);
         silent.count() > 1 && now >= responded + PING_AFTER
-    }
-
-    fn take_probe(&mut self, now: Millis) -> bool {
-        let is_probing = self.connections.iter().any(|(connection, fault)| {
-            (self.stall.is_some() || fault.is_some()) && connection.is_waiting.load(Relaxed)
-        });
-        if is_probing || now < self.next_probe {
-            return false;
-        }
-        self.next_probe = now + PROBE_INTERVAL;
-        self.probes += 1;
-        true
     }
 }
 
@@ -119,47 +92,53 @@ impl PartitionHealth {
         }
     }
 
-    /// Records that a working connection has been waiting for a response from `since` until `now`.
-    pub fn waited(&self, since: Millis, now: Millis) {
+    /// The last response on any thread, or change of leader.
+    pub(super) fn responded(&self) -> Millis {
+        self.state.lock().responded()
+    }
+
+    /// Whether the caller may send a probe, which then counts as sent.
+    pub(super) fn take_probe(&self, now: Millis) -> bool {
         let mut state = self.state.lock();
-        let evidence = state.current_evidence();
-        let since = since.max(evidence.start);
-        if !(evidence.waited_from..=evidence.waited_until).contains(&since) {
-            evidence.waited_from = since;
+        if let Some(sent) = state.probed
+            && state.responded() < sent
+            && now < sent + PROBE_INTERVAL
+        {
+            return false;
         }
-        evidence.waited_until = now;
-        if now >= evidence.waited_from + STUCK {
+        state.probed = Some(now);
+        state.probes += 1;
+        true
+    }
+
+    /// Records that a working connection has waited in vain for the probe that it `sent`.
+    pub(super) fn probe_failed(&self, sent: Millis, now: Millis) {
+        let mut state = self.state.lock();
+        if state.responded() < sent {
             self.begin_stall(&mut state, Fault::Stuck, now);
         }
     }
 
-    /// Records that a command timed out on a working connection.
-    pub fn timed_out(&self, sent: Millis, now: Millis) {
-        let mut state = self.state.lock();
-        let evidence = state.current_evidence();
-        if sent >= evidence.start {
-            evidence.timeouts = evidence.timeouts.saturating_add(1);
-        }
-        if evidence.timeouts >= TIMEOUTS {
-            self.begin_stall(&mut state, Fault::TimingOut, now);
-        }
+    /// Records that no connection waits any longer for the probe that was `sent`.
+    pub(super) fn probe_abandoned(&self, sent: Millis) {
+        self.state.lock().probed.take_if(|latest| *latest == sent);
     }
 
     fn begin_stall(&self, state: &mut State, fault: Fault, now: Millis) {
-        state.begin_ejection(now);
+        state.begin_ejection();
         state.stall.get_or_insert((fault, now));
         self.is_stalled.store(true, Relaxed);
     }
 
     fn end_stall(&self, state: &mut State, now: Millis) {
-        state.evidence = Evidence { start: now, ..Evidence::default() };
+        state.restored = now;
         state.stall = None;
         self.is_stalled.store(false, Relaxed);
     }
 
-    /// Like [`CircuitBreaker::admits`], for a thread that has no connection yet.
-    pub fn admits(&self, now: Millis) -> bool {
-        !self.is_stalled.load(Relaxed) || self.state.lock().take_probe(now)
+    /// Whether the partition is ejected on all threads.
+    pub fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Relaxed)
     }
 
     /// Why the partition is ejected on some thread, and since when.
@@ -167,7 +146,7 @@ impl PartitionHealth {
         self.state.lock().ejected()
     }
 
-    /// How often the partition was ejected, and how many probes were let through.
+    /// How often the partition was ejected, and how many probes were sent.
     pub fn counts(&self) -> (u64, u64) {
         let state = self.state.lock();
         (state.ejections, state.probes)
@@ -221,7 +200,7 @@ impl CircuitBreaker {
     pub fn set_fault(&self, fault: Option<Fault>, now: Millis) {
         let mut state = self.partition.state.lock();
         if fault.is_some() {
-            state.begin_ejection(now);
+            state.begin_ejection();
         }
         let (_, own) = &mut state.connections[self.index];
         let has_recovered = own.is_some() && fault.is_none();
@@ -235,11 +214,6 @@ impl CircuitBreaker {
         }
     }
 
-    /// Records whether a command is pending, which serves as a probe.
-    pub fn set_waiting(&self, is_waiting: bool) {
-        self.connection.is_waiting.store(is_waiting, Relaxed);
-    }
-
     /// Records a response, possibly after its command timed out.
     pub fn responded(&self, now: Millis) {
         self.connection.responded.store(now.0, Relaxed);
@@ -251,17 +225,6 @@ impl CircuitBreaker {
     /// Whether the partition takes part in round robin.
     pub fn is_healthy(&self) -> bool {
         !self.connection.has_fault.load(Relaxed) && !self.partition.is_stalled.load(Relaxed)
-    }
-
-    /// Whether to send a command that another partition could also execute. While the partition is
-    /// ejected, a caller that gets `true` is the probe and must send its command.
-    pub fn admits(&self, now: Millis) -> bool {
-        if self.is_healthy() {
-            return true;
-        }
-        // Connection attempts probe an unreachable broker, so commands need not.
-        !matches!(self.ejected(), Some((Fault::Unreachable, _)))
-            && self.partition.state.lock().take_probe(now)
     }
 
     /// Why the partition is ejected on this thread, and since when.

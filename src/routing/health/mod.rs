@@ -1,35 +1,30 @@
 //! Failure detection and circuit breaking for partition leaders.
 //!
 //! A broker that is frozen or cut off keeps its connections open, so no error occurs. Each leader
-//! connection therefore reports what it sends and receives to a [`FailureDetector`]. The result
-//! goes into a circuit [`breaker`], which the dispatcher consults for commands that any partition
-//! can execute. A command that needs this particular partition is never held back.
+//! connection therefore reports what it sends and receives to a [`FailureDetector`]. A partition can
+//! also stall while its broker is alive, which a [`probe`] finds. Both results go into a circuit
+//! [`breaker`], which the dispatcher consults for commands that any partition can execute. A command
+//! that needs this particular partition is never held back.
 //!
 //! Invariants: a fault lasts until evidence refutes it, not until the pending commands time out;
-//! commands that wait for a process to end never cause a fault, and neither does a late check,
-//! because then this process had no time to read.
+//! only the silence of the gateway's own ping or probe causes a fault, never a client's command; a
+//! late check causes none, because then this process had no time to read.
 
 pub mod breaker;
+pub mod probe;
 
 use beegate_model::{CommandKind, Millis};
 
-/// A heartbeat is sent after this long without input while commands are pending. Brokers of 8.6
-/// respond to it at once, even when a command is slow (cluster-protocol §9).
+/// A ping is sent after this long without input while commands are pending. Brokers reply to it at
+/// once, even when a command is slow.
 pub const PING_AFTER: Millis = Millis(400);
 /// The connection counts as silent after this long without input while commands are pending. This
 /// is longer than a typical GC pause, but short enough for waiting clients.
 pub const SILENCE: Millis = Millis(1_000);
-/// The partition counts as stuck after this long without a response to any pending command, even
-/// though its broker is alive. A leader without a quorum behaves like this.
-pub const STUCK: Millis = Millis(5_000);
-/// This many consecutive timeouts also count as a fault.
-pub const TIMEOUTS: u32 = 3;
 /// A check that runs this late reports no fault, so that pending input is read first.
 const LATE: Millis = Millis(100);
 /// An ejection or recovery is logged once it has lasted this long.
 pub const LOG_AFTER: Millis = Millis(3_000);
-/// Minimum time between two probes of an ejected partition.
-pub const PROBE_INTERVAL: Millis = Millis(1_000);
 
 /// The kind of failure of a partition's leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,10 +33,8 @@ pub enum Fault {
     Unreachable,
     /// Nothing arrives on its connection.
     Silent,
-    /// It is alive but responds to no command.
+    /// It is alive, but has not responded to a probe.
     Stuck,
-    /// Several commands in a row timed out.
-    TimingOut,
     /// Gossip suspects it, and nothing has been received from it since.
     Suspected,
 }
@@ -54,7 +47,6 @@ impl Fault {
             Self::Unreachable => "unreachable",
             Self::Silent => "silent",
             Self::Stuck => "stuck",
-            Self::TimingOut => "timing_out",
             Self::Suspected => "suspected",
         }
     }
@@ -74,7 +66,6 @@ pub struct FailureDetector {
     /// The time since which at least one has been pending.
     waiting_since: Millis,
     received: Millis,
-    responded: Millis,
     pinged: bool,
     suspected: bool,
     fault: Option<Fault>,
@@ -90,12 +81,18 @@ impl FailureDetector {
             waiting: 0,
             waiting_since: now,
             received: now,
-            responded: now,
             pinged: false,
             suspected: false,
             fault: None,
             deferred: None,
         }
+    }
+
+    /// Creates a detector for the successor of a silent connection. A frozen broker may still accept
+    /// connections, so the fault lasts until something arrives.
+    #[must_use]
+    pub fn after_silence(now: Millis) -> Self {
+        Self { fault: Some(Fault::Silent), ..Self::new(now) }
     }
 
     /// A prompt command was sent.
@@ -109,11 +106,6 @@ impl FailureDetector {
     /// A pending prompt command ended, with or without a response.
     pub fn ended(&mut self) {
         self.waiting = self.waiting.saturating_sub(1);
-    }
-
-    /// A response arrived, possibly after its command timed out.
-    pub fn responded(&mut self, now: Millis) {
-        self.responded = now;
     }
 
     /// Bytes were received.
@@ -161,17 +153,10 @@ impl FailureDetector {
         self.fault.is_none() && now < self.fault_due()
     }
 
-    /// Since when a working connection has been waiting for a response, if that is unusually long.
-    pub fn overdue_since(&self, now: Millis) -> Option<Millis> {
-        let since = self.responded.max(self.waiting_since);
-        let is_overdue = self.is_waiting() && now >= since + PING_AFTER;
-        (is_overdue && self.is_working(now)).then_some(since)
-    }
-
-    /// Whether a heartbeat is due. If so, it counts as sent.
+    /// Whether a ping is due. If so, it counts as sent.
     pub fn take_ping(&mut self, now: Millis) -> bool {
         let quiet = self.waiting > 0 && now >= self.quiet_since() + PING_AFTER;
-        let due = !self.pinged && (quiet || self.fault == Some(Fault::Suspected));
+        let due = !self.pinged && (quiet || self.fault.is_some());
         self.pinged |= due;
         due
     }
@@ -182,7 +167,7 @@ impl FailureDetector {
         self.fault
     }
 
-    /// Whether a command is pending whose response would clear a fault.
+    /// Whether a prompt command is pending.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
         self.waiting > 0

@@ -26,7 +26,7 @@ fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
     detector.check(at(5_999));
     assert_eq!(detector.fault(), None);
     detector.check(at(6_000));
-    assert_eq!(detector.overdue_since(at(6_000)), None, "the partition may be healthy");
+    assert!(!detector.is_working(at(6_000)), "the partition may be healthy");
     assert_eq!(detector.fault(), Some(Fault::Silent));
     assert_eq!(detector.next_check(), None);
     // A timeout is not a sign of life.
@@ -38,7 +38,7 @@ fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
 }
 
 #[test]
-fn a_broker_that_responds_only_to_heartbeats_is_overdue() {
+fn a_broker_that_replies_only_to_pings_is_not_silent() {
     let mut detector = FailureDetector::new(at(0));
     detector.sent(at(0));
     for tick in 1..=12 {
@@ -47,9 +47,16 @@ fn a_broker_that_responds_only_to_heartbeats_is_overdue() {
         detector.check(at(tick * 401));
         assert_eq!(detector.fault(), None, "{tick}");
     }
-    assert_eq!(detector.overdue_since(at(5_000)), Some(at(0)));
-    detector.ended();
-    assert_eq!(detector.overdue_since(at(5_000)), None);
+    assert!(detector.is_working(at(5_000)));
+}
+
+#[test]
+fn the_successor_of_a_silent_connection_is_silent_until_its_ping_gets_a_reply() {
+    let mut detector = FailureDetector::after_silence(at(0));
+    assert_eq!(detector.fault(), Some(Fault::Silent));
+    assert!(detector.take_ping(at(0)) && !detector.take_ping(at(1)));
+    detector.received(at(2));
+    assert_eq!(detector.fault(), None);
 }
 
 #[test]
@@ -184,15 +191,4 @@ fn a_late_check_lets_pending_input_be_read_first() {
     assert_eq!(detector.fault(), None);
     silent.check(at(1_501));
     assert_eq!(silent.fault(), Some(Fault::Silent));
-}
-
-#[test]
-fn a_leader_that_keeps_responding_is_not_stuck_although_a_command_waits() {
-    let mut detector = FailureDetector::new(at(0));
-    detector.sent(at(0));
-    for now in (0..60_000).step_by(500).map(at) {
-        detector.received(now);
-        detector.responded(now);
-        assert_eq!(detector.overdue_since(now), None);
-    }
 }

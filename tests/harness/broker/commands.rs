@@ -47,6 +47,13 @@ impl Arrived {
             .then(|| JobBatchRecord::from_bytes(&self.request.value).expect("a batch"))
     }
 
+    /// Whether it is the gateway's probe, which activates no jobs.
+    pub fn is_probe(&self) -> bool {
+        let record = JobBatchRecord::from_bytes(&self.request.value);
+        self.value_type() == ValueType::JobBatch
+            && record.is_ok_and(|batch| batch.job_type == "beegate-probe")
+    }
+
     /// The event that follows the command, and echoes its key and value.
     pub fn event(&self) -> ExecuteCommandResponse {
         ExecuteCommandResponse {

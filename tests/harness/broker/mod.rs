@@ -9,7 +9,7 @@ mod member;
 
 use std::sync::{Arc, Mutex};
 
-use beegate_model::ClusterView;
+use beegate_model::{ClusterView, RejectionType};
 use beegate_net::{Endpoint, EndpointOptions, Handlers, Listener, Messenger};
 use beegate_wire::Address;
 use beegate_wire::sbe::Message;
@@ -35,6 +35,7 @@ pub struct FakeBroker {
     /// Where it listens.
     pub address: Address,
     script: Script,
+    probe_script: Script,
     _stop: DropGuard,
 }
 
@@ -62,18 +63,28 @@ impl FakeBroker {
         mut handlers: Handlers,
     ) -> Self {
         let script: Script = Arc::new(Mutex::new(Box::new(Arrived::complete)));
+        let reject = |probe: Arrived| probe.reject(RejectionType::InvalidArgument);
+        let probe_script: Script = Arc::new(Mutex::new(Box::new(reject)));
         for prefix in prefixes {
-            let script = Arc::clone(&script);
-            let run = move |arrived| (script.lock().expect("no script has panicked"))(arrived);
+            let (script, probe_script) = (Arc::clone(&script), Arc::clone(&probe_script));
+            let run = move |arrived: Arrived| {
+                let script = if arrived.is_probe() { &probe_script } else { &script };
+                (script.lock().expect("no script has panicked"))(arrived);
+            };
             on_commands(&mut handlers, prefix, partitions, run);
         }
         let (address, stop) = serve(port, handlers).await;
-        Self { address, script, _stop: stop }
+        Self { address, script, probe_script, _stop: stop }
     }
 
     /// Replaces the script.
     pub fn on_command(&self, script: impl FnMut(Arrived) + Send + 'static) {
         *self.script.lock().expect("no script has panicked") = Box::new(script);
+    }
+
+    /// Replaces the script for the gateway's probes, which rejects them as a working partition does.
+    pub fn on_probe(&self, script: impl FnMut(Arrived) + Send + 'static) {
+        *self.probe_script.lock().expect("no script has panicked") = Box::new(script);
     }
 
     /// Hands all further commands to the test.

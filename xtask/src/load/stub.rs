@@ -7,7 +7,7 @@ use anyhow::Result;
 use beegate_gossip::SwimConfig;
 use beegate_model::intent::process_instance_creation::CREATE_WITH_AWAITING_RESULT;
 use beegate_model::{Key, ValueType};
-use beegate_net::{Handlers, Messenger, Responder};
+use beegate_net::{Handlers, Messenger};
 use beegate_wire::Address;
 use beegate_wire::broker_info::BrokerInfo;
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
@@ -49,7 +49,7 @@ type Streams = HashMap<Bytes, (Address, Bytes)>;
 #[derive(Clone, Default)]
 struct Stall(Arc<Mutex<Option<Held>>>);
 
-type Held = Vec<(Responder, Bytes)>;
+type Held = Vec<(Arrived, Bytes)>;
 
 impl Stall {
     fn held(&self) -> MutexGuard<'_, Option<Held>> {
@@ -77,12 +77,13 @@ impl Stub {
         self.stall.held().get_or_insert_default();
     }
 
-    /// Ends the stall, responds to the commands that it delayed, and returns their number.
+    /// Ends the stall, responds to the commands that it delayed, and returns the number of those
+    /// that came from clients.
     pub fn resume(&self) -> usize {
         let held = self.stall.held().take().unwrap_or_default();
-        let count = held.len();
-        for (responder, response) in held {
-            responder.reply(response);
+        let count = held.iter().filter(|(command, _)| !command.is_probe()).count();
+        for (command, response) in held {
+            command.responder.reply(response);
         }
         count
     }
@@ -155,7 +156,7 @@ fn handlers(
         if arrived.partition == partitions
             && let Some(held) = stall.held().as_mut()
         {
-            return held.push((arrived.responder, response));
+            return held.push((arrived, response));
         }
         arrived.responder.reply(response);
     });

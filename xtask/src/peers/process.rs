@@ -67,6 +67,8 @@ pub struct Peers {
     pub contact_points: Vec<String>,
     /// The URL of their REST API.
     pub rest: String,
+    /// The file with their log, at the level that brokers have by default.
+    pub log: PathBuf,
 }
 
 /// A command that a peer received.
@@ -118,7 +120,7 @@ impl Peers {
             command.arg(format!("--add-opens=java.base/{package}=ALL-UNNAMED"));
         }
         command
-            .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
+            .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=info")
             .arg(format!("-Dpeer.version={}", version.full))
             .args(properties.iter().map(|(name, value)| format!("-Dpeer.{name}={value}")))
             .arg("-cp")
@@ -140,9 +142,9 @@ impl Peers {
             }
         });
         let contact_points = (port..port + members).map(|it| format!("127.0.0.1:{it}")).collect();
-        let mut peers = Self { child, input, events, contact_points, rest: String::new() };
+        let mut peers = Self { child, input, events, contact_points, rest: String::new(), log };
         let ready = peers.wait_for("ready", 0, |_| true);
-        let ready = ready.with_context(|| format!("see {}", log.display()))?;
+        let ready = ready.with_context(|| format!("see {}", peers.log.display()))?;
         peers.rest = format!("http://127.0.0.1:{}", ready[0]);
         Ok(peers)
     }

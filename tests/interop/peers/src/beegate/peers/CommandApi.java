@@ -35,12 +35,14 @@ final class CommandApi {
     String encoding = "";
     String outcome = "ACCEPTED";
     String reason = "";
+    boolean isProbe = false;
     byte[] response;
     try {
       Claims claims = Claims.decode(authorization, minor);
       encoding = claims.encoding();
       Map<String, Object> record = MsgPack.readMap(value);
       Schema.validate(type, record);
+      isProbe = type == ValueType.JOB_BATCH && "beegate-probe".equals(record.get("type"));
       Engine.process(minor, partition, type, record, claims);
       response = response(partition, type, eventOf(type, intent), MsgPack.write(record), null);
     } catch (Malformed error) {
@@ -51,6 +53,11 @@ final class CommandApi {
       outcome = rejection.type;
       reason = rejection.getMessage();
       response = response(partition, type, intent, value, rejection);
+    }
+    // A slow machine causes probes at any time, so they are not listed among the commands.
+    if (isProbe) {
+      Main.report("probe", outcome);
+      return response;
     }
     Main.report("command", prefix, "" + partition, type.toString(),
         Intent.fromProtocolValue(type, intent).toString(), encoding, outcome, reason);

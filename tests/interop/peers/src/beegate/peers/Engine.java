@@ -37,6 +37,9 @@ final class Engine {
       case JOB -> checkCorrections(record);
       case AUTHORIZATION -> checkOwnerExists(record, claims);
       case JOB_BATCH -> {
+        if (((Number) record.getOrDefault("timeout", -1)).longValue() < 1) {
+          throw new Rejection("INVALID_ARGUMENT", "The timeout must be greater than zero");
+        }
         if (permitted && LISTENER_JOB_TYPE.equals(record.get("type"))) {
           record.put("jobKeys", List.of(nextKey(partition)));
           record.put("jobs", List.of(listenerJob(partition, record)));

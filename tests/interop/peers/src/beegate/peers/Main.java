@@ -25,6 +25,7 @@ import java.util.function.BooleanSupplier;
  * group NAME COUNT               announce another partition group
  * version MEMBER VERSION         announce another version for one member
  * step-down                      respond to no command until the next term
+ * delay                          delay the next response of any member
  * term TERM                      announce the leaders of this term
  * restart MEMBER                 restart it once the others have removed it
  * connect PORT                   open a new connection to a gateway
@@ -90,6 +91,7 @@ public final class Main {
       }
       case "version" -> peers.get(Integer.parseInt(words[1])).setVersion(words[2]);
       case "step-down" -> peers.forEach(Peer::stepDown);
+      case "delay" -> Peer.delayNextResponse();
       case "term" -> {
         for (Peer peer : peers) {
           peer.setTerm(Long.parseLong(words[1]));

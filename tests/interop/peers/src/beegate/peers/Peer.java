@@ -20,6 +20,8 @@ import java.util.Objects;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
 
@@ -27,6 +29,11 @@ import java.util.function.Supplier;
 final class Peer {
   /** More than any test uses. */
   private static final int PARTITIONS_MAX = 16;
+
+  /** Long enough for a gateway to send its probe. */
+  private static final int DELAY_SECONDS = 3;
+
+  private static final AtomicBoolean DELAYS_NEXT_RESPONSE = new AtomicBoolean();
 
   private final Layout layout;
   private final int id;
@@ -124,6 +131,9 @@ final class Peer {
       cluster.getMessagingService().registerHandler(prefix + "command-api-" + partition, (from, request) -> {
         boolean responds = !steppingDown;
         byte[] response = execute(prefix, number, request);
+        if (DELAYS_NEXT_RESPONSE.getAndSet(false)) {
+          return new CompletableFuture<byte[]>().completeOnTimeout(response, DELAY_SECONDS, TimeUnit.SECONDS);
+        }
         return responds ? CompletableFuture.completedFuture(response) : new CompletableFuture<>();
       });
     }
@@ -186,6 +196,10 @@ final class Peer {
   /** A leader that steps down never responds to its commands in flight. */
   void stepDown() {
     steppingDown = true;
+  }
+
+  static void delayNextResponse() {
+    DELAYS_NEXT_RESPONSE.set(true);
   }
 
   void setTerm(long next) throws Exception {
