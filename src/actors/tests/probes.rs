@@ -36,7 +36,7 @@ fn withhold(broker: &FakeBroker) -> mpsc::UnboundedReceiver<Arrived> {
 /// Each kind of command has a partition to itself, so that no other response hides its delay.
 async fn delay_each_kind(threads: usize) {
     let partitions: Vec<u16> = (1..).take(CommandKind::ALL.len()).collect();
-    let broker = FakeBroker::start(&partitions).await;
+    let broker = FakeBroker::of_group("default", &partitions).await;
     let mut withheld = withhold(&broker);
     let mut leaders = view(1, &vec![Some(&broker.address); partitions.len()]);
     for broker in &mut leaders.brokers {
