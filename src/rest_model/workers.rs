@@ -146,6 +146,9 @@ pub struct WorkerReport {
     pub longest_held_ms: i64,
     /// The times since its last three timeouts at each gateway.
     pub timeouts_ms_ago: Vec<i64>,
+    /// The gateways at which many of its jobs have timed out in the last minute.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub timing_out_at: Vec<String>,
     /// The programs that use this name.
     pub clients: Vec<ClientReport>,
 }
@@ -286,6 +289,7 @@ impl JobTypeReport {
                 all.last_minute.add(&next.last_minute);
                 all.longest_held_ms = all.longest_held_ms.max(next.longest_held_ms);
                 all.timeouts_ms_ago.append(&mut next.timeouts_ms_ago);
+                all.timing_out_at.append(&mut next.timing_out_at);
                 all.clients.append(&mut next.clients);
             }
             is_same

@@ -3,6 +3,9 @@ image: ""
 jobType: ""
 # The worker's variables, such as the gateway's address and credentials.
 env: []
+# Set it if the worker streams jobs. Replicas get equal shares of those only if their worker names
+# differ. Spring's starter then takes the pod's name, and other workers find it in WORKER_NAME.
+streams: false
 resources: {}
 # Time for a worker that is scaled away to finish its jobs.
 terminationGracePeriodSeconds: 60

@@ -18,6 +18,7 @@ mod kinds;
 mod observers;
 mod probe;
 mod shares;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod tracker;

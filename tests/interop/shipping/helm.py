@@ -138,12 +138,15 @@ def check_replacement(report: Report, binary: Path, folder: Path) -> None:
 
 
 def check_worker(report: Report) -> None:
-    """Checks that the example worker's trigger reads the count from the monitoring service of our chart."""
+    """Checks the example worker's name, and that its trigger reads the count from our chart's monitoring service."""
     line = ["helm", "template", "w", str(CHART.with_name("worker")), "--set", "image=w,jobType=send mail/v2"]
     done = subprocess.run(line, capture_output=True, text=True)
     url = 'url: "http://beegate-http.camunda:9600/job-types/send%20mail%2Fv2"'
     has_service = "name: beegate-http" in render({})
     report(url in done.stdout and has_service, "the example worker scales by its job type", done.stdout + done.stderr)
+    streaming = subprocess.run([*line, "--set", "streams=true"], capture_output=True, text=True)
+    names = [text.count("fieldPath: metadata.name") for text in (done.stdout, streaming.stdout)]
+    report(names == [0, 2], "a worker that streams is named after its pod", streaming.stdout + streaming.stderr)
 
 
 def compose(report: Report, binary: Path, folder: Path) -> None:

@@ -43,3 +43,86 @@ fn a_stalled_type_with_an_idle_stream_points_to_the_polls() {
     });
     assert!(problems[0].evidence.contains("stopped polling beside its stream"));
 }
+
+impl Stage<'_> {
+    /// The worker has so many streams at the gateways `g0`, `g1` and so on. Its jobs time out at `g0`.
+    fn stream_and_time_out(&mut self, streams: &[usize]) {
+        for (number, open_calls) in streams.iter().enumerate() {
+            let client = json!({"mode": "streaming", "protocol": "grpc", "tenants": [],
+                "gateway": format!("g{number}"), "open_calls": open_calls, "last_seen_ms_ago": 0});
+            self.worker().clients.push(serde_json::from_value(client).unwrap());
+        }
+        self.worker().last_minute.timed_out = 100;
+        self.worker().timing_out_at = vec!["g0".into()];
+    }
+
+    /// Adds a worker with another name, and with so many streams at `g0`.
+    fn add_streaming_worker(&mut self, open_calls: usize) {
+        let mut client = self.worker().clients[0].clone();
+        client.open_calls = open_calls;
+        let worker =
+            WorkerReport { name: "other".into(), clients: vec![client], ..Default::default() };
+        self.facts.job_types[0].report.workers.push(worker);
+    }
+}
+
+#[test]
+fn timeouts_at_a_stream_with_twice_its_share_are_explained() {
+    let scenarios: [(Scenario, &str); 4] = [
+        (
+            |stage| stage.stream_and_time_out(&[1, 6, 1]),
+            "1 of the 8 at gateway g0, where each gets 2.7",
+        ),
+        (
+            |stage| stage.stream_and_time_out(&[2, 6, 0]),
+            "2 of the 8 at gateway g0, where each gets 2.0",
+        ),
+        (
+            |stage| stage.stream_and_time_out(&[1, 40]),
+            "1 of the 41 at gateway g0, where each gets 20.5",
+        ),
+        (
+            |stage| {
+                stage.stream_and_time_out(&[1]);
+                stage.add_streaming_worker(5);
+            },
+            "1 of the 6 at gateway g0, where each gets 3.0",
+        ),
+    ];
+    for (scenario, expected) in scenarios {
+        let problems = Gateway::new().after(15, scenario);
+        assert_eq!(kinds(&problems), ["jobs_timing_out"]);
+        assert!(problems[0].evidence.contains(expected), "{}", problems[0].evidence);
+        assert!(problems[0].next_step.starts_with("Give each replica its own worker name"));
+    }
+}
+
+#[test]
+fn other_timeouts_are_not_blamed_on_uneven_streams() {
+    let scenarios: [(&str, Scenario); 7] = [
+        ("less than twice", |stage| stage.stream_and_time_out(&[2, 5])),
+        ("at the crowded gateway", |stage| stage.stream_and_time_out(&[6, 1])),
+        ("one gateway", |stage| stage.stream_and_time_out(&[6])),
+        ("distinct names", |stage| {
+            stage.stream_and_time_out(&[1]);
+            stage.add_streaming_worker(1);
+        }),
+        ("polls", |stage| {
+            stage.stream_and_time_out(&[1, 6]);
+            stage.worker().clients[1].client.mode = beegate_rest_model::workers::Mode::Polling;
+        }),
+        ("other tenants", |stage| {
+            stage.stream_and_time_out(&[1, 6]);
+            stage.worker().clients[1].client.tenants = vec!["acme".into()];
+        }),
+        ("throttled", |stage| {
+            stage.stream_and_time_out(&[1, 6]);
+            stage.rule(State::Busy, "concurrency", Some(500));
+        }),
+    ];
+    for (name, scenario) in scenarios {
+        let problems = Gateway::new().after(15, scenario);
+        assert_eq!(kinds(&problems), ["jobs_timing_out"], "{name}");
+        assert_eq!(problems[0].next_step, Kind::JobsTimingOut.definition().next_step, "{name}");
+    }
+}
