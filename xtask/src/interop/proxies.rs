@@ -1,6 +1,9 @@
 //! Two gateways behind HAProxy and then nginx, with the shipped configurations. One gateway is
 //! stopped under load from real clients, and both must see the clients' source addresses.
+//! HAProxy must also close the connections of a gateway that freezes.
 
+use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -30,6 +33,8 @@ const SETTINGS: [&str; 8] = [
 /// Load before and after a gateway is stopped.
 const PAUSE: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(20);
+/// HAProxy needs about six seconds to notice a frozen gateway.
+const FREEZE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Tests both proxies, with gateways connected to the brokers at these internal addresses.
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
@@ -57,6 +62,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     }
     let third = start("3")?;
     let (nginx, ports) = Proxy::nginx([&second, &third])?;
+    let stopped = second.ports();
     through(tours, ports, second)?;
     drop(nginx);
     for name in ["2", "3"] {
@@ -64,7 +70,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
             seen(name, frontend, &format!(" forwarded_for={SOURCE} "))?;
         }
     }
-    third.stop()?;
+    freeze(third, stopped)?;
     println!("behind HAProxy and nginx: {:.1} s", began.elapsed().as_secs_f64());
     Ok(())
 }
@@ -81,6 +87,36 @@ fn through(tours: &Tours, [grpc, rest]: [u16; 2], leaving: Gateway) -> Result<()
     println!("a gateway exited within {:.1} s of SIGTERM", took.as_secs_f64());
     std::thread::sleep(PAUSE);
     load.end()
+}
+
+/// Freezes a gateway behind HAProxy, which must then close its clients' connections.
+fn freeze(mut gateway: Gateway, stopped: Ports) -> Result<()> {
+    let (_haproxy, ports) = Proxy::haproxy("freeze", &[gateway.ports(), stopped])?;
+    let mut clients = Vec::new();
+    for port in ports {
+        clients.push(TcpStream::connect(("127.0.0.1", port))?);
+    }
+    // By the end of a later call, HAProxy has passed those connections on.
+    ensure!(gateway::get(ports[1], "/v2/topology")? == 200, "HAProxy does not serve");
+    crate::run(Command::new("kill").args(["-STOP", &gateway.pid().to_string()]))?;
+    let began = Instant::now();
+    for mut client in clients {
+        client.set_read_timeout(Some(FREEZE_TIMEOUT))?;
+        if let Err(error) = std::io::copy(&mut client, &mut std::io::sink()) {
+            let is_closed = error.kind() == ErrorKind::ConnectionReset;
+            ensure!(is_closed, "HAProxy keeps a client on a frozen gateway: {error}");
+        }
+    }
+    println!(
+        "HAProxy closed a frozen gateway's connections after {:.1} s",
+        began.elapsed().as_secs_f64()
+    );
+    ensure!(
+        !gateway.log_text().contains("panicked"),
+        "something panicked:\n{}",
+        gateway.log_text()
+    );
+    gateway.kill()
 }
 
 fn access_log(name: &str) -> Result<PathBuf> {
