@@ -1,23 +1,25 @@
 //! Connection shedding: how many clients to disconnect when other gateways have fewer.
 //!
-//! gRPC connections last for days, so a gateway that joins would get none. A gateway above the
+//! Connections that are in use last for days, so a gateway that joins would get none. A gateway above the
 //! fleet's mean asks some clients to reconnect, and on average they land elsewhere.
 //!
 //! Invariants: a gateway sheds nothing if it is alone or at or below the mean, and it ignores stale
 //! loads; it sheds at most a tenth at a time; once started it stops at half the margin, so that
 //! clients do not bounce between gateways.
 
+use super::announcement::Announcement;
 use super::view::FleetView;
-use beegate_model::Millis;
+use beegate_model::{Frontend, Millis};
 
 /// Maximum share of its connections that a gateway sheds at once.
 const SHARE: f64 = 0.1;
 /// Connections that are always tolerated above the mean; this matters when there are few.
 const SLACK: f64 = 1.0;
 
-/// Makes one gateway's shedding decision, once per interval.
+/// Makes one gateway's shedding decision for one frontend, once per interval.
 #[derive(Debug)]
 pub struct Shedding {
+    frontend: Frontend,
     margin: f64,
     interval: Millis,
     next: Millis,
@@ -29,8 +31,8 @@ pub struct Shedding {
 impl Shedding {
     /// Sheds when connections exceed the mean by more than the fraction `margin`.
     #[must_use]
-    pub fn new(margin: f64, interval: Millis) -> Self {
-        Self { margin, interval, next: Millis(0), shape: None, active: false }
+    pub fn new(frontend: Frontend, margin: f64, interval: Millis) -> Self {
+        Self { frontend, margin, interval, next: Millis(0), shape: None, active: false }
     }
 
     /// How many of the local `connections` to close now, given the loads that others announced.
@@ -42,7 +44,7 @@ impl Shedding {
         // A member joining or leaving redistributes connections, so wait one interval after that.
         let settled = self.shape.replace(view.shape) == Some(view.shape);
         let own = f64::from(connections);
-        let Some((mean, lowest)) = others(now, view, own).filter(|_| settled) else {
+        let Some((mean, lowest)) = others(self.frontend, now, view, own).filter(|_| settled) else {
             self.active = false;
             return 0;
         };
@@ -66,16 +68,26 @@ impl Shedding {
 
 /// The mean load of all usable gateways and the lowest load among the others; `None` without
 /// others.
-fn others(now: Millis, view: &FleetView, own: f64) -> Option<(f64, f64)> {
+fn others(frontend: Frontend, now: Millis, view: &FleetView, own: f64) -> Option<(f64, f64)> {
     let local = view.own()?;
     let others = view.members.iter().filter(|one| !one.own);
     let known: Vec<f64> = others
         .filter(|one| one.is_usable() && !one.is_stale(now))
-        .map(|one| f64::from(one.announcement.load.connections))
+        .filter_map(|one| connections(frontend, &one.announcement))
+        .map(f64::from)
         .collect();
     let lowest = known.iter().copied().reduce(f64::min)?;
     let mean = (known.iter().sum::<f64>() + own) / (known.len() as f64 + 1.0);
     local.is_usable().then_some((mean, lowest))
+}
+
+/// A gateway's connections to a frontend; `None` if it does not serve that.
+fn connections(frontend: Frontend, gateway: &Announcement) -> Option<u32> {
+    match frontend {
+        Frontend::Grpc => Some(gateway.load.connections),
+        Frontend::Rest if gateway.rest.is_empty() => None,
+        Frontend::Rest => Some(gateway.load.rest_connections),
+    }
 }
 
 #[cfg(test)]
@@ -83,7 +95,7 @@ mod tests {
     use rand::rngs::StdRng;
     use rand::{RngExt as _, SeedableRng as _};
 
-    use super::super::announcement::{Announcement, Load};
+    use super::super::announcement::Load;
     use super::super::pace::Pace;
     use super::super::view::FleetMember;
     use super::*;
@@ -113,7 +125,7 @@ mod tests {
 
     /// Returns the second decision; the first only records the fleet's shape.
     fn decided(view: &FleetView, connections: u32) -> usize {
-        let mut shedding = Shedding::new(0.1, Millis(10_000));
+        let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
         assert_eq!(shedding.decide(Millis(0), view, connections), 0);
         assert_eq!(shedding.decide(Millis(9_999), view, connections), 0, "not yet");
         shedding.decide(Millis(10_000), view, connections)
@@ -149,15 +161,30 @@ mod tests {
         assert_eq!(change(|other| other.announcement.draining = true), 0);
         assert_eq!(change(|other| other.suspect = true), 0);
         let stale = Pace::STALE_AFTER.0;
-        let mut shedding = Shedding::new(0.1, Millis(10_000));
+        let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
         for (at, expected) in [(stale - 10_000, 0), (stale, 50), (stale + 10_000, 0)] {
             assert_eq!(shedding.decide(Millis(at), &fleet(&[500, 0]), 500), expected, "{at}");
         }
     }
 
     #[test]
+    fn rest_connections_are_compared_with_those_of_gateways_that_serve_rest() {
+        let decided = |listener: &str, rest_connections| {
+            let mut view = fleet(&[100, 100]);
+            view.members[1].announcement.rest = listener.to_owned();
+            view.members[1].announcement.load.rest_connections = rest_connections;
+            let mut shedding = Shedding::new(Frontend::Rest, 0.1, Millis(10_000));
+            shedding.decide(Millis(0), &view, 40);
+            shedding.decide(Millis(10_000), &view, 40)
+        };
+        assert_eq!(decided("g1:8080", 0), 4);
+        assert_eq!(decided("g1:8080", 40), 0);
+        assert_eq!(decided("", 0), 0);
+    }
+
+    #[test]
     fn a_fleet_that_changes_is_left_to_settle() {
-        let mut shedding = Shedding::new(0.1, Millis(10_000));
+        let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
         let mut at = |seconds: i64, shape| {
             let view = FleetView { shape, ..fleet(&[500, 0]) };
             shedding.decide(Millis(seconds * 1_000), &view, 500)
@@ -188,7 +215,9 @@ mod tests {
                 reconnects: Vec::new(),
                 paces: (0..gateways).map(|_| Pace::new(Millis(5_000))).collect(),
                 announced: vec![(0, Millis(0)); gateways],
-                deciders: (0..gateways).map(|_| Shedding::new(0.1, Millis(10_000))).collect(),
+                deciders: (0..gateways)
+                    .map(|_| Shedding::new(Frontend::Grpc, 0.1, Millis(10_000)))
+                    .collect(),
                 shed: 0,
             }
         }

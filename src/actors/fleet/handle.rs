@@ -10,7 +10,7 @@ use super::board::{FleetState, Listeners};
 use crate::shared::Shared;
 use beegate_config::{Advertised, BrokerRacks};
 use beegate_fleet::{self as fleet, FleetView, PartitionMapping};
-use beegate_model::{BrokerId, BrokerView, Millis};
+use beegate_model::{BrokerId, BrokerView, Frontend, Millis};
 
 /// Reads the fleet's state. Cheap to clone; never waits for the actor.
 #[derive(Clone)]
@@ -58,10 +58,10 @@ impl FleetHandle {
         self.board.view.subscribe()
     }
 
-    /// This gateway's gRPC connections that are not closing.
+    /// This gateway's connections to a frontend that are not closing.
     #[must_use]
-    pub fn connections(&self) -> u32 {
-        self.shared.usage().staying()
+    pub fn connections(&self, frontend: Frontend) -> u32 {
+        self.shared.usage().connections(frontend).staying()
     }
 
     /// The clock that the view's timestamps use.

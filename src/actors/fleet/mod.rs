@@ -27,7 +27,7 @@ use crate::runtime::policy::FLEET;
 use crate::runtime::supervise;
 use crate::shared::Shared;
 use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, seal_context};
-use beegate_model::{MemberId, Millis, Significance, event};
+use beegate_model::{Frontend, MemberId, Millis, Significance, event};
 use beegate_net::membership::Membership;
 use beegate_runtime::clock::{wall, whole_millis};
 use board::FleetState;
@@ -221,11 +221,11 @@ impl FleetParts {
             sequence: 0,
             draining: self.board.leaving.load(Relaxed) || !self.board.ready.load(Relaxed),
             load: Load {
-                connections: usage.staying(),
+                connections: usage.connections(Frontend::Grpc).staying(),
                 streams: total(usage.streams.load(Relaxed)),
                 polls: total(usage.polls.sum(|polls| polls)),
                 in_flight: total(self.shared.admission().in_flight() as u64),
-                rest_connections: total(usage.rest_connections.load(Relaxed)),
+                rest_connections: usage.connections(Frontend::Rest).staying(),
             },
         })
     }

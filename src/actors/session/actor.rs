@@ -27,7 +27,7 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::supervise::{self, Policy};
 use crate::shared::Shared;
 use beegate_metrics::connections::{Connections, Reason};
-use beegate_model::{ActivateJobs, Frontend, Millis, StreamJobs, event};
+use beegate_model::{ActivateJobs, Millis, StreamJobs, event};
 use beegate_runtime::clock::{wall, whole_millis};
 
 /// The kind of this actor.
@@ -95,7 +95,7 @@ pub(crate) struct Session {
     calls: BTreeMap<CallId, Box<JobCall>>,
     /// `None` once it is closed, and for sessions inside the process.
     connection: Option<Connection>,
-    /// Excludes a closing gRPC connection from this gateway's load in the fleet.
+    /// Excludes a closing connection from this gateway's load in the fleet.
     leaving: Option<Counted>,
     /// Whether it is waiting for the client to begin an incomplete request head.
     watches_headers: bool,
@@ -232,8 +232,8 @@ impl Session {
             }
             Action::GoAway => {
                 self.state.published.closing.store(true, Relaxed);
-                let is_grpc = self.state.info.frontend == Frontend::Grpc;
-                self.leaving = is_grpc.then(|| Counted::count(&self.shared.usage().leaving));
+                let connections = self.shared.usage().connections(self.state.info.frontend);
+                self.leaving = Some(Counted::count(&connections.leaving));
                 if let Some(connection) = &self.connection {
                     // If the frontend is gone, `Disconnected` is already in the mailbox.
                     connection.frontend.unbounded_send(GoAway).ok();

@@ -249,9 +249,14 @@ impl SessionHandle {
         path.shared.admission().request(purpose, Some(Arc::clone(&state.sender)), timeout)
     }
 
-    /// Exempts from shedding all connections with this one's caller and address, while it is open.
+    /// Exempts from shedding all gRPC connections with this one's caller and address, while it is open.
     pub fn pin_caller(&self) {
         self.inner.state.pins_caller.store(true, Relaxed);
+    }
+
+    /// Exempts this connection from shedding.
+    pub fn pin_connection(&self) {
+        self.inner.state.must_stay.store(true, Relaxed);
     }
 
     /// The session's id, as in the actor's name.

@@ -56,23 +56,28 @@ impl Sessions {
         old.for_each(|(mailbox, _)| mailbox.send(Message::Drain));
     }
 
-    /// Asks up to `count` gRPC clients to reconnect elsewhere, and returns how many it found.
+    /// Asks up to `count` clients of a frontend to reconnect elsewhere, and returns how many it found.
     ///
-    /// Connections with the fewest calls go first, and among those the longest idle. Connections
-    /// younger than `min_age` stay, because another gateway may just have shed them.
-    pub(crate) fn shed(&self, count: usize, min_age: Duration) -> usize {
+    /// Connections younger than `min_age` stay, because another gateway may just have shed them.
+    /// With gRPC, those with the fewest calls go first, and among those the longest idle. With REST
+    /// the oldest do: an idle one is usually a spare in a client's pool, and would move no calls.
+    pub(crate) fn shed(&self, frontend: Frontend, count: usize, min_age: Duration) -> usize {
         let open = self.open.lock();
-        let pinning = open.values().filter(|(_, state)| state.pins_caller.load(Relaxed));
-        let pinned: BTreeSet<_> = pinning.map(|(_, state)| state.origin()).collect();
         let mut candidates: Vec<_> = open
             .values()
-            .filter(|(_, state)| state.info.frontend == Frontend::Grpc)
+            .filter(|(_, state)| state.info.frontend == frontend)
             .filter(|(_, state)| !state.published.closing.load(Relaxed))
+            .filter(|(_, state)| !state.must_stay.load(Relaxed))
             .filter(|(_, state)| state.activity.age() >= min_age)
-            .filter(|(_, state)| !pinned.contains(&state.origin()))
             .collect();
-        candidates
-            .sort_by_cached_key(|(_, state)| (state.activity.calls(), state.activity.idle_since()));
+        if frontend == Frontend::Grpc {
+            let pinning = open.values().filter(|(_, state)| state.pins_caller.load(Relaxed));
+            let pinned: BTreeSet<_> = pinning.map(|(_, state)| state.origin()).collect();
+            candidates.retain(|(_, state)| !pinned.contains(&state.origin()));
+            candidates.sort_by_cached_key(|(_, state)| {
+                (state.activity.calls(), state.activity.idle_since())
+            });
+        }
         candidates.truncate(count);
         candidates.iter().for_each(|(mailbox, _)| mailbox.send(Message::Shed));
         candidates.len()

@@ -6,7 +6,7 @@ use super::registry::Sessions;
 use crate::fleet::FleetHandle;
 use beegate_config::Config;
 use beegate_fleet::Shedding;
-use beegate_model::{Millis, event};
+use beegate_model::{Frontend, Millis, event};
 use beegate_runtime::clock::whole_millis;
 
 /// How often the balance is checked. [`Shedding`] decides when to shed, and how many.
@@ -19,14 +19,20 @@ pub(crate) async fn balance(sessions: &Sessions, handle: &FleetHandle, config: &
         return;
     }
     let interval = Millis(whole_millis(fleet.shedding_interval));
-    let mut shedding = Shedding::new(fleet.shedding_margin, interval);
+    // Each frontend has its own port, which a load balancer spreads separately.
+    let mut frontends =
+        [(Frontend::Grpc, "grpc"), (Frontend::Rest, "rest")].map(|(frontend, name)| {
+            (frontend, name, Shedding::new(frontend, fleet.shedding_margin, interval))
+        });
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let connections = handle.connections();
-        let count = shedding.decide(handle.now(), &handle.view(), connections);
-        if count > 0 {
-            let shed = sessions.shed(count, fleet.shedding_min_age);
-            event!(Info, "fleet_balance", connections, surplus = count, told = shed);
+        for (frontend, name, shedding) in &mut frontends {
+            let connections = handle.connections(*frontend);
+            let surplus = shedding.decide(handle.now(), &handle.view(), connections);
+            if surplus > 0 {
+                let shed = sessions.shed(*frontend, surplus, fleet.shedding_min_age);
+                event!(Info, "fleet_balance", connections, surplus, told = shed, frontend = name);
+            }
         }
     }
 }

@@ -37,6 +37,8 @@ pub(super) struct SessionState {
     pub refused: AtomicU64,
     /// Whether it has a stream that depends on its caller's other connections.
     pub pins_caller: AtomicBool,
+    /// Whether shedding it could fail a call.
+    pub must_stay: AtomicBool,
     pub published: Published,
     _permit: Permit,
     /// Counts the connection towards this gateway's load in the fleet.
@@ -68,10 +70,7 @@ impl SessionState {
         thread: usize,
     ) -> Result<Arc<Self>, GatewayError> {
         let _permit = shared.admission().admit_session()?;
-        let connections = match info.frontend {
-            Frontend::Grpc => &shared.usage().connections,
-            Frontend::Rest => &shared.usage().rest_connections,
-        };
+        let connections = &shared.usage().connections(info.frontend).all;
         Ok(Arc::new(Self {
             id,
             client: Client::new(id, info.peer, info.principal.clone()),
@@ -84,6 +83,7 @@ impl SessionState {
             commands: AtomicU64::new(0),
             refused: AtomicU64::new(0),
             pins_caller: AtomicBool::new(false),
+            must_stay: AtomicBool::new(false),
             published: Published::default(),
             _permit,
             _connection: Counted::count(connections),

@@ -83,7 +83,12 @@ async fn shedding_spares_the_connections_that_renew_a_stream() {
         session
     });
     sessions[0].pin_caller();
-    assert_eq!(gateway.shed_all(), 2);
+    let peer = "127.0.0.1:4".parse().ok();
+    let rest = SessionInfo { frontend: Frontend::Rest, peer, principal: None };
+    let rest = gateway.open_session(rest).unwrap();
+    rest.client().set_principal(Some("a".into()));
+    assert_eq!(gateway.shed_all(Frontend::Grpc), 2);
+    assert_eq!(gateway.shed_all(Frontend::Rest), 1, "only polls over gRPC renew a stream");
 }
 
 /// Responds to an activation with one job, and returns its key.

@@ -6,16 +6,19 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::TEST_TIMEOUT;
+use harness::{Retry, TEST_TIMEOUT, web};
 use serde_json::Value;
+use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
 use super::restart::{Backend, Balancer};
 use crate::process::{Broker, Process, never_sent};
 use crate::requests::{request, success};
 
-/// Number of clients, each with a separate connection.
+/// Number of gRPC clients, each with a separate connection.
 const CLIENTS: usize = 40;
+/// The same for REST.
+const REST_CLIENTS: usize = 24;
 /// The default behavior with shorter intervals.
 const SETTINGS: &[&str] = &[
     "fleet.cluster_id=grows",
@@ -24,18 +27,18 @@ const SETTINGS: &[&str] = &[
     "fleet.shedding_min_age=2s",
 ];
 
-/// Open gRPC connections per gateway, as the fleet reports them.
-async fn connections(process: &Process) -> Vec<u64> {
+/// A figure of each gateway's load, as the fleet reports it.
+async fn loads(process: &Process, figure: &str) -> Vec<u64> {
     let response = success(request(&process.rest, "GET /cluster/gateways", Value::Null)).await;
     let gateways = response["gateways"].as_array().expect("gateways");
-    gateways.iter().map(|one| one["load"]["connections"].as_u64().expect("a number")).collect()
+    gateways.iter().map(|one| one["load"][figure].as_u64().expect("a number")).collect()
 }
 
 /// Waits until `gateways` gateways have the same number of connections, within 20%.
 async fn balanced(process: &Process, gateways: usize) -> Duration {
     let begin = Instant::now();
     loop {
-        let counts = connections(process).await;
+        let counts = loads(process, "connections").await;
         let mean = CLIENTS as f64 / gateways as f64;
         let fits = |count: &u64| (*count as f64 - mean).abs() <= 0.2 * mean;
         if counts.len() == gateways && counts.iter().all(fits) {
@@ -44,6 +47,23 @@ async fn balanced(process: &Process, gateways: usize) -> Duration {
         }
         assert!(begin.elapsed() < TEST_TIMEOUT, "{gateways} gateways have {counts:?}");
         tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+fn rest_backends(gateways: &[Process]) -> Vec<Backend> {
+    let backend =
+        |process: &Process| Backend { address: process.rest.clone(), ..Backend::of(process) };
+    gateways.iter().map(backend).collect()
+}
+
+/// Calls until it is stopped, and panics if a call fails.
+async fn call_over_rest(client: reqwest::Client, address: String, stop: Arc<AtomicBool>) {
+    while !stop.load(Relaxed) {
+        let response =
+            client.get(format!("{address}/v2/topology")).send().await.expect("a response");
+        assert_eq!(response.status(), 200);
+        response.bytes().await.expect("a body");
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
 
@@ -76,13 +96,25 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
             })
         })
         .collect();
+    let (rest_balancer, rest_address) = Balancer::start(rest_backends(&gateways)).await;
+    let mut rest_clients = JoinSet::new();
+    for _ in 0..REST_CLIENTS {
+        rest_clients.spawn(call_over_rest(web::client(), rest_address.clone(), Arc::clone(&stop)));
+    }
     balanced(&gateways[0], 2).await;
     for _ in 0..2 {
         gateways.push(Process::with_broker(Arc::clone(&broker), SETTINGS).await);
     }
     *balancer.backends.lock().expect("not poisoned") = gateways.iter().map(Backend::of).collect();
+    *rest_balancer.backends.lock().expect("not poisoned") = rest_backends(&gateways);
     balanced(&gateways[3], 4).await;
+    // An even share is six, and the connection that asks counts too.
+    let mut retry = Retry::default();
+    while loads(&gateways[0], "rest_connections").await.iter().any(|count| *count < 4) {
+        retry.pause("a gateway has too few REST clients").await;
+    }
     stop.store(true, Relaxed);
+    rest_clients.join_all().await;
     for client in clients {
         client.await.expect("no panic");
     }
@@ -95,4 +127,27 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
         closed += gateway.metric(name).await;
     }
     assert!((16..200).contains(&closed), "{closed} connections were closed for rebalancing");
+}
+
+#[tokio::test]
+async fn rest_is_shed_only_over_http_1() {
+    let crowded = Process::with_broker(Broker::start(), SETTINGS).await;
+    let _empty = Process::with_broker(crowded.broker(), SETTINGS).await;
+    let url = format!("{}/v2/topology", crowded.rest);
+    // These are older, so they would go first.
+    let http2 = [(); 3].map(|()| web::http2_client());
+    for client in &http2 {
+        client.get(&url).send().await.expect("a response");
+    }
+    let (http1, mut retry) = (web::client(), Retry::default());
+    loop {
+        let response = http1.get(&url).send().await.expect("a response");
+        if response.headers().get("connection").is_some_and(|value| value == "close") {
+            break;
+        }
+        response.bytes().await.expect("a body");
+        retry.pause("the HTTP/1.1 connection stays").await;
+    }
+    let shed = crowded.metric(r#"beegate_rest_connections_ended_total{reason="fleet_balance"}"#);
+    assert_eq!(shed.await, 1);
 }
