@@ -4,7 +4,7 @@
 //! broker records those too.
 
 use beegate_model::{Millis, UtcTime};
-use beegate_rest_model::items::{HELD, IN_GRACE, Job};
+use beegate_rest_model::items::{Delay, Job, NO_MESSAGE, split_error};
 use beegate_rest_model::tree::{Wait, WaitKind};
 
 /// What is known about the attempts at a job.
@@ -39,10 +39,8 @@ fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
 pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, is_suspended: bool, now: Millis) -> Wait {
     let searched = Attempts { locked_until: locked_until(job, now), ..Attempts::default() };
     let Attempts { locked_until, retry_at, timeouts } = *recorded.unwrap_or(&searched);
-    let message = job.error_message.as_deref().unwrap_or_default();
-    let was_held = message.starts_with(HELD);
-    let error = message.strip_prefix(HELD).unwrap_or(message);
-    let error = error.strip_prefix(IN_GRACE).unwrap_or(error);
+    let (delay, error) = split_error(job.error_message.as_deref().unwrap_or_default());
+    let was_held = delay == Some(Delay::Breaker);
     let has_failed = !error.is_empty() || job.state == "FAILED" || retry_at.is_some();
 
     let listener = if job.is_listener() { "listener " } else { "" };
@@ -69,7 +67,7 @@ pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, is_suspended: bool, now
             parts.push("the circuit breaker has held it".to_owned());
         }
     }
-    if message.starts_with(IN_GRACE) && locked_until.is_none() {
+    if delay == Some(Delay::GracePeriod) && locked_until.is_none() {
         parts.push("beegate has delayed it in its grace period".to_owned());
     }
     match timeouts {
@@ -85,7 +83,7 @@ pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, is_suspended: bool, now
         parts.push(format!("{} {noun} left", job.retries));
     }
     if has_failed {
-        parts.push(format!("last error: {}", if error.is_empty() { "no message" } else { error }));
+        parts.push(format!("last error: {}", if error.is_empty() { NO_MESSAGE } else { error }));
     }
 
     let date = |at: Millis| UtcTime::from_millis(at).map(|at| format!("{at:.3}"));

@@ -15,6 +15,27 @@ pub const USER_TASK_JOB: &str = "io.camunda.zeebe:userTask";
 pub const HELD: &str = "Held by beegate's circuit breaker. Last error: ";
 /// Starts the error message of a job that waits in its grace period.
 pub const IN_GRACE: &str = "Waiting in beegate's grace period. Last error: ";
+/// Stands for the error message of a failure that has none.
+pub const NO_MESSAGE: &str = "no message";
+
+/// Why a gateway has made a failed job wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Delay {
+    /// Its message starts with [`HELD`].
+    Breaker,
+    /// Its message starts with [`IN_GRACE`].
+    GracePeriod,
+}
+
+/// Splits a job's error message into the delay that it states, and its worker's own message.
+pub fn split_error(message: &str) -> (Option<Delay>, &str) {
+    for (prefix, delay) in [(HELD, Delay::Breaker), (IN_GRACE, Delay::GracePeriod)] {
+        if let Some(error) = message.strip_prefix(prefix) {
+            return (Some(delay), error);
+        }
+    }
+    (None, message)
+}
 
 /// A kind of item.
 pub trait Item: DeserializeOwned + Send + 'static {

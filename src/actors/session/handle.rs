@@ -20,6 +20,7 @@ use super::registry::Sessions;
 use super::state::SessionState;
 use crate::dispatcher::Dispatch;
 use crate::jobs::delivery::JobDelivery;
+use crate::jobs::failure::ensure_message;
 use crate::jobs::queue::{DeliveryQueue, EndReason};
 use crate::paths::DataPath;
 use crate::runtime::mailbox::Mailbox;
@@ -153,6 +154,7 @@ impl SessionHandle {
         let Some(intended) = intended_outcome(&command) else {
             return self.attempt(command, tenant).await;
         };
+        ensure_message(&mut command, &self.path().shared.job_rules().breakers);
         let mut result = PendingResult::new(&self.path().shared, intended);
         loop {
             let responded = self.attempt(command.clone(), tenant).await;

@@ -13,13 +13,16 @@ use super::schedule::Schedule;
 use beegate_model::jobs::BreakerSettings;
 use beegate_model::text::shortened;
 use beegate_model::{Key, Millis};
-use beegate_rest_model::items::{HELD, IN_GRACE};
+use beegate_rest_model::items::{Delay, HELD, IN_GRACE};
 use beegate_rest_model::workers::Retrying;
 
 /// Beyond this many tasks, the least recently used one is evicted.
 const TASKS_MAX: usize = 1_000;
 /// Counting reads all failed jobs, and any client can ask for a report.
 const COUNT_INTERVAL: Millis = Millis(1_000);
+/// A job may run this much before its turn under the rate. Otherwise any two jobs that come back
+/// together would cost a return to the broker.
+const RATE_TOLERANCE: Millis = Millis(1_000);
 
 /// The settings of a rule that protects a job type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -161,19 +164,29 @@ impl Protected {
     ) -> Verdict {
         // A job whose hold has failed comes back without a backoff, after its timeout.
         let delayed_at = *memory.delayed_at.get_or_insert(now);
-        let has_waited = job.backoff >= WAIT_MIN || now - delayed_at >= WAIT_MIN;
+        let has_waited = job.backoff >= WAIT_MIN
+            || job.delay() == Some(Delay::GracePeriod)
+            || now - delayed_at >= WAIT_MIN;
         let age = now - *memory.grace_since.get_or_insert(now);
         let grace_left = self.settings.grace.unwrap_or_default() - age;
         if grace_left <= Millis(0) {
             return if has_waited { Verdict::Deliver } else { job.hold(WAIT_MIN, "") };
         }
         memory.retried_since.get_or_insert(now);
+        let rate = self.settings.breaker.rate;
+        if job.backoff >= WAIT_MIN && job.delay().is_none() {
+            // Its worker's backoff replaces the wait, but the schedule has not counted the job.
+            let wait = self.schedule.book(Millis(0), rate, now);
+            if wait >= RATE_TOLERANCE {
+                return job.hold(wait, IN_GRACE);
+            }
+        }
         if has_waited {
             return Verdict::FreeAttempt;
         }
         // Waiting for as long as all earlier waits together doubles them.
         let wait = age.min(grace_left).clamp(WAIT_MIN, WAIT_MAX);
-        job.hold(self.schedule.book(wait, self.settings.breaker.rate, now), IN_GRACE)
+        job.hold(self.schedule.book(wait, rate, now), IN_GRACE)
     }
 
     pub(super) fn failed(&mut self, job: JobFacts<'_>, now: Millis) {

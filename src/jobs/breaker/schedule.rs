@@ -12,10 +12,10 @@ pub(super) struct Schedule(BTreeMap<Millis, Millis>);
 impl Schedule {
     /// Books the first free time after `wait`, and returns the backoff until then.
     pub(super) fn book(&mut self, wait: Millis, rate: u32, now: Millis) -> Millis {
-        while self.0.first_key_value().is_some_and(|(_, last)| *last < now) {
+        let gap = Millis(1_000_u32.div_ceil(rate.max(1)).into());
+        while self.0.first_key_value().is_some_and(|(_, last)| *last + gap <= now) {
             self.0.pop_first();
         }
-        let gap = Millis(1_000_u32.div_ceil(rate.max(1)).into());
         let mut due = now + wait;
         let mut start = None;
         while let Some((&first, &last)) = self.0.range(..due + gap).next_back()

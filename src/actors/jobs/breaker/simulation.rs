@@ -1,6 +1,6 @@
 //! A fleet's breakers in simulated time, with outages, bad jobs, restarts and lost messages.
 //!
-//! The rules, their exchange and the commands that return jobs are the real ones. The broker is a
+//! The rules, their exchange and what gateways do to failures are the real ones. The broker is a
 //! model of Camunda's: a failure stores its retries, message and backoff in the job.
 
 mod grace;
@@ -11,12 +11,13 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
+use crate::jobs::failure::ensure_message;
 use crate::jobs::job_return::command;
 use beegate_jobs::breaker::Protection;
 use beegate_jobs::job_rules::{Effect, JobRules, Rule, Scope, Source};
 use beegate_model::jobs::BreakerSettings;
-use beegate_model::{DEFAULT_GROUP, Key};
-use beegate_wire::record::{JobRecord, Record as _};
+use beegate_model::{Command, CommandKind, DEFAULT_GROUP, Key, Route};
+use beegate_wire::record::{AuthInfo, JobRecord, Record as _};
 
 const SEEDS: Range<u64> = 0..60;
 const TICK: i64 = 250;
@@ -206,7 +207,8 @@ impl World {
         if stored.is_bad || is_unlucky || self.down.contains(&&*job.record.tenant_id) {
             let (retries, error_message) = (job.record.retries - 1, self.error.to_owned());
             let failure = JobRecord { retries, error_message, ..JobRecord::default() };
-            stored.fail(JobRecord { retry_backoff: self.backoff, ..failure }, self.now);
+            let failure = JobRecord { retry_backoff: self.backoff, ..failure };
+            stored.fail(through_gateway(job.key, &failure, &breakers), self.now);
             breakers.failed(facts(DEFAULT_GROUP, job.key, &stored.record), clock);
         } else {
             stored.is_completed = true;
@@ -221,6 +223,22 @@ impl World {
     fn incidents(&self) -> usize {
         self.jobs.iter().filter(|job| job.record.retries == 0).count()
     }
+}
+
+/// A worker's failure as its broker gets it.
+fn through_gateway(key: Key, failure: &JobRecord, breakers: &Breakers) -> JobRecord {
+    let mut command = Command {
+        kind: CommandKind::FailJob,
+        key,
+        route: Route::Key(key),
+        operation_reference: None,
+        value: failure.to_bytes(),
+        authorization: AuthInfo::own(),
+        transport_retry: false,
+        timeout: None,
+    };
+    ensure_message(&mut command, breakers);
+    JobRecord::from_bytes(&command.value).expect("a job")
 }
 
 /// Each activation also checks that no first attempt is held, and that no retry is taken away.

@@ -44,6 +44,31 @@ fn a_workers_own_backoff_of_five_seconds_replaces_the_wait() {
 }
 
 #[test]
+fn jobs_with_their_workers_own_backoff_keep_to_the_rate() {
+    let breakers = Breakers::default();
+    let settings = Protection { grace: Some(Millis(60_000)), ..protection(3, 2) };
+    breakers.set_rules([(&scope(None), settings)].into_iter());
+    let own = |key, now| judge(&breakers, JobFacts { backoff: Millis(5_000), ..last(key) }, now);
+    // Their turns are 500 ms apart, and those within the next second need not wait.
+    let verdicts = [1, 2, 3, 4, 5].map(|key| own(key, key));
+    assert_eq!(verdicts, [FreeAttempt, FreeAttempt, FreeAttempt, wait(1_497), wait(1_996)]);
+    let in_turn = JobFacts { backoff: Millis(1_497), ..waited(4) };
+    assert_eq!(judge(&breakers, in_turn, 1_501), FreeAttempt);
+    assert_eq!(own(1, 5_000), FreeAttempt);
+}
+
+#[test]
+fn three_bad_jobs_on_a_quiet_task_stay_held_beyond_the_period() {
+    let breakers = with_grace(10);
+    (1..=3).for_each(|key| breakers.failed(last(key), Millis(0)));
+    for now in (0..600_000).step_by(60_000) {
+        for key in 1..=3 {
+            assert_ne!(judge(&breakers, JobFacts { retries: 1, ..held(key) }, now), Deliver);
+        }
+    }
+}
+
+#[test]
 fn a_model_with_one_attempt_is_obeyed() {
     assert_eq!(judge(&with_grace(60), JobFacts { retries: 1, ..new(1) }, 0), Deliver);
 }

@@ -25,6 +25,7 @@ fn no_incident_comes_early_whatever_fails() {
             world.down = &TENANTS[..world.rng.random_range(0..=2)];
             world.flakiness = world.rng.random_range(0.0..1.0);
             world.backoff = [0, 0, 1_000, 20_000][world.rng.random_range(0..4)];
+            world.error = ["", "connection refused"][world.rng.random_range(0..2)];
             world.create(5, 40_000, 2..5, 0.2);
             world.run(40_000);
             if world.rng.random_bool(0.3) {
@@ -57,5 +58,30 @@ fn on_one_gateway_a_bad_job_among_good_ones_gets_its_incident_within_two_more_mi
         }
         world.run(deadline);
         assert!(time_to_incident(&world.jobs[0]) >= Some(grace), "seed {seed}");
+    }
+}
+
+#[test]
+fn only_an_empty_message_is_replaced_and_only_while_there_is_a_grace_period() {
+    let (mut protected, _) = with_grace(0);
+    let mut without_grace = World::new(0, Some(Protection::default()));
+    // The last text is that of Camunda's incident for a failure without a message.
+    for (retries, sent, expected) in [
+        (2, "down", "down"),
+        (0, " ", " "),
+        (1, "", "no message"),
+        (0, "", "No more retries left."),
+    ] {
+        let failure = |message: &str| JobRecord {
+            retries,
+            retry_backoff: 7,
+            error_message: message.to_owned(),
+            job_lease_token: "token".to_owned(),
+            ..JobRecord::default()
+        };
+        let through =
+            |world: &mut World| through_gateway(Key(1), &failure(sent), &world.any_gateway().0);
+        assert_eq!(through(&mut protected), failure(expected));
+        assert_eq!(through(&mut without_grace), failure(sent));
     }
 }
