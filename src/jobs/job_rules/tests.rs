@@ -93,13 +93,22 @@ fn a_grace_period_survives_an_older_release_that_passes_its_rule_on() {
 }
 
 #[test]
-fn a_command_overrides_a_configured_grace_period_only_with_its_own() {
-    for (commanded, expected) in [(None, 9_000), (Some(2_000), 2_000)] {
+fn a_command_only_lengthens_a_configured_grace_period() {
+    for (commanded, expected) in [(None, 9_000), (Some(2_000), 9_000), (Some(20_000), 20_000)] {
         let mut rules = alone(&[protected(commanded)]);
         rules.configure(vec![protected(Some(9_000))]);
         rules.refresh(Millis(0));
         assert_eq!(Vec::from_iter(rules.active()), [&protected(Some(expected))]);
     }
+}
+
+#[test]
+fn a_command_for_one_tenant_keeps_the_grace_period_that_is_configured_for_all() {
+    let of_tenant = |grace| Rule { scope: rule(Some("a"), None).scope, ..protected(grace) };
+    let mut rules = alone(&[protected(Some(20_000)), of_tenant(Some(2_000))]);
+    rules.configure(vec![protected(Some(9_000))]);
+    rules.refresh(Millis(0));
+    assert_eq!(Vec::from_iter(rules.active()), [&protected(Some(20_000)), &of_tenant(Some(9_000))]);
 }
 
 #[test]
