@@ -70,3 +70,41 @@ fn brief_retries_past_timeouts_and_a_rare_type_are_no_problem() {
         assert!(problems.is_empty(), "{problems:?}");
     }
 }
+
+impl Stage<'_> {
+    /// The worker asks for the tenant `acme`, and causes incidents under a rule for this tenant.
+    fn fail_despite_rule(&mut self, tenant: Option<&str>, grace_ms: Option<i64>) {
+        self.rule(State::Failing, "breaker", None);
+        let rule = self.facts.job_types[0].rules.last_mut().unwrap();
+        (rule.tenant, rule.grace_ms) = (tenant.map(str::to_owned), grace_ms);
+        let client = json!({"mode": "polling", "protocol": "grpc", "tenants": ["acme"],
+            "gateway": "a", "open_calls": 1, "last_seen_ms_ago": 0});
+        self.worker().clients = vec![serde_json::from_value(client).unwrap()];
+        self.worker().last_minute.incidents = 300;
+    }
+}
+
+#[test]
+fn failing_jobs_get_the_advice_to_protect_them_only_if_no_rule_covers_them() {
+    let scenarios: [(&str, Scenario); 6] = [
+        ("job-types protect", |stage| stage.fail_despite_rule(Some("other"), Some(60_000))),
+        ("already protected. If", |stage| stage.fail_despite_rule(None, Some(60_000))),
+        ("with no retries left", |stage| stage.fail_despite_rule(Some("acme"), Some(60_000))),
+        ("has no grace period", |stage| stage.fail_despite_rule(None, None)),
+        ("has no grace period", |stage| {
+            stage.fail_despite_rule(Some("acme"), None);
+            stage.fail_despite_rule(None, Some(60_000));
+        }),
+        ("already protected. Fix", |stage| {
+            stage.fail_despite_rule(None, Some(60_000));
+            (stage.worker().last_minute.incidents, stage.worker().last_minute.failed) = (0, 6_000);
+        }),
+    ];
+    for (expected, scenario) in scenarios {
+        let problems = Gateway::new().after(15, scenario);
+        assert_eq!(kinds(&problems), ["jobs_failing"]);
+        let step = &problems[0].next_step;
+        assert!(step.contains(expected), "{expected}: {step}");
+        assert_eq!(step.contains("job-types protect"), expected == "job-types protect", "{step}");
+    }
+}
