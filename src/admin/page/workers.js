@@ -6,6 +6,7 @@ import { change, queries, refreshNow, show } from './gateway.js';
 
 const ROWS_MAX = 200;
 const VALUES_MAX = 3;
+const UNITS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 
 /** The tone of each state of a job type. */
 const TONES = {
@@ -30,12 +31,17 @@ const keyOf = (type) => JSON.stringify([type.physical_tenant, type.job_type]);
 const nameOf = (type) => type.job_type + (type.physical_tenant === 'default' ? '' : ` (${type.physical_tenant})`);
 const ago = (ms) => (typeof ms === 'number' ? `${span(ms)} ago` : NONE);
 const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
+/** A duration as the configuration has it: in the largest unit that needs no rounding. */
+function exact(ms) {
+  const [unit, size] = Object.entries(UNITS).find(([, size]) => ms % size === 0);
+  return `${ms / size}${unit}`;
+}
 const effect = (rule) =>
   ({
     pause: 'paused',
     limit: `limited to ${rule.jobs_per_second}/s`,
     concurrency: `limited to ${rule.concurrent} at once`,
-    breaker: `protected (${rule.grace_ms ? `grace=${span(rule.grace_ms)} ` : ''}after=${rule.after} rate=${rule.rate})`,
+    breaker: `protected (${rule.grace_ms ? `grace=${exact(rule.grace_ms)} ` : ''}after=${rule.after} rate=${rule.rate})`,
   })[rule.kind] ?? rule.kind;
 /** Whether a rule makes jobs wait. A closed circuit breaker does not. */
 const restricts = (rule) => rule.kind !== 'breaker';
@@ -164,13 +170,14 @@ function workerRow(type, worker) {
 
 function ruleRow(rule) {
   const fixed = rule.source === 'configuration';
+  const ends = [rule.expires_at && `in ${span(rule.expires_in_ms)}`, !fixed && 'when all gateways stop'];
   return {
     key: JSON.stringify([keyOf(rule), rule.tenant, rule.kind]),
     cells: [
       free(nameOf(rule)),
       rule.tenant ?? 'all',
       effect(rule),
-      rule.expires_at ? { text: `in ${span(rule.expires_in_ms)}`, title: rule.expires_at } : 'never',
+      { text: ends.filter(Boolean).join(', or ') || 'never', title: rule.expires_at, class: 'wrap' },
       fixed ? `configuration of ${rule.gateway}` : rule.set_by,
       free(rule.reason),
       fixed ? NONE : buttons([rule.kind === 'pause' ? 'Resume' : 'Remove', () => remove(rule)]),

@@ -67,23 +67,23 @@ pub(crate) struct AdminOptions {
 }
 
 /// How to use TLS.
+// `next_help_heading` would also apply to the options that a command declares after these.
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Connection")]
 pub(super) struct TlsOptions {
     /// Connects with TLS. An `https` address and the options below imply it.
-    #[arg(long = "tls")]
+    #[arg(long = "tls", help_heading = "Connection")]
     pub(super) enabled: bool,
 
     /// Certificate authorities (PEM) to trust instead of the system's.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
     pub(super) ca_file: Option<PathBuf>,
 
     /// Client certificate (PEM), with its intermediates.
-    #[arg(long, value_name = "FILE", requires = "key_file")]
+    #[arg(long, value_name = "FILE", requires = "key_file", help_heading = "Connection")]
     pub(super) cert_file: Option<PathBuf>,
 
     /// Private key (PEM) of the client certificate.
-    #[arg(long, value_name = "FILE", requires = "cert_file")]
+    #[arg(long, value_name = "FILE", requires = "cert_file", help_heading = "Connection")]
     pub(super) key_file: Option<PathBuf>,
 }
 

@@ -73,7 +73,8 @@ def rules(page: Page, other: Gateway) -> None:
     shows(page, "rule-state", "is limited.")
     page.focus("#rule-kind")
     page.browser.press("C", "TAB", "9", "s", "ENTER")
-    shows(page, "rule-rows", "protected (grace=9 s after=3 rate=50)")
+    shows(page, "rule-rows", "protected (grace=9s after=3 rate=50)")
+    shows(page, "rule-rows", "when all gateways stop")
     check(max(hidden := page.browser.run(HIDDEN_WIDTHS)) == 0, "three rules hide no column at 1366 px", hidden)
     for left, done in (
         ([("limit", 2.5), ("breaker", None)], "is resumed."),

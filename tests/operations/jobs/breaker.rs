@@ -102,7 +102,8 @@ async fn a_single_failing_job_is_retried_and_shown_during_its_grace_period() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
-    let gateway = Process::embedded("[workers]\nprotected = [\"mail rate=8\"]\n").await;
+    let configured = "[workers]\nprotected = [\"mail rate=8\", \"ship grace=1h\"]\n";
+    let gateway = Process::embedded(configured).await;
     for (command, expected) in [
         ("job-types", "mail protected (after=3 rate=8) never configuration"),
         ("job-types unprotect mail", "still protected by workers.protected"),
@@ -111,6 +112,9 @@ async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
         ("job-types protect pay", "without a grace period, such as --grace 1h,"),
         ("job-types protect pay --grace 3600", "with a unit such as 1h"),
         ("job-types protect pay --grace 150m", "pay protected (grace=150m after=3 rate=50)"),
+        ("job-types", "rate=50) when all gateways stop admin"),
+        ("job-types protect pay --grace 1h", r#"[workers] protected = ["pay grace=1h"]"#),
+        ("job-types protect ship --grace 1m", "the longer grace period of workers.protected"),
         ("job-types protect pay,mail", "a rule has no lists or patterns"),
         ("job-types pause mail --tenant a,b", "`a,b` is taken as one exact name"),
         ("job-types unprotect pay,mail", "may now become incidents"),
@@ -127,6 +131,50 @@ async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
             admin(&gateway, &format!("POST /job-types/pay/{request}"), json!({})).await;
         assert_eq!(status, 400, "{request}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_line_that_protect_prints_configures_the_same_rule() {
+    let gateway = Process::embedded("").await;
+    let protect = r#"job-types protect a"b\c --grace 90s --after 2 --rate 7 --tenant t --for 1h"#;
+    let said = printed(&gateway, protect);
+    let (_, line) = said.split_once("[workers] ").expect("a line for the configuration");
+    let restarted = Process::embedded(&format!("[workers]\n{line}\n")).await;
+    let set = &gateway.admin_json("/job-types").await["rules"][0];
+    let configured = &restarted.admin_json("/job-types").await["rules"][0];
+    for field in ["job_type", "tenant", "grace_ms", "after", "rate"] {
+        assert_eq!(configured[field], set[field], "{field}");
+    }
+    assert!(configured["expires_at"].is_string(), "{configured}");
+}
+
+#[test]
+fn the_help_lists_a_rules_options_before_those_of_the_connection() {
+    for (action, option) in [("protect", "--grace"), ("pause", "--for"), ("limit", "--rate")] {
+        let (_, help, _) = run(beegate().args(["job-types", action, "-h"]));
+        let (own, connection) = help.split_once("Connection:").expect("a heading");
+        assert!(own.contains(&format!("  {option} ")) && connection.contains("--tls"), "{help}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_without_a_message_gets_one_while_any_type_has_a_grace_period() {
+    let gateway = Process::embedded("").await;
+    gateway.deploy("pay").await;
+    let poll = json!({"type": "pay", "timeout": 600_000, "maxJobsToActivate": 1, "requestTimeout": 60_000});
+    let (_, activated) = post(&gateway, "jobs/activation", poll).await;
+    let key = activated["jobs"][0]["jobKey"].to_string().replace('"', "");
+    let stored_message = async || {
+        let failure = json!({"retries": 2});
+        assert_eq!(post(&gateway, &format!("jobs/{key}/failure"), failure).await.0, 204);
+        let (_, found) = post(&gateway, "jobs/search", json!({"filter": {"jobKey": key}})).await;
+        assert_eq!(found["items"][0]["retries"], 2, "{found}");
+        found["items"][0]["errorMessage"].as_str().unwrap_or_default().to_owned()
+    };
+    change(&gateway, "POST", "mail/protect", json!({"grace": "1h"})).await;
+    assert_eq!(stored_message().await, "no message");
+    change(&gateway, "POST", "mail/unprotect", json!({})).await;
+    assert_eq!(stored_message().await, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

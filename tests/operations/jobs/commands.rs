@@ -22,7 +22,7 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
 
     assert!(
         printed("job-types pause a/b --for 15m --reason outage")
-            .contains("a/b paused in 15m admin outage")
+            .contains("a/b paused in 15m, or when all gateways stop admin outage")
     );
     printed("job-types limit a/b 0.5 --tenant acme");
     let listed = printed("workers a/b");
@@ -55,5 +55,5 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
     assert!(printed("job-types limit a/b --concurrent 5").contains("limited to 3/s"));
     assert_eq!(command("job-types limit a/b").0, 2);
     printed("job-types unlimit a/b");
-    assert_eq!(printed("job-types"), "No job type is paused or limited.\n");
+    assert_eq!(printed("job-types"), "No job type is protected, paused or limited.\n");
 }
