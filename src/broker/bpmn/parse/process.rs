@@ -105,7 +105,7 @@ impl<'r, 'a, 'input> Reader<'r, 'a, 'input> {
             if !is_scope {
                 continue;
             }
-            if depth >= MAX_SCOPES {
+            if depth > MAX_SCOPES {
                 let message = format!("Sub-processes are nested more than {MAX_SCOPES} deep");
                 self.findings.add(container.label(), message);
                 return;

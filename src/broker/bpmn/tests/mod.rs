@@ -243,8 +243,10 @@ fn a_sub_process_is_a_scope_with_its_own_start() {
 
 #[test]
 fn nesting_is_bounded_and_entities_are_rejected() {
-    let deep = "<b:subProcess>".repeat(50_000) + &"</b:subProcess>".repeat(50_000);
-    assert!(findings(&deep).contains("nested more than"));
+    for (levels, is_too_deep) in [(32, false), (33, true), (50_000, true)] {
+        let nested = "<b:subProcess>".repeat(levels) + &"</b:subProcess>".repeat(levels);
+        assert_eq!(findings(&nested).contains("nested more than 32 deep"), is_too_deep, "{levels}");
+    }
     let dtd = b"<!DOCTYPE a [<!ENTITY b \"c\">]><a>&b;</a>";
     assert_eq!(rejection(dtd), "Fatal Error: URI=null Line=1: DOCTYPE is disallowed.");
 }

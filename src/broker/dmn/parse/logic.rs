@@ -11,7 +11,7 @@ use crate::model::{
     Aggregation, Definition, HitPolicy, Input, Logic, Output, Parameter, Rule, Table,
 };
 
-/// Maximum nesting of boxed expressions.
+/// Maximum number of boxed expressions around another.
 const MAX_NESTING: usize = 32;
 /// Path segments of the OMG namespaces that identify FEEL as the expression language.
 const FEEL_NAMESPACES: [&str; 2] = ["/feel/", "/dmn/"];
@@ -19,7 +19,7 @@ const FEEL_NAMESPACES: [&str; 2] = ["/feel/", "/dmn/"];
 impl<'a, 'input: 'a> Reader<'a, 'input> {
     /// Parses a boxed expression.
     pub fn logic(&mut self, node: Node<'a, 'input>) -> Logic {
-        if self.nesting == MAX_NESTING {
+        if self.nesting > MAX_NESTING {
             self.error_at(node, format!("Logic is nested more than {MAX_NESTING} levels deep."));
             return Logic::Nothing;
         }

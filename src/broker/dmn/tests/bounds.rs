@@ -32,6 +32,18 @@ fn model(number: usize, requirement: &str, logic: &str) -> String {
 }
 
 #[test]
+fn exactly_32_levels_of_boxed_expressions_are_accepted() {
+    let nested = |levels: usize| {
+        let logic = "<list>".repeat(levels) + &literal("1") + &"</list>".repeat(levels);
+        DecisionRequirements::parse(definitions(&decision("d", &[], &logic)).as_bytes(), &[])
+            .map(drop)
+    };
+    nested(32).expect("accepted");
+    let refusal = nested(33).expect_err("too deep").to_string();
+    assert!(refusal.contains("nested more than 32 levels deep"), "{refusal}");
+}
+
+#[test]
 fn boxed_expressions_cannot_build_a_value_beyond_the_limits() {
     let wrappers = [
         "<list>$</list>",

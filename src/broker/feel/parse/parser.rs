@@ -169,10 +169,11 @@ impl<'a> Parser<'a> {
         &mut self,
         parse: impl FnOnce(&mut Self) -> Result<T, FeelError>,
     ) -> Result<T, FeelError> {
-        self.nesting += 1;
+        // The whole expression passes here too, and is not nested in anything.
         if self.nesting > MAX_NESTING {
             return Err(FeelError::TooLarge { limit: MAX_NESTING, unit: "levels of nesting" });
         }
+        self.nesting += 1;
         let result = parse(self);
         self.nesting -= 1;
         result
