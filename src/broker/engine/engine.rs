@@ -12,7 +12,7 @@ use crate::partitions::remote;
 use crate::records;
 use crate::records::change::{Operation, Record};
 use crate::state::{Event, EventBatch, Incident, State, UserTask, WrittenValues};
-use crate::variables::decoded::DecodedValues;
+use crate::variables::Caches;
 use crate::{command, jobs};
 use beegate_model::{Key, Millis};
 
@@ -22,7 +22,7 @@ pub struct Engine {
     pub(crate) config: EngineConfig,
     pub(crate) state: State,
     streams: Streams,
-    decoded: RefCell<DecodedValues>,
+    pub(crate) caches: RefCell<Caches>,
     history: Vec<EventBatch>,
     records: Vec<Record>,
     /// The values that the next events in the log can refer to.
@@ -38,7 +38,7 @@ impl Engine {
             config,
             state,
             streams: Streams::default(),
-            decoded: RefCell::default(),
+            caches: RefCell::default(),
             history: Vec::new(),
             records: Vec::new(),
             logged: WrittenValues::default(),
@@ -54,7 +54,7 @@ impl Engine {
             Arc::make_mut(&mut self.config.cluster_wide).apply(&change);
             return;
         }
-        let Self { config, state, streams, decoded, history, records, .. } = self;
+        let Self { config, state, streams, caches, history, records, .. } = self;
         let first = records.len();
         let operation_reference = match &input {
             Input::Command(command) => command.operation_reference,
@@ -64,7 +64,7 @@ impl Engine {
             Input::Command(command) if config.keep_details => notes::batch_operation(command),
             _ => None,
         };
-        let mut tx = Transaction::new(config, state, streams, decoded, records, out, now);
+        let mut tx = Transaction::new(config, state, streams, caches, records, out, now);
         if let Some(batch) = batch_operation {
             tx.emit(Event::BatchItemExecuted { batch });
         }
@@ -121,7 +121,7 @@ impl Engine {
         self.state.keys = before.keys;
         // The purge counts as an event, so that consumers from before it are behind.
         self.state.position = before.position + 1;
-        self.decoded.take();
+        self.caches.take();
         self.history.clear();
         self.records.clear();
     }

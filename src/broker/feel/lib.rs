@@ -26,6 +26,7 @@ pub use expression::{Expression, UnaryTests};
 pub use model::budget::Budget;
 pub use model::format::Quoted;
 pub use model::function::{Callable, Function};
+pub use model::measured::Measured;
 pub use model::number::Number;
 pub use model::outcome::{Evaluation, Warning, WarningKind};
 pub use model::scope::Scope;

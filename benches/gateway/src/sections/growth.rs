@@ -27,7 +27,7 @@ const DECISION: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191
 type Work = fn(&mut Caller<'_>, usize) -> Result<()>;
 
 /// The name of each row, its usual size, and its work.
-const ROWS: [(&str, usize, Work); 11] = [
+const ROWS: [(&str, usize, Work); 13] = [
     ("create N cluster variables of 1 KB", 300, cluster_variables),
     ("create N authorizations", 300, authorizations),
     ("evaluate a decision N times", 2_000, evaluations),
@@ -35,6 +35,8 @@ const ROWS: [(&str, usize, Work); 11] = [
     ("throw N signals, each to all partitions", 1_000, throws),
     ("collect N results of 100 bytes in a multi-instance task", 1_000, collection),
     ("read a field of an order for each of its N lines of 100 bytes", 1_000, fields),
+    ("map the whole order to a local variable for each of its N lines", 1_000, mapped_order),
+    ("pass the whole order to a function for each of its N lines", 1_000, passed_order),
     ("call N processes, each with the whole list of N × 100 bytes", 1_000, calls),
     ("broadcast N × 100 bytes to N instances", 1_000, signal),
     ("correlate N buffered messages to N instances", 500, messages),
@@ -122,9 +124,22 @@ fn collection(caller: &mut Caller<'_>, count: usize) -> Result<()> {
 }
 
 fn fields(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    read_customer(caller, "reads", count)
+}
+
+fn mapped_order(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    read_customer(caller, "maps", count)
+}
+
+fn passed_order(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    read_customer(caller, "passes", count)
+}
+
+/// Runs a process that collects the order's customer once for each line.
+fn read_customer(caller: &mut Caller<'_>, process: &str, count: usize) -> Result<()> {
     let line = |number| json!({"sku": number, "name": "x".repeat(60), "count": 2, "price": 12.5});
     let order = json!({"customerId": 7, "lines": Json::from_iter((0..count).map(line))});
-    let variables = caller.complete("reads", json!({"order": order}))?;
+    let variables = caller.complete(process, json!({"order": order}))?;
     ensure!(variables["results"] == json!(vec![7; count]), "the results differ from the field");
     Ok(())
 }

@@ -20,8 +20,8 @@ pub fn on_empty_partition<T>(
     work: impl FnOnce(&mut Transaction<'_>) -> T,
 ) -> T {
     let (state, streams) = (&mut State::new(config.partition), &mut Streams::default());
-    let (decoded, records, out) = (&RefCell::default(), &mut Vec::new(), &mut Vec::new());
-    work(&mut Transaction::new(config, state, streams, decoded, records, out, Millis(0)))
+    let (caches, records, out) = (&RefCell::default(), &mut Vec::new(), &mut Vec::new());
+    work(&mut Transaction::new(config, state, streams, caches, records, out, Millis(0)))
 }
 
 /// Rejects a command if a scope that it enters could not subscribe to its events with these

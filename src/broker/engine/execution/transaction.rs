@@ -13,7 +13,7 @@ use crate::records;
 use crate::records::change::{Change, Record};
 use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
-use crate::variables::decoded::DecodedValues;
+use crate::variables::Caches;
 use beegate_feel::{Budget, FeelError, Value};
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord, Record as _};
@@ -37,7 +37,8 @@ pub struct Transaction<'a> {
     pub cause: Option<Cause>,
     /// The keys from this one on are assigned in this transaction.
     pub first_key: Key,
-    decoded: &'a RefCell<DecodedValues>,
+    /// Decoded and encoded values of variables.
+    pub caches: &'a RefCell<Caches>,
     next_counter: u64,
     steps: VecDeque<Step>,
     /// How many postponed steps this transaction may run before its own; `resumed` counts those it
@@ -63,7 +64,7 @@ impl<'a> Transaction<'a> {
         config: &'a EngineConfig,
         state: &'a mut State,
         streams: &'a mut Streams,
-        decoded: &'a RefCell<DecodedValues>,
+        caches: &'a RefCell<Caches>,
         records: &'a mut Vec<Record>,
         out: &'a mut Vec<Output>,
         now: Millis,
@@ -77,7 +78,7 @@ impl<'a> Transaction<'a> {
             streams,
             now,
             cause: None,
-            decoded,
+            caches,
             next_counter,
             steps: VecDeque::new(),
             resuming: 0,
@@ -206,11 +207,11 @@ impl<'a> Transaction<'a> {
 
     /// Decodes a stored variable and charges for that, unless it is cached.
     pub fn decode(&self, bytes: &Bytes) -> Result<Value, FeelError> {
-        if let Some(value) = self.decoded.borrow_mut().get(bytes) {
+        if let Some(value) = self.caches.borrow_mut().decoded.get(bytes) {
             return Ok(value);
         }
         self.spend_bytes(bytes.len());
-        self.decoded.borrow_mut().decode(bytes, self.free_memory())
+        self.caches.borrow_mut().decoded.decode(bytes, self.free_memory())
     }
 
     /// What the state leaves of the memory for variables.
@@ -281,7 +282,9 @@ impl<'a> Transaction<'a> {
             self.emit(Event::StepsPostponed { steps });
         }
         self.evaluated.take().into_iter().for_each(|event| self.emit(event));
-        self.decoded.borrow_mut().trim(self.free_memory());
+        // First, because its references would keep decoded values alive.
+        self.caches.borrow_mut().encoded.trim(&self.state.variables);
+        self.caches.borrow_mut().decoded.trim(self.free_memory());
         let Self { available, out, now, events, records, explained, state, .. } = self;
         let record = |change| Record {
             position: state.position,

@@ -62,6 +62,28 @@ fn mappings_decode_a_variable_once() {
 }
 
 #[test]
+fn mappings_encode_a_variable_once() {
+    for source in ["=order", "=order.lines", "=get or else(order, {})"] {
+        assert_linear(&[mapped_task("a", "work", &io(&[(source, "own")], &[("=1", "done")]))]);
+    }
+}
+
+#[test]
+fn an_encoding_is_cached_only_while_a_variable_has_it() {
+    let mut cluster = Cluster::new(1);
+    let work = mapped_task("t", "work", &io(&[("=order", "own")], &[]));
+    cluster.deploy(&process("p", &[start("s"), work, flows("s>t")].concat()));
+    cluster.create(1, "p", json!({"order": order(1, 10)}));
+    let engine = &cluster.engines[0];
+    let stored = engine.state.variables.shared(&encoded(order(1, 10))).cloned().expect("stored");
+    let (job, _) = cluster.take(1, "work");
+    cluster.complete(job, json!({}));
+    let mut caches = cluster.engines[0].caches.borrow_mut();
+    let value = caches.decoded.get(&stored).expect("kept, because this test has its bytes");
+    assert_eq!(caches.encoded.get(&value), None);
+}
+
+#[test]
 fn explanations_do_not_copy_a_whole_variable() {
     let work = || task("t", "work");
     assert_linear(&[gateway("exclusive", "a"), work(), when("a", "t", "=order.customer = 7")]);
