@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use roxmltree::Node;
+use roxmltree::{Document, Node};
 use serde_json::Value;
 
 use beegate_rest_model::items::is_connector_type;
@@ -126,13 +126,12 @@ impl Process {
 }
 
 impl Outline {
-    /// Reads the file with this resource name. XML beyond the limits of a deployment is not read.
+    /// Reads the file with this resource name.
     pub fn of(name: &str, content: &[u8]) -> Self {
         let text = beegate_xml::decode(content).unwrap_or_default();
         let kind = match name.rsplit('.').next() {
             Some("form") => "form",
             Some("rpa") => "resource",
-            _ if beegate_xml::check_limits(&text).is_err() => return Self::default(),
             _ => return Self::parse(&text),
         };
         let json: Value = serde_json::from_str(&text).unwrap_or_default();
@@ -144,7 +143,7 @@ impl Outline {
     /// Reads BPMN or DMN.
     pub fn parse(text: &str) -> Self {
         let mut outline = Self::default();
-        let Ok(document) = beegate_xml::parse(text) else { return outline };
+        let Some(document) = document(text) else { return outline };
         let root = document.root_element();
         for node in root.children() {
             match name(node) {
@@ -237,9 +236,15 @@ impl Outline {
     }
 }
 
+/// XML beyond the limits of a deployment is not read, because that could take minutes.
+fn document(xml: &str) -> Option<Document<'_>> {
+    beegate_xml::check_limits(xml).ok()?;
+    beegate_xml::parse(xml).ok()
+}
+
 /// A line for each element outside the diagrams, which does not depend on the formatting.
 fn content(xml: &str) -> Option<Vec<String>> {
-    let document = beegate_xml::parse(xml).ok()?;
+    let document = document(xml)?;
     let defaults = BTreeSet::from_iter(DEFAULTS.split(' ').filter_map(|it| it.split_once('=')));
     let line = |node: Node<'_, '_>| {
         let attributes = node.attributes().filter(|it| it.namespace().is_none());
@@ -338,4 +343,21 @@ fn name<'a>(node: Node<'a, '_>) -> &'a str {
 
 fn id(node: Node<'_, '_>) -> String {
     attribute(node, "id").unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_model_beyond_the_limits_is_not_read() {
+        let model = |namespaces| {
+            let declared = String::from_iter((0..namespaces).map(|n| format!(" xmlns:n{n}='u'")));
+            format!("<definitions{declared}><process id='p' isExecutable='true'/></definitions>")
+        };
+        let outline = Outline::parse(&model(64));
+        assert_eq!(outline.processes.len(), 1);
+        assert!(outline.is_same_as(&model(1)) && !outline.is_same_as(&model(65)));
+        assert!(Outline::parse(&model(65)).processes.is_empty());
+    }
 }
