@@ -1,6 +1,6 @@
 //! The job types of the fleet, each with its workers, rules and backlog.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::backlog::{Backlog, State, state_of};
 use beegate_actors::gateway::{
@@ -52,6 +52,23 @@ impl Listing {
             )
         })
     }
+}
+
+/// Like [`job_type_of`] for each report, with one pass over the rules.
+pub(super) fn job_types_of(
+    reports: impl IntoIterator<Item = JobTypeReport>,
+    rules: &[Rule],
+    backlog: &Backlog,
+) -> Vec<JobType> {
+    let mut by_type = BTreeMap::<_, Vec<Rule>>::new();
+    for rule in rules {
+        by_type.entry(name_of(rule)).or_default().push(rule.clone());
+    }
+    let job_type = |report: JobTypeReport| {
+        let own = by_type.remove(&report.name).unwrap_or_default();
+        job_type_of(report, &own, backlog)
+    };
+    reports.into_iter().map(job_type).collect()
 }
 
 pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], backlog: &Backlog) -> JobType {

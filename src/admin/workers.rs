@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::actors::decoded;
 use super::backlog::Backlog;
-use super::listing::{Listing, confirmations, job_type_of, name_of, suggestion};
+use super::listing::{Listing, confirmations, job_types_of, name_of, suggestion};
 use super::problems::Diagnosis;
 use super::responses::{json as json_response, problem};
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
@@ -110,7 +110,7 @@ pub(super) async fn all(
     let selected =
         report.job_types.into_iter().filter(|report| parameters.selects(&report.name.job_type));
     let mut listed = Workers {
-        job_types: selected.map(|report| job_type_of(report, &rules, backlog)).collect(),
+        job_types: job_types_of(selected, &rules, backlog),
         gateways,
         truncated: report.truncated,
         limits: WORKER_LIMITS,

@@ -32,6 +32,6 @@ pub use pace::Pace;
 pub use seal::{SEAL, SealError, Secret};
 pub use shedding::Shedding;
 pub use view::{
-    Fleet, FleetMember, FleetView, Ignored, Peer, UnauthenticatedPeer, VanishedGateway,
-    seal_context,
+    AuthenticationFailure, Fleet, FleetMember, FleetView, Ignored, Peer, UnauthenticatedPeer,
+    VanishedGateway, seal_context,
 };

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::announcement::{Announcement, AnnouncementError, Envelope, PROPERTY, Rejection};
 use super::pace::Pace;
@@ -125,7 +125,24 @@ pub struct UnauthenticatedPeer {
     pub grpc: String,
     /// Why authentication failed.
     #[serde(rename = "because")]
-    pub reason: String,
+    pub reason: AuthenticationFailure,
+}
+
+/// Why a peer is not authenticated. It has no age, which would change the view on every update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AuthenticationFailure {
+    /// Its MAC is missing or wrong.
+    #[error("{}", SealError::Mac)]
+    Secret,
+    /// Its timestamp is too far from the local time.
+    #[error("its announcement is old, or its clock differs from ours")]
+    Time,
+}
+
+impl Serialize for AuthenticationFailure {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
 }
 
 /// A gateway that stopped responding without having announced its shutdown.
@@ -347,12 +364,9 @@ impl Fleet {
 
 impl UnauthenticatedPeer {
     fn new(Envelope { member_id, grpc, .. }: Envelope, id: &MemberId, error: SealError) -> Self {
-        // The age is left out, because it would change the view on every update.
         let reason = match error {
-            SealError::Mac => error.to_string(),
-            SealError::Time(_) => {
-                "its announcement is old, or its clock differs from ours".to_owned()
-            }
+            SealError::Mac => AuthenticationFailure::Secret,
+            SealError::Time(_) => AuthenticationFailure::Time,
         };
         Self { member_id, gossip_id: id.clone(), grpc, reason }
     }

@@ -10,12 +10,12 @@ use parking_lot::Mutex;
 use super::facts::{Cluster, Facts, list};
 use super::kinds::{Definition, Kind};
 use super::probe::Probe;
-use super::tracker::{Tracker, is_same, merge, truncated};
+use super::tracker::{Tracker, is_same, listed, merge};
 use super::{jobs, observers};
 use crate::backlog::Backlog;
 use crate::history::History;
 use crate::leaders;
-use crate::listing::{Listing, job_type_of, name_of};
+use crate::listing::{Listing, job_types_of, name_of};
 use beegate_actors::gateway::{Gateway, MemberOutcome, Report};
 use beegate_auth::Authenticator;
 use beegate_config::{Config, LiveConfig};
@@ -54,7 +54,8 @@ pub struct Diagnosis {
     rest_api: Probe,
     identity_provider: Probe,
     clock_notice: Mutex<Option<ClockNotice>>,
-    tracker: Mutex<Tracker>,
+    /// Locked until a run has published its problems, so that no older run replaces them.
+    tracker: tokio::sync::Mutex<Tracker>,
 }
 
 impl std::fmt::Debug for Diagnosis {
@@ -78,7 +79,7 @@ impl Diagnosis {
             rest_api: Probe::rest_api(config),
             identity_provider: Probe::identity_provider(config),
             clock_notice: Mutex::default(),
-            tracker: Mutex::new(Tracker::new(gateway.now())),
+            tracker: tokio::sync::Mutex::new(Tracker::new(gateway.now())),
             gateway,
         })
     }
@@ -120,8 +121,8 @@ impl Diagnosis {
         selects: impl Fn(&str) -> bool,
     ) -> Problems {
         let (mut all, Facts { gateways: mut members, job_types, .. }) = self.run(true).await;
-        all.retain(|problem| jobs::concerns(problem, &job_types, &selects));
-        let mut problems = truncated(&all);
+        jobs::select(&mut all, &job_types, selects);
+        let mut problems = listed(&all, &job_types).await;
         let omitted = all.len() - problems.len();
         members.retain(|member| member.own || (whole_fleet && member.problems.is_some()));
         let gateways = members.iter().map(|member| member.member_id.clone()).collect();
@@ -140,8 +141,9 @@ impl Diagnosis {
             self.backlog.refresh(counted.iter().map(|name| &**name)),
         );
         let facts = self.facts(report, members);
-        let problems = self.tracker.lock().update(&facts);
-        let published = Arc::new(truncated(&problems));
+        let mut tracker = self.tracker.lock().await;
+        let problems = tracker.update(&facts);
+        let published = Arc::new(listed(&problems, &facts.job_types).await);
         let earlier = self.gateway.workers().problems().swap(Arc::clone(&published));
         if !self.components.is_dev {
             log_changes(&earlier, &published);
@@ -174,10 +176,7 @@ impl Diagnosis {
             calls_in_minute: gateway.request_log().totals().0 - self.history.calls_a_minute_ago(),
             renewed: gateway.failures().renewed(now),
             limits: gateway.limits(),
-            job_types: reports
-                .into_iter()
-                .map(|report| job_type_of(report, &rules, backlog))
-                .collect(),
+            job_types: job_types_of(reports, &rules, backlog),
             may_wait: gateway.config().workers.may_wait.clone(),
             fleet: gateway.fleet().view(),
             gateways,

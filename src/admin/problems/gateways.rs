@@ -7,7 +7,7 @@ use super::calls::{PROVIDER_DOWN, REST_API_DOWN};
 use super::facts::{Facts, Finding, list};
 use super::kinds::Kind;
 use beegate_actors::gateway::MemberOutcome;
-use beegate_fleet::{UnauthenticatedPeer, VanishedGateway};
+use beegate_fleet::{AuthenticationFailure, UnauthenticatedPeer, VanishedGateway};
 use beegate_model::{ActorSnapshot, ActorState, Millis};
 use beegate_request_log::iso_time;
 
@@ -140,7 +140,10 @@ fn skew(gateways: &[MemberOutcome]) -> Option<Finding> {
 }
 
 fn unauthenticated(UnauthenticatedPeer { member_id, reason, .. }: &UnauthenticatedPeer) -> Finding {
-    let kind = if reason.contains("clock") { Kind::ClockSkew } else { Kind::GatewayUnreachable };
+    let kind = match reason {
+        AuthenticationFailure::Time => Kind::ClockSkew,
+        AuthenticationFailure::Secret => Kind::GatewayUnreachable,
+    };
     let summary = format!("Gateway {member_id} is not admitted to the fleet");
     Finding::new(kind, member_id, summary, format!("Cause: {reason}."))
 }

@@ -1,6 +1,8 @@
 //! Stages every kind of problem, and healthy workloads, in simulated time.
 
 mod advice;
+mod gateways;
+mod growth;
 mod jobs;
 
 use std::sync::{Arc, LazyLock, mpsc};
@@ -12,7 +14,7 @@ use serde_json::json;
 use super::facts::{Cluster, Facts};
 use super::kinds::Kind;
 use super::observers;
-use super::tracker::{Tracker, truncated};
+use super::tracker::{Tracker, listed};
 use crate::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
@@ -223,16 +225,18 @@ impl Gateway {
 
     /// The problems after a scenario has lasted this long.
     fn after(&mut self, seconds: i64, scenario: Scenario) -> Vec<Problem> {
-        let mut problems = Vec::new();
+        let (mut problems, mut facts) = (Vec::new(), Facts::default());
         for _ in 0..seconds / 5 {
             self.now = self.now + Millis(5_000);
             let mut stage = Stage { facts: healthy(self.now), failures: &self.failures };
             scenario(&mut stage);
             let (failures, renewed) =
                 (self.failures.recent(self.now), self.failures.renewed(self.now));
-            problems = self.tracker.update(&Facts { failures, renewed, ..stage.facts });
+            facts = Facts { failures, renewed, ..stage.facts };
+            problems = self.tracker.update(&facts);
         }
-        truncated(&problems)
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        runtime.block_on(listed(&problems, &facts.job_types))
     }
 }
 

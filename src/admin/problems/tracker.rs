@@ -8,6 +8,7 @@ use super::{calls, cluster, gateways, incidents, jobs, shares};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_request_log::iso_time;
+use beegate_rest_model::admin::JobType;
 use beegate_rest_model::problems::{Problem, Severity};
 
 /// Maximum number of problems of one kind.
@@ -120,10 +121,15 @@ impl Tracked {
 }
 
 /// The first problems of each kind. The last of them says how many more there are.
-pub(super) fn truncated(problems: &[Problem]) -> Vec<Problem> {
+pub(super) async fn listed(problems: &[Problem], job_types: &[JobType]) -> Vec<Problem> {
     let mut listed = Vec::new();
     for alike in problems.chunk_by(|a, b| a.kind == b.kind) {
-        listed.extend(alike.iter().take(PER_KIND_MAX).cloned());
+        for mut problem in alike.iter().take(PER_KIND_MAX).cloned() {
+            problem.evidence.extend(jobs::similar_type(&problem, job_types));
+            listed.push(problem);
+            // That search takes milliseconds, and this thread also serves the probes.
+            tokio::task::yield_now().await;
+        }
         let more = alike.len().saturating_sub(PER_KIND_MAX);
         if let Some(last) = listed.last_mut().filter(|_| more > 0) {
             last.evidence += &format!(" {more} more of this kind are not listed.");

@@ -132,7 +132,7 @@ fn unauthenticated_peer(one: &UnauthenticatedPeer) -> pb::Stranger {
         member_id: one.member_id.clone(),
         gossip_id: one.gossip_id.as_str().to_owned(),
         grpc: one.grpc.clone(),
-        because: one.reason.clone(),
+        because: one.reason.to_string(),
     }
 }
 
