@@ -6,6 +6,23 @@ use super::versioned::VersionedFields;
 use beegate_error::GatewayError;
 use beegate_wire::record::{JobResult, JobResultCorrections, Symbol};
 
+/// Maximum size of a request for jobs. It is copied for each partition or broker, and no budget
+/// counts it while it waits.
+const REQUEST_BYTES_MAX: usize = 128 * 1024;
+
+/// Checks the size of a request that polls for jobs or opens a stream.
+///
+/// # Errors
+/// [`GatewayError::InvalidArgument`] if it is too large.
+pub(crate) fn check_request_size(bytes: usize) -> Result<(), GatewayError> {
+    if bytes > REQUEST_BYTES_MAX {
+        return Err(GatewayError::InvalidArgument(format!(
+            "A request for jobs may have {REQUEST_BYTES_MAX} bytes at most, but this one has {bytes}"
+        )));
+    }
+    Ok(())
+}
+
 /// A task listener's corrections to a user task. `None` keeps an attribute; an empty value clears it.
 #[derive(Debug, Default)]
 pub(crate) struct Corrections {

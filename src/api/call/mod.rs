@@ -8,6 +8,7 @@
 //! | The connection has capacity for it | [`check_connection_capacity`] | `limits.calls_per_connection` |
 //! | The caller is authenticated | [`Guard::caller`] | `authentication` |
 //! | There is memory for the request | [`RequestBytes`] | `limits.request_bytes` |
+//! | It has not too many items | `grpc::items`, `http::json::items` | [`ITEMS_MAX`] |
 //! | The request is valid | `grpc::convert`, `http::v2` | |
 //! | The caller may use the tenant | [`Caller::tenant`] | `multi_tenancy` |
 //! | The brokers support its fields | [`VersionedFields::apply`] | the release of the oldest leader |
@@ -50,6 +51,10 @@ pub(crate) mod tests;
 
 use beegate_actors::gateway::Gateway;
 use beegate_error::{GatewayError, Limit};
+
+/// Maximum number of list items in a request, at any depth; in JSON, members count too. An item of
+/// two bytes can take hundreds once it is parsed, and the memory budgets count only bytes.
+pub(crate) const ITEMS_MAX: usize = 50_000;
 
 /// Admits a call on a connection that has `others` open.
 ///

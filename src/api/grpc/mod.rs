@@ -13,6 +13,7 @@ mod framing;
 mod handshake;
 mod head;
 mod health;
+mod items;
 mod jobs;
 mod library;
 mod metrics;

@@ -9,7 +9,9 @@ use tonic::Status;
 use super::convert::job::StreamRefused;
 use super::convert::{decision, deployment, job, message, process_instance, variable};
 use super::framing::{PREFIX, framed};
+use super::items;
 use super::status::{method_not_found, status, undecodable};
+use crate::call::job::check_request_size;
 use crate::call::{self, CallKind, Caller, VersionedFields};
 use beegate_actors::gateway::Gateway;
 use beegate_config::Compatibility;
@@ -217,6 +219,7 @@ pub struct Input<'a> {
 
 impl Input<'_> {
     pub fn request<R: Message + Default>(&self) -> Result<R, Status> {
+        items::check(self.rpc, &self.message)?;
         R::decode(self.message.clone()).map_err(|_| undecodable())
     }
 
@@ -236,6 +239,7 @@ impl Input<'_> {
 
     /// The request of ActivateJobs. No response may exceed `limit` bytes.
     pub fn poll(&self, limit: usize) -> Result<ActivateJobs, Status> {
+        check_request_size(self.message.len()).map_err(|e| self.status(&e))?;
         let request: pb::ActivateJobsRequest = self.request()?;
         about(About::JobType, &request.r#type);
         let mut fields = VersionedFields::new(self.compatibility.exact);
@@ -246,6 +250,7 @@ impl Input<'_> {
 
     /// The request of StreamActivatedJobs.
     pub fn stream(&self) -> Result<StreamJobs, Status> {
+        check_request_size(self.message.len()).map_err(|e| self.status(&e))?;
         let request: pb::StreamActivatedJobsRequest = self.request()?;
         about(About::JobType, &request.r#type);
         let mut fields = VersionedFields::new(self.compatibility.exact);

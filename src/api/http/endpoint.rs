@@ -4,6 +4,7 @@ use actix_web::http::Method;
 
 use super::input::Input;
 use super::json::Object;
+use super::json::items::VariablesOf;
 use super::openapi::description::Description;
 use super::plain::Plain;
 use super::problem::Problem;
@@ -180,6 +181,16 @@ impl Endpoint {
     /// Its operation in the request log.
     pub(super) fn operation(&'static self) -> Operation {
         self.kind().operation(self.method.as_str(), self.path)
+    }
+
+    /// Where its body has variables, if the gateway parses it as JSON.
+    pub(super) fn variables(&self) -> Option<VariablesOf> {
+        self.consumes().filter(|media_type| *media_type == JSON)?;
+        Some(match self.action {
+            Action::Page(PageAction::Answer) => VariablesOf::Answer,
+            Action::Page(_) | Action::JobTypes | Action::Markdown => VariablesOf::None,
+            _ => VariablesOf::Command,
+        })
     }
 
     /// The media type of its body, if it requires one.

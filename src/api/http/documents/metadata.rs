@@ -1,5 +1,7 @@
 //! Document metadata.
 
+use std::collections::HashSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::super::json::{FromJson, Object, Unreadable, for_each_field, request};
@@ -42,7 +44,7 @@ pub(super) struct ClientMetadata {
 
 impl<'a> FromJson<'a> for ClientMetadata {
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
-        let mut given = Self::default();
+        let (mut given, mut more) = (Self::default(), Vec::new());
         for_each_field(text.as_bytes(), |name, value| {
             match name {
                 "contentType" => given.metadata.content_type = FromJson::from_json(value)?,
@@ -50,15 +52,18 @@ impl<'a> FromJson<'a> for ClientMetadata {
                 "expiresAt" => given.expires_at = FromJson::from_json(value)?,
                 // The size is measured; the client's value is ignored.
                 "size" => {}
-                other => {
-                    given.metadata.more.retain(|(known, _)| known != other);
-                    if value != "null" {
-                        given.metadata.more.push((other.to_owned(), value.to_owned()));
-                    }
-                }
+                other => more.push((other.to_owned(), value)),
             }
             Ok(())
         })?;
+        // Of several fields with one name, the last counts.
+        let mut seen = HashSet::new();
+        for (name, value) in more.into_iter().rev() {
+            if seen.insert(name.clone()) && value != "null" {
+                given.metadata.more.push((name, value.to_owned()));
+            }
+        }
+        given.metadata.more.reverse();
         Ok(given)
     }
 }

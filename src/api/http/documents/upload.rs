@@ -93,8 +93,15 @@ pub(super) async fn many(
     let body = body(payload, store.total_max().saturating_add(OVERHEAD_MAX));
     let read = async {
         let mut parts = form(headers, body);
-        let (mut files, mut list) = (Vec::new(), None);
+        let (mut files, mut list, mut header_bytes) = (Vec::new(), None, 0);
         while let Some(mut part) = parts.try_next().await? {
+            // The names and metadata of all files stay in memory until the response.
+            header_bytes += part.headers().iter().map(|(_, value)| value.len() as u64).sum::<u64>();
+            if header_bytes > OVERHEAD_MAX {
+                let detail =
+                    format!("The headers of a batch may have {OVERHEAD_MAX} bytes at most");
+                return Err(Problem::invalid(detail).into());
+            }
             let Names { name, file_name } = names(&part)?;
             match name.as_str() {
                 "files" if files.len() < FILES_MAX => {

@@ -1,6 +1,7 @@
 //! Request body parsing and response body writing, both without a value tree.
 
 pub(super) mod cursor;
+pub(super) mod items;
 pub(super) mod read;
 pub(super) mod schema;
 pub(super) mod unknown;

@@ -6,7 +6,7 @@ use super::super::problem::{Problem, Violations};
 use crate::call::fields::{
     BUSINESS_ID, LEASE_TOKEN, LEASE_TOKEN_ALIAS, PRIORITY, RESULT, TENANT_FILTER, WITH_LEASE,
 };
-use crate::call::job::{Corrections, result_type};
+use crate::call::job::{Corrections, check_request_size, result_type};
 use crate::call::{UserTask, job_bytes};
 use beegate_actors::gateway::ActivatedJob;
 use beegate_model::{ActivateJobs, Command, Frontend};
@@ -112,6 +112,7 @@ request! {
 /// brokers (rest-v2 §4). Brokers with multi-tenancy then return only jobs of the default tenant
 /// (command-api §2.6), and others those of any tenant. beegate does both for authenticated callers.
 pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Problem> {
+    check_request_size(input.body.len())?;
     let request: ActivateRequest<'_> = input.required()?;
     let job_type = request.job_type.unwrap_or_default();
     about(About::JobType, &job_type);
