@@ -3,7 +3,7 @@
 //!
 //! The allocator counts for the whole process, so this is a separate binary with a single test.
 //! Commands go to a broker that only refuses them, because their execution is not the gateway's.
-//! The count includes that broker's copy, the embedded broker's searches, and the client's response.
+//! The count includes the embedded broker's searches, and the client's copy of the response.
 
 #[path = "../api/fixture.rs"]
 #[expect(dead_code, reason = "the tests of the APIs use the rest")]
@@ -17,6 +17,8 @@ mod rest;
 #[expect(dead_code, reason = "the tests of the APIs use the rest")]
 mod setup;
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
 use beegate::config::Keys;
 use beegate::model::{DEFAULT_GROUP, ErrorCode};
 use harness::broker::FakeBroker;
@@ -27,6 +29,9 @@ use fixture::Fixture;
 
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;
+
+/// The size of the last command. The broker's copy of it is not the gateway's memory.
+static AT_BROKER: AtomicUsize = AtomicUsize::new(0);
 
 const PEAK_MAX: usize = 64 << 20;
 /// The limit on list items in the manual.
@@ -48,7 +53,7 @@ impl Peaks {
         let before = ALLOCATOR.current_usage();
         ALLOCATOR.reset_peak_usage();
         let response = request.await;
-        let peak = ALLOCATOR.peak_usage().saturating_sub(before);
+        let peak = ALLOCATOR.peak_usage().saturating_sub(before + AT_BROKER.swap(0, Relaxed));
         println!("{} MiB: {what}", peak >> 20);
         self.0.push((peak, what.to_owned()));
         response
@@ -69,7 +74,10 @@ async fn the_densest_requests_are_refused_or_stay_within_64_mib() {
     .await;
     let job = rest::waiting_job(embedded.rest).await;
     let broker = FakeBroker::of_group(DEFAULT_GROUP, &[1]).await;
-    broker.on_command(|arrived| arrived.fail(ErrorCode::MalformedRequest, "too dense"));
+    broker.on_command(|arrived| {
+        AT_BROKER.store(arrived.request.value.len(), Relaxed);
+        arrived.fail(ErrorCode::MalformedRequest, "too dense");
+    });
     let mut view = one_broker(1, &broker.address.to_string());
     view.brokers[0].version = "8.10.0".into();
     let fixture = Fixture::detached(embedded.config.clone(), view);

@@ -10,6 +10,7 @@ use beegate_actors::gateway::EndReason;
 use beegate_auth::{Grant, Identity, Lease, Refusal, SharedSubject, TenantChecks};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
+use beegate_model::text::shortened;
 use beegate_model::{
     Authorization, BrokerCaller, DEFAULT_TENANT, Frontend, Millis, Subject, Tenants,
 };
@@ -390,7 +391,7 @@ impl Caller {
                 matches!(error, TenantError::Missing | TenantError::TooLong | TenantError::Illegal),
             ),
         };
-        let (tenant, reason) = (tenant.unwrap_or("null"), error.message());
+        let (tenant, reason) = (shortened(tenant.unwrap_or("null")), error.message());
         let period = if has_period { "." } else { "" };
         let message = format!(
             "Expected to handle {handled} {request} with tenant identifier '{tenant}', but {reason}{period}"

@@ -43,14 +43,16 @@ pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
     let id: Option<Json> = message.member("id");
     let version = headers.get(VERSION_HEADER).map(|it| String::from_utf8_lossy(it.as_bytes()));
     if let Some(requested) = version.filter(|version| !VERSIONS.contains(&version.as_ref())) {
+        let id = id.filter(|id| id.is_string() || id.is_number());
         return unsupported_version(&id.unwrap_or_default(), &requested);
     }
     let [protocol, method] = ["jsonrpc", "method"].map(|name| message.member::<String>(name));
     match (protocol.as_deref(), method.as_deref(), &id) {
         (Some("2.0"), Some(method), Some(id @ (Json::String(_) | Json::Number(_)))) => {
             let params = &message.member::<Object>("params").unwrap_or_default().without_nulls();
-            let envelope =
-                &Json::from_iter(["_meta", "name"].map(|name| (name, params.member::<Json>(name))));
+            drop(message);
+            let name = params.member::<String>("name").map(Json::from);
+            let envelope = &Json::from_iter([("_meta", params.member("_meta")), ("name", name)]);
             if !metadata::is_required(headers, envelope) {
                 return reply(StatusCode::OK, id, execute_older(api, method, params).await);
             }

@@ -110,7 +110,12 @@ impl Tool {
             path = path.replace(&format!("{{{name}}}"), &key.to_string());
         }
         let known: &[&str] = match self.kind {
-            Kind::Create => return self.fetch(api, &path, Json::of(&arguments).to_string()).await,
+            Kind::Create => {
+                let body = Json::of(&arguments).to_string();
+                // Its variables may have megabytes.
+                drop(arguments);
+                return self.fetch(api, &path, body).await;
+            }
             Kind::Search => &["filter", "sort", "page", "truncateValues"],
             Kind::Assign => &["assignee", "assignmentOptions"],
             Kind::Status | Kind::Get | Kind::Resolve => &[],
