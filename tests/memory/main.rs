@@ -66,6 +66,7 @@ fn dense_variables() -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "exhaustive: it sends hundreds of requests of megabytes"]
 async fn the_densest_requests_are_refused_or_stay_within_64_mib() {
     let embedded = Fixture::with_searches(|config| {
         config.rest.keys = Keys::String;
