@@ -83,7 +83,7 @@ impl<T> Deref for Measured<T> {
     }
 }
 
-/// A change forgets the size.
+/// A change clears the size.
 impl<T> DerefMut for Measured<T> {
     fn deref_mut(&mut self) -> &mut T {
         self.extent.take();
