@@ -1,6 +1,6 @@
 //! Starts surveys when they are due, and serves counts from the latest ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::search::{Incident, Search};
 use super::survey::{self, Scope, Survey, TYPES_MAX};
-use beegate_actors::gateway::JobTypeName;
+use beegate_actors::gateway::{JobTypeName, Report, Workers};
 use beegate_config::Config;
 use beegate_model::{Millis, event};
 use beegate_rest_model::admin::Count;
@@ -19,6 +19,8 @@ use beegate_runtime::clock::Clock;
 const PATIENCE: Duration = Duration::from_secs(2);
 /// A count is stale if it is this much older than the interval.
 const STALE_AFTER: Millis = Millis(60_000);
+/// A cluster may have deleted a job that is older than this.
+const KEPT: Millis = Millis(24 * 3_600_000);
 
 /// The cached surveys of one scope.
 #[derive(Debug, Default)]
@@ -30,6 +32,8 @@ struct Surveys {
     /// When the last one ended, even if it failed.
     attempted_at: Option<Millis>,
     error: Option<String>,
+    /// A type that the last two have found hidden. Once may be the lag of its first job.
+    hidden: Option<String>,
 }
 
 impl Surveys {
@@ -43,6 +47,9 @@ impl Surveys {
                 self.error.as_deref().unwrap_or("the first count is not finished"),
             );
         };
+        if survey.hidden.contains(job_type) {
+            return Count::unknown(&hidden_message(job_type));
+        }
         let Some(jobs) = survey.of(job_type) else {
             return Count::unknown(&format!("more than {TYPES_MAX} job types have open jobs"));
         };
@@ -62,6 +69,34 @@ impl Surveys {
     fn types(&self) -> impl Iterator<Item = &String> {
         self.latest.iter().flat_map(|(survey, _)| survey.types())
     }
+
+    /// The types of which brokers or workers have stated that they have had jobs. To save searches,
+    /// it omits those that the last survey has already found without jobs, unless they had more.
+    fn active(&self, report: Report, scope: &Scope, now: Millis) -> Vec<String> {
+        let mut active = Vec::new();
+        for one in report.job_types {
+            let running = (one.jobs.in_progress > 0).then_some(0);
+            let ages = [one.announced_ms_ago, one.finished_ms_ago, running];
+            let Some(age) = ages.into_iter().flatten().min().map(Millis) else { continue };
+            let is_in_scope = one.name.physical_tenant == scope.physical_tenant;
+            let job_type = &one.name.job_type;
+            let is_settled = self.latest.as_ref().is_some_and(|(survey, at)| {
+                let was_zero = survey.of(job_type).is_some_and(|jobs| jobs.total == 0);
+                was_zero && !survey.hidden.contains(job_type) && age > now - *at + STALE_AFTER
+            });
+            if is_in_scope && age < KEPT && !is_settled && !one.name.is_of_verify() {
+                active.push(one.name.job_type);
+            }
+        }
+        active
+    }
+}
+
+fn hidden_message(job_type: &str) -> String {
+    format!(
+        "brokers have had jobs of type '{job_type}', but the job search shows none: it lags, or the \
+         caller in [workers.backlog] may not read their process instances"
+    )
 }
 
 type Cache = Mutex<BTreeMap<Scope, Surveys>>;
@@ -71,15 +106,17 @@ type Cache = Mutex<BTreeMap<Scope, Surveys>>;
 pub(crate) struct Backlog {
     /// Or the reason why nothing is counted.
     search: Result<Arc<Search>, &'static str>,
+    workers: Workers,
     interval: Millis,
     cache: Arc<Cache>,
     clock: Clock,
 }
 
 impl Backlog {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, workers: Workers) -> Self {
         Self {
             search: Search::new(config).map(Arc::new),
+            workers,
             interval: config.workers.backlog.interval.into(),
             cache: Arc::default(),
             clock: Clock::system(),
@@ -107,8 +144,15 @@ impl Backlog {
         if is_due && let Ok(running) = Arc::clone(&surveys.running).try_lock_owned() {
             let expected = surveys.types().cloned().collect();
             let (search, cache, clock) = (Arc::clone(search), Arc::clone(&self.cache), self.clock);
+            let workers = self.workers.clone();
             actix_web::rt::spawn(async move {
-                let result = survey::run(&search, &scope, expected).await;
+                let (report, _) = workers.report(false).await;
+                let active = cache.lock().entry(scope.clone()).or_default().active(
+                    report,
+                    &scope,
+                    clock.now(),
+                );
+                let result = survey::run(&search, &scope, expected, &active).await;
                 record(&cache, scope, result, clock.now());
                 drop(running);
             });
@@ -177,7 +221,9 @@ impl Backlog {
     pub(crate) fn failure(&self) -> Option<String> {
         let cache = self.cache.lock();
         let mut whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
-        whole.find_map(|(_, surveys)| surveys.error.clone())
+        whole.find_map(|(_, surveys)| {
+            surveys.error.clone().or(surveys.hidden.as_deref().map(hidden_message))
+        })
     }
 
     /// The incidents in the latest survey of a physical tenant.
@@ -210,7 +256,14 @@ fn record(cache: &Cache, scope: Scope, result: Result<Survey, String>, now: Mill
     let surveys = cache.entry(scope).or_default();
     surveys.attempted_at = Some(now);
     match result {
-        Ok(survey) => (surveys.latest, surveys.error) = (Some((survey, now)), None),
+        Ok(survey) => {
+            let before = surveys.latest.take().map_or(BTreeSet::new(), |(before, _)| before.hidden);
+            let hidden = before.intersection(&survey.hidden).next().cloned();
+            if let (None, Some(job_type)) = (&surveys.hidden, &hidden) {
+                event!(Warn, "backlog_not_counted", cause = escaped(hidden_message(job_type)));
+            }
+            (surveys.latest, surveys.error, surveys.hidden) = (Some((survey, now)), None, hidden);
+        }
         Err(cause) => {
             if surveys.error.is_none() {
                 event!(Warn, "backlog_not_counted", cause = escaped(cause));

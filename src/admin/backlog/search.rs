@@ -169,7 +169,21 @@ impl Connection<'_> {
         };
         let sort = json!([{ "field": field, "order": order }]);
         let query = json!({ "filter": filter, "sort": sort, "page": { "limit": PAGE_SIZE } });
-        let response = self.search("jobs", &query).await;
+        self.jobs(&query).await
+    }
+
+    /// Whether the search shows no job of a type, not even one that has ended. A cluster silently
+    /// leaves out what the caller may not read.
+    pub(super) async fn hides(&self, job_type: &str) -> Result<bool, String> {
+        if self.search.is_embedded {
+            return Ok(false);
+        }
+        let query = json!({ "filter": { "type": job_type }, "page": { "limit": 1 } });
+        Ok(self.jobs(&query).await?.items.is_empty())
+    }
+
+    async fn jobs(&self, query: &Value) -> Result<Page, String> {
+        let response = self.search("jobs", query).await;
         let (status, body) = response.map_err(|cause| format!("the job search failed: {cause}"))?;
         let hint = match status {
             StatusCode::OK => {

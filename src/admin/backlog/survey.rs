@@ -44,6 +44,8 @@ pub(super) struct Survey {
     complete: bool,
     /// The newest open incidents, in a survey of all types.
     pub(super) incidents: Vec<Incident>,
+    /// The types that certainly have had jobs, although the search shows none.
+    pub(super) hidden: BTreeSet<String>,
 }
 
 impl Survey {
@@ -69,15 +71,17 @@ impl Survey {
     }
 }
 
-/// Counts at the first address that works. The `expected` types need not be discovered.
+/// Counts at the first address that works. The `expected` types need not be discovered. A count
+/// of zero is checked for the `active` ones.
 pub(super) async fn run(
     search: &Search,
     scope: &Scope,
     expected: BTreeSet<String>,
+    active: &[String],
 ) -> Result<Survey, String> {
     let mut error = String::new();
     for _ in 0..search.addresses() {
-        let attempt = survey(search, scope, expected.clone());
+        let attempt = survey(search, scope, expected.clone(), active);
         match tokio::time::timeout(TIMEOUT, attempt).await {
             Ok(Ok(survey)) => return Ok(survey),
             Ok(Err(cause)) => error = cause,
@@ -92,6 +96,7 @@ async fn survey(
     search: &Search,
     scope: &Scope,
     expected: BTreeSet<String>,
+    active: &[String],
 ) -> Result<Survey, String> {
     let connection = search.connect(&scope.physical_tenant).await?;
     let mut survey = Survey { complete: scope.job_type.is_none(), ..Survey::default() };
@@ -108,6 +113,12 @@ async fn survey(
         let mut counts = counts.buffer_unordered(PARALLEL);
         while let Some((job_type, jobs)) = counts.try_next().await? {
             survey.add(job_type, jobs);
+        }
+    }
+    for job_type in active {
+        let is_zero = survey.of(job_type).is_some_and(|jobs| jobs.total == 0);
+        if is_zero && connection.hides(job_type).await? {
+            survey.hidden.insert(job_type.clone());
         }
     }
     if scope.job_type.is_none() {

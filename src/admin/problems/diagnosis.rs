@@ -72,7 +72,7 @@ impl Diagnosis {
             .request_log()
             .observe(move |entry| observers::call(&failures, entry, || clock.now()));
         Arc::new(Self {
-            backlog: Backlog::new(config),
+            backlog: Backlog::new(config, gateway.workers().clone()),
             history: History::start(&gateway),
             components,
             rest_api: Probe::rest_api(config),
