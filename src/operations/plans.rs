@@ -28,7 +28,8 @@ async fn definition<R: Rest>(
     let found = rest.first::<Definition>(filter).await?;
     let found = found.filter(|found| found.state.as_deref() != Some("DELETED"));
     let version = version.map(|number| format!("version {number} of ")).unwrap_or_default();
-    found.ok_or_else(|| Failure::refused(format!("{version}{process} is not deployed")))
+    let missing = format!("{version}{process} is not deployed, or you may not read it");
+    found.ok_or_else(|| Failure::refused(missing))
 }
 
 /// Plans the migration of an instance to another version of its process.

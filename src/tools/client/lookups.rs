@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Once;
+use std::time::Duration;
 
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Request, StatusCode};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use super::gateway::Client;
@@ -13,14 +15,20 @@ use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::DevCluster;
 use beegate_operations::{Rest as _, if_served};
-use beegate_rest_model::Key;
 use beegate_rest_model::items::{Instance, Items};
 use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Tree, WaitKind};
+use beegate_rest_model::{Key, Whole};
 
 /// The maximum number of called instances in a filter.
 const CALLED_MAX: usize = 500;
 /// Maximum number of job types in one request for their status.
 const TYPES_MAX: usize = 200;
+/// How long a cluster's searches get to show what happened before the command began.
+const EXPORT_DELAY: Duration = Duration::from_secs(5);
+/// The pause between two lookups during that time.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// Why the path of a search does not exist.
+pub(super) const NEEDS_8_8: &str = "there are no searches here; they need Camunda 8.8 or later";
 
 /// The filter on `endTime` for jobs that are neither completed nor canceled. A list of states would
 /// not do: each release has more, and refuses those that it does not know.
@@ -49,9 +57,47 @@ impl Client {
             request = request.header(AUTHORIZATION, authorization);
         }
         let response = self.http().await?.send(request, r#"{"page":{"limit":1}}"#).await?;
+        if response.status() == StatusCode::NOT_FOUND {
+            return Ok(Some(NoSearches { detail: NEEDS_8_8.to_owned(), dev_cluster: None }));
+        }
         let problem = serde_json::from_slice::<NoSearches>(response.body()).ok();
         let is_refused = response.status() == StatusCode::FORBIDDEN;
         Ok(problem.filter(|it| is_refused && it.detail.contains("secondary storage")))
+    }
+
+    /// Whether the searches are a cluster's. Only the embedded broker has this path, and its searches
+    /// show every command that it has acknowledged.
+    pub(crate) async fn searches_lag(&self) -> bool {
+        matches!(if_served(self.get::<IgnoredAny>("clock/status").await), Ok(None))
+    }
+
+    /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.
+    pub(crate) async fn after_export<T>(
+        &self,
+        lookup: impl AsyncFn() -> T,
+        is_lacking: impl Fn(&T) -> bool,
+    ) -> T {
+        let mut found = lookup().await;
+        if is_lacking(&found) && self.searches_lag().await {
+            while is_lacking(&found) && self.began.elapsed() < EXPORT_DELAY {
+                tokio::time::sleep(RETRY_DELAY).await;
+                found = lookup().await;
+            }
+        }
+        found
+    }
+
+    /// Looks up an instance that may just have been started.
+    pub(crate) async fn find_instance(&self, key: Key) -> Result<Whole<Instance>, CallError> {
+        let path = format!("process-instances/{key}");
+        let is_unknown = |found: &Result<_, _>| found.as_ref().is_err_and(CallError::is_not_found);
+        let found = self.after_export(async || self.get(&path).await, is_unknown).await;
+        if is_unknown(&found)
+            && let Some(NoSearches { detail, .. }) = self.lacks_searches().await?
+        {
+            return Err(CallError::Failed(detail));
+        }
+        found
     }
 
     /// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.

@@ -1,5 +1,6 @@
 //! Deployed processes and decisions: their lists, and the error for an id that none of them has.
 
+use std::cmp::Reverse;
 use std::process::ExitCode;
 
 use clap::Args;
@@ -12,7 +13,7 @@ use crate::error::CallError;
 use crate::features::did_you_mean;
 use crate::output::warn;
 use beegate_config::Loader;
-use beegate_operations::Rest as _;
+use beegate_operations::{ITEMS_MAX, Rest as _};
 use beegate_rest_model::items::{Definition, Found};
 use beegate_rest_model::{Whole, object};
 
@@ -88,7 +89,7 @@ impl Kind {
         if !error.is_not_found() {
             return error;
         }
-        self.missing(client, id, tenant).await.map_or(error, CallError::Failed)
+        self.not_deployed(client, id, tenant, "").await.map_or(error, CallError::Failed)
     }
 
     /// Says so if a list is empty because its `--process` is not deployed.
@@ -98,8 +99,18 @@ impl Kind {
         }
     }
 
-    /// The message for an id that is certainly not deployed.
+    /// The message for an id that the searches lack. They leave out what the caller may not read.
     async fn missing(&self, client: &Client, id: &str, tenant: &TenantOption) -> Option<String> {
+        self.not_deployed(client, id, tenant, ", or you may not read it").await
+    }
+
+    async fn not_deployed(
+        &self,
+        client: &Client,
+        id: &str,
+        tenant: &TenantOption,
+        doubt: &str,
+    ) -> Option<String> {
         let found = self.search(client, false, tenant, COMPARED_MAX).await.ok()?;
         let ids: Vec<String> = found.items.iter().map(|item| item.id.clone()).collect();
         if ids.iter().any(|known| known == id) || found.total_items > ids.len() {
@@ -107,7 +118,7 @@ impl Kind {
         }
         let Self { noun, plural, .. } = self;
         Some(format!(
-            "no {noun} with the id {id} is deployed{}\n`beegate {plural}` lists those that are",
+            "no {noun} with the id {id} is deployed{doubt}{}\n`beegate {plural}` lists those that are",
             did_you_mean(id, &ids)
         ))
     }
@@ -119,16 +130,26 @@ impl Kind {
         tenant: &TenantOption,
         limit: usize,
     ) -> Result<Found<Whole<Definition>>, CallError> {
-        let search = async |is_latest: Option<bool>| {
+        let search = async |is_latest: Option<bool>, limit| {
             let filter = json!({"isLatestVersion": is_latest, "tenantId": tenant.named()});
             client.search_at(self.path, filter, self.id, limit).await
         };
-        match search((!all_versions).then_some(true)).await {
+        match search((!all_versions).then_some(true), limit).await {
             // Decisions have that filter from 8.9 on.
             Err(CallError::Status { status: StatusCode::BAD_REQUEST, .. }) if !all_versions => {
-                search(None).await
+                Ok(newest_versions(search(None, ITEMS_MAX).await?, limit))
             }
             found => found,
         }
     }
+}
+
+/// Keeps the newest version of each id in each tenant.
+fn newest_versions(mut found: Found<Whole<Definition>>, limit: usize) -> Found<Whole<Definition>> {
+    let identity = |item: &Whole<Definition>| (item.id.clone(), item.json["tenantId"].to_string());
+    found.items.sort_by_cached_key(|item| (identity(item), Reverse(item.version)));
+    found.items.dedup_by_key(|item| identity(item));
+    found.total_items = found.items.len();
+    found.items.truncate(limit);
+    found
 }

@@ -52,7 +52,7 @@ struct Description {
 }
 
 pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError> {
-    let instance: Whole<Instance> = client.get(&format!("process-instances/{key}")).await?;
+    let instance = client.find_instance(key).await?;
     let explanation: Option<Whole<_>> =
         if_served(client.get(&format!("process-instances/{key}/explanation")).await)?;
     if !client.json {

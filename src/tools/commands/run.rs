@@ -23,7 +23,8 @@ use beegate_operations::tree::Searcher;
 use beegate_operations::{Rest as _, if_served};
 use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::{
-    CreateProcessInstanceRequest, DeployResourceResponse, ProcessMetadata,
+    CreateProcessInstanceRequest, CreateProcessInstanceResponse, DeployResourceResponse,
+    ProcessMetadata,
 };
 use beegate_rest_model::items::State;
 use beegate_rest_model::{Key, Object};
@@ -105,17 +106,17 @@ pub(crate) async fn run(
         tenant_id,
         ..CreateProcessInstanceRequest::default()
     };
-    start_and_follow(client, creation, events, arguments.gateway.timeout).await
+    let key = Key(start(client, creation).await?.process_instance_key);
+    follow_to_end(client, key, events, arguments.gateway.timeout).await
 }
 
-/// Starts an instance, and prints its progress until it ends, has an incident or exceeds the limit.
-pub(crate) async fn start_and_follow(
+/// Prints the progress of a new instance until it ends, has an incident or exceeds the limit.
+pub(crate) async fn follow_to_end(
     client: &Client,
-    creation: CreateProcessInstanceRequest,
+    key: Key,
     events: Option<Events<'_>>,
     limit: Option<Duration>,
 ) -> Result<ExitCode, CallError> {
-    let key = Key(start(client, creation).await?);
     if !client.json {
         print(format!("instance {key} is started"));
     }
@@ -205,7 +206,10 @@ fn choose<'d>(
 }
 
 /// Creates the instance. A cluster's other partitions learn of a deployment with a delay.
-async fn start(client: &Client, creation: CreateProcessInstanceRequest) -> Result<i64, CallError> {
+pub(crate) async fn start(
+    client: &Client,
+    creation: CreateProcessInstanceRequest,
+) -> Result<CreateProcessInstanceResponse, CallError> {
     let (mut gateway, began) = (client.gateway().await?, Instant::now());
     loop {
         match client.call(gateway.create_process_instance(creation.clone())).await {
@@ -214,7 +218,7 @@ async fn start(client: &Client, creation: CreateProcessInstanceRequest) -> Resul
             {
                 tokio::time::sleep(INTERVAL).await;
             }
-            created => return Ok(created?.process_instance_key),
+            created => return created,
         }
     }
 }

@@ -83,7 +83,9 @@ pub(crate) async fn run(
             optional(name_start_events(arguments, client).await, "cannot read its start events");
             Ok(code)
         }
-        Err(error) => Err(PROCESSES.unknown_id(client, error, process, &arguments.tenant).await),
+        Err(error) if arguments.version.is_none() => {
+            Err(PROCESSES.unknown_id(client, error, process, &arguments.tenant).await)
+        }
         started => started,
     }
 }

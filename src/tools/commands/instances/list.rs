@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
+use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::client::Client;
@@ -11,7 +12,7 @@ use crate::commands::definitions::PROCESSES;
 use crate::commands::listing::{ListOptions, print_list};
 use crate::error::{CallError, optional};
 use crate::output::shortened;
-use beegate_operations::Rest as _;
+use beegate_operations::{Failure as _, Rest as _};
 use beegate_rest_model::items::{Element, Instance, Item as _};
 use beegate_rest_model::tree::label;
 use beegate_rest_model::{Json, Key, Whole, object};
@@ -24,7 +25,8 @@ const INSTANCES_PER_SEARCH: usize = 100;
 const ELEMENTS_PER_SEARCH: usize = 1_000;
 /// The limit for an instance that is searched alone.
 const ELEMENTS_PER_INSTANCE: usize = 100;
-/// An ad-hoc sub-process is not among them, because it can wait while nothing in it is active.
+/// An ad-hoc sub-process is not among them, because it can wait while nothing in it is active. The
+/// page's `instance-list.js` has the same list.
 const CONTAINERS: [&str; 5] = [
     "PROCESS",
     "SUB_PROCESS",
@@ -44,8 +46,8 @@ pub struct ListArguments {
     with_incident: bool,
 
     /// Only those with this value in a process variable, as a string or as JSON. Can be repeated.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable_filter)]
-    variable: Vec<Value>,
+    #[arg(long, value_name = "NAME=VALUE", value_parser = name_and_value)]
+    variable: Vec<(String, String)>,
 
     /// Only those with this tag. Can be repeated.
     #[arg(long)]
@@ -55,7 +57,7 @@ pub struct ListArguments {
     pub(super) list: ListOptions,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum State {
     Active,
     Suspended,
@@ -64,13 +66,28 @@ enum State {
     Terminated,
 }
 
-/// Searches compare JSON, and `7` may mean a number or a string.
-fn variable_filter(given: &str) -> Result<Value, &'static str> {
+fn name_and_value(given: &str) -> Result<(String, String), &'static str> {
     let pair = given.split_once('=').filter(|(name, _)| !name.is_empty());
     let (name, value) = pair.ok_or("expected NAME=VALUE")?;
-    let spellings =
-        BTreeSet::from([Json::of(&value), Json::from_text(value)].map(|json| json.to_string()));
-    Ok(json!({"name": name, "value": {"$in": spellings}}))
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+/// One filter for each way to spell the values. Searches compare JSON, and `7` may mean a number or a
+/// string. An SQL database cannot compare both in one `$in`.
+fn variable_filters(wanted: &[(String, String)]) -> Vec<Value> {
+    let mut combinations = vec![Vec::new()];
+    for (name, value) in wanted {
+        let spellings = [Json::of(value), Json::from_text(value)].map(|json| json.to_string());
+        let mut longer = Vec::new();
+        for spelling in BTreeSet::from(spellings) {
+            for mut combination in combinations.clone() {
+                combination.push(json!({"name": name, "value": spelling}));
+                longer.push(combination);
+            }
+        }
+        combinations = longer;
+    }
+    combinations.into_iter().map(|variables| json!({"variables": variables})).collect()
 }
 
 pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
@@ -79,11 +96,18 @@ pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<Ex
         "state": state.map(|state| format!("{state:?}").to_uppercase()),
         "hasIncident": with_incident.then_some(true),
         "processDefinitionId": list.process,
-        "variables": (!variable.is_empty()).then_some(variable),
+        "$or": (!variable.is_empty()).then(|| variable_filters(variable)),
         "tags": (!tag.is_empty()).then_some(tag),
         "tenantId": list.tenant.named(),
     });
-    let found = client.search(filter, "-startDate", list.limit).await?;
+    let found = match client.search(filter, "-startDate", list.limit).await {
+        Err(error)
+            if *state == Some(State::Suspended) && error.has_status(StatusCode::BAD_REQUEST) =>
+        {
+            return Err(CallError::Failed(format!("this needs Camunda 8.10 or later\n{error}")));
+        }
+        found => found?,
+    };
     PROCESSES.explain_empty(client, list, &found.items).await;
     let mut active = BTreeMap::new();
     if !client.json {

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
-use crate::output::{print, print_json};
+use crate::output::{print, print_json, warn};
 use beegate_operations::{Rest as _, plans};
 use beegate_rest_model::Key;
 use beegate_rest_model::plans::{MigrationOptions, MigrationPlan};
@@ -51,6 +51,11 @@ pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCo
             Err(error) => code = error.report(),
         }
     }
+    if code == ExitCode::SUCCESS && arguments.version.is_none() && client.searches_lag().await {
+        warn(
+            "a cluster's searches may lack a version that is seconds old; --process-version names it",
+        );
+    }
     if client.json {
         print_json(&migrated);
     }
@@ -64,7 +69,11 @@ async fn migrate(
 ) -> Result<MigrationPlan, CallError> {
     let renamed = arguments.map.iter().cloned().collect();
     let options = MigrationOptions { version: arguments.version, renamed };
-    let plan = plans::migration(client, key, &options).await?;
+    client.find_instance(key).await?;
+    // The target may just have been deployed.
+    let plan = async || plans::migration(client, key, &options).await;
+    let is_refused = |plan: &_| matches!(plan, Err(CallError::Failed(_)));
+    let plan = client.after_export(plan, is_refused).await?;
     // The broker decides about unmapped elements, because a cluster's searches lag.
     let path = format!("process-instances/{key}/migration");
     let Err(error) = client.send(Method::POST, &path, &plan.request).await else { return Ok(plan) };

@@ -87,7 +87,7 @@ pub(crate) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
 }
 
 async fn test_case(key: Key, client: &Client) -> Result<ExitCode, CallError> {
-    client.instance(key).await?;
+    client.find_instance(key).await?;
     let file = if_served(client.get::<Json>(&format!("process-instances/{key}/test-case")).await)?;
     let missing = || CallError::Failed("only the embedded broker writes test cases".to_owned());
     print_json(&file.ok_or_else(missing)?);

@@ -69,9 +69,13 @@ pub(crate) async fn move_token(
     let MoveArguments { key, from, to, .. } = arguments;
     let mut request = json!({"activateInstructions": [{"elementId": to}]});
     if let Some(from) = from {
-        client.instance(*key).await?;
-        let filter = json!({"processInstanceKey": key, "state": "ACTIVE"});
-        let source = source(&client.all(filter).await?, from).map_err(CallError::Failed)?;
+        client.find_instance(*key).await?;
+        let find = async || {
+            let active = client.all(json!({"processInstanceKey": key, "state": "ACTIVE"})).await?;
+            source(&active, from).map_err(CallError::Failed)
+        };
+        let is_lacking = |found: &_| matches!(found, Err(CallError::Failed(_)));
+        let source = client.after_export(find, is_lacking).await?;
         request["terminateInstructions"] = json!([{"elementInstanceKey": source}]);
     }
     let path = format!("process-instances/{key}/modification");

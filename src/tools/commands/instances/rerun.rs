@@ -8,7 +8,7 @@ use crate::client::{Client, GatewayOptions};
 use crate::commands::{run, variables};
 use crate::error::CallError;
 use crate::output::{print, printable, warn};
-use beegate_operations::{Rest as _, plans};
+use beegate_operations::plans;
 use beegate_proto::gateway::CreateProcessInstanceRequest;
 use beegate_rest_model::Key;
 
@@ -32,22 +32,29 @@ pub(crate) async fn run(
     client: &Client,
 ) -> Result<ExitCode, CallError> {
     let given = variables::object(&arguments.variables)?;
-    let instance = client.instance(arguments.key).await?;
+    let instance = client.find_instance(arguments.key).await?.known;
     let plan = plans::rerun(client, &instance, given).await?;
     if plan.is_current {
         warn("a cluster does not record the first values, so the current variables are used");
     }
-    if !client.json {
-        let names = Vec::from_iter(variables::object(&plan.variables)?.0.into_keys());
-        let names = if names.is_empty() { "no variables".to_owned() } else { names.join(", ") };
-        let process = instance.process_definition_id;
-        print(printable(&format!("process {process}, version {}, with {names}", plan.version)));
-    }
-    let creation = CreateProcessInstanceRequest {
-        process_definition_key: plan.process_definition_key.0,
+    let names = Vec::from_iter(variables::object(&plan.variables)?.0.into_keys());
+    let mut creation = CreateProcessInstanceRequest {
         variables: plan.variables,
         tenant_id: instance.tenant_id,
         ..CreateProcessInstanceRequest::default()
     };
-    run::start_and_follow(client, creation, None, arguments.gateway.timeout).await
+    if client.searches_lag().await {
+        // Brokers learn of a new version before the searches do.
+        (creation.bpmn_process_id, creation.version) = (instance.process_definition_id, -1);
+    } else {
+        creation.process_definition_key = plan.process_definition_key.0;
+    }
+    let created = run::start(client, creation).await?;
+    if !client.json {
+        let names = if names.is_empty() { "no variables".to_owned() } else { names.join(", ") };
+        let (process, version) = (&created.bpmn_process_id, created.version);
+        print(printable(&format!("process {process}, version {version}, with {names}")));
+    }
+    run::follow_to_end(client, Key(created.process_instance_key), None, arguments.gateway.timeout)
+        .await
 }

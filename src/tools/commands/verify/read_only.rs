@@ -220,6 +220,10 @@ pub(super) async fn reads(gateway: &Gateway, topology: &TopologyResponse) -> Out
         Some(403) if failure.detail.contains("Several embedded brokers") => {
             return Ok(skip("several embedded brokers have no search"));
         }
+        // Camunda's words. An empty `rest.reads_from` is the gateway's fault, and fails.
+        Some(403) if failure.detail.contains("requires a secondary storage") => {
+            return Ok(skip("the cluster runs without secondary storage, so it has no searches"));
+        }
         Some(401) => {
             let cure = "the gateway accepts the credentials but the cluster does not: use \
                         authentication.mode = \"cluster\", or the same users or issuer on both";

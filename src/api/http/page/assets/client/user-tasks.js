@@ -2,6 +2,7 @@
 // A task's `id` is its key, or `job-` and the key of its job.
 
 import { get, search, send, withJson } from './api.js';
+import { loadRelease, supports } from './embedded.js';
 import { embeddedForm } from '../model/bpmn.js';
 import { OPEN, USER_TASK_TYPE } from './job-types.js';
 import { modelOf } from './models.js';
@@ -219,14 +220,18 @@ export async function loadForm({ model = undefined, reference, path }, signal) {
   }
 }
 
-export function formOf(task, signal) {
+export async function formOf(task, signal) {
   if (!task.jobKey)
     return loadForm(
       { reference: task.externalFormReference, path: task.formKey && `user-tasks/${task.id}/form` },
       signal,
     );
   const reference = header(task, 'formKey');
-  return loadForm({ model: task.model, reference, path: /^\d+$/.test(reference) && `forms/${reference}` }, signal);
+  const isLinked = /^\d+$/.test(reference);
+  await loadRelease(signal);
+  if (isLinked && !supports('formsByKey'))
+    return { note: 'Before Camunda 8.10, a cluster does not serve the linked form of a task that runs as a job.' };
+  return loadForm({ model: task.model, reference, path: isLinked && `forms/${reference}` }, signal);
 }
 
 export function completeTask(task, variables) {

@@ -71,9 +71,10 @@ function showItem(problem) {
 
 function describe({ status, message }) {
   if (!status) return `The gateway is not responding (${message}).`;
-  return status === 404
+  if (status !== 404) return `The gateway returned an error: ${message}`;
+  return section
     ? 'There is nothing with this key. It may have been deleted; on a cluster, recent changes can take a moment to appear.'
-    : `The gateway returned an error: ${message}`;
+    : 'There are no searches here. They need Camunda 8.8 or later.';
 }
 
 function showStatus(problem) {

@@ -177,7 +177,8 @@ async function waysToMatch(text, { processes, incidents, nested }, signal) {
     partsOf([...ids]).map(($in) => ({ processDefinitionId: { $in } })),
     partsOf(business).map(($in) => ({ businessId: { $in } })),
     tagged.length > 0 ? [{ tags: [text] }] : [],
-    name ? [{ variables: [{ name, value: { $in: spellings(value) } }] }] : [],
+    // An SQL database cannot compare a string and a number in one `$in`.
+    ...(name ? spellings(value) : []).map((json) => [{ variables: [{ name, value: json }] }]),
   ];
 }
 
