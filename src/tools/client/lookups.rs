@@ -71,6 +71,11 @@ impl Client {
         matches!(if_served(self.get::<IgnoredAny>("clock/status").await), Ok(None))
     }
 
+    /// How much longer a cluster's searches may lack what happened before the command began.
+    pub(crate) fn remaining_lag(&self) -> Duration {
+        EXPORT_DELAY.saturating_sub(self.began.elapsed())
+    }
+
     /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.
     pub(crate) async fn after_export<T>(
         &self,
@@ -79,7 +84,7 @@ impl Client {
     ) -> T {
         let mut found = lookup().await;
         if is_lacking(&found) && self.searches_lag().await {
-            while is_lacking(&found) && self.began.elapsed() < EXPORT_DELAY {
+            while is_lacking(&found) && !self.remaining_lag().is_zero() {
                 tokio::time::sleep(RETRY_DELAY).await;
                 found = lookup().await;
             }
@@ -89,15 +94,17 @@ impl Client {
 
     /// Looks up an instance that may just have been started.
     pub(crate) async fn find_instance(&self, key: Key) -> Result<Whole<Instance>, CallError> {
-        let path = format!("process-instances/{key}");
         let is_unknown = |found: &Result<_, _>| found.as_ref().is_err_and(CallError::is_not_found);
-        let found = self.after_export(async || self.get(&path).await, is_unknown).await;
-        if is_unknown(&found)
-            && let Some(NoSearches { detail, .. }) = self.lacks_searches().await?
-        {
-            return Err(CallError::Failed(detail));
-        }
-        found
+        let lookup = async || {
+            let found = self.get(&format!("process-instances/{key}")).await;
+            if is_unknown(&found)
+                && let Some(NoSearches { detail, .. }) = self.lacks_searches().await?
+            {
+                return Err(CallError::Failed(detail));
+            }
+            found
+        };
+        self.after_export(lookup, is_unknown).await
     }
 
     /// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.

@@ -39,6 +39,11 @@ fn mapping(given: &str) -> Result<(String, String), &'static str> {
 
 /// Tries every key, even if one fails.
 pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCode {
+    if arguments.version.is_none() && client.searches_lag().await {
+        // Otherwise the previous version would pass for the newest right after a deployment.
+        warn("waiting for the searches to show the newest version; --process-version skips that");
+        tokio::time::sleep(client.remaining_lag()).await;
+    }
     let (mut code, mut migrated) = (ExitCode::SUCCESS, Vec::new());
     for key in &arguments.keys {
         match migrate(arguments, *key, client).await {
@@ -50,11 +55,6 @@ pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCo
             Ok(plan) => print(format!("instance {key} is migrated to version {}", plan.version)),
             Err(error) => code = error.report(),
         }
-    }
-    if code == ExitCode::SUCCESS && arguments.version.is_none() && client.searches_lag().await {
-        warn(
-            "a cluster's searches may lack a version that is seconds old; --process-version names it",
-        );
     }
     if client.json {
         print_json(&migrated);
