@@ -1,58 +1,19 @@
 //! The commands that inspect, drive and repair instances.
 
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
-
 use harness::models::{
     call_activity, flows, for_each, on_message, process_with, repeated, start_message, task,
     triggered_start, with_name,
 };
 use serde_json::json;
 
-use crate::dev_process::{
-    Dev, Folder, assert_has, failing, loan, model, one_step, script, service,
-};
-use crate::process::{Running, address, beegate, run};
+use crate::dev_process::{Dev, Folder, assert_has, loan, model, one_step, script, service};
+use crate::process::{Running, beegate, run};
 
 /// `parent` calls `child` once for each of its `items`, and `child` has a job.
 pub fn family() -> [(&'static str, String); 2] {
     let calls = repeated(&call_activity("step", "child"), &for_each("items", false));
     let parent = one_step("parent", &with_name(&calls, "step", "Pick"));
     [("parent.bpmn", parent), ("child.bpmn", service("child"))]
-}
-
-/// The URL of a proxy for the REST port that is like a cluster of 8.8: it lacks the embedded broker's
-/// own paths, and filters by a single instance.
-fn as_cluster(dev: &Dev) -> String {
-    const OWN: [&str; 6] =
-        ["/tree", "/explanation", "/test-case", "/timers", "/variable-changes", "/published-"];
-    let listener = TcpListener::bind(harness::ports::address()).expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("bound"));
-    let rest = address(dev.address("rest")).to_owned();
-    let relay = move |mut client: TcpStream| -> io::Result<()> {
-        let (mut reader, mut head) = (BufReader::new(client.try_clone()?), String::new());
-        while reader.read_line(&mut head)? > "\r\n".len() {}
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.map_or(0, |length| length.parse().expect("a number"))];
-        reader.read_exact(&mut body)?;
-        if OWN.iter().any(|path| head.contains(path)) {
-            return client.write_all(b"HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n");
-        }
-        if String::from_utf8_lossy(&body).contains(r#""processInstanceKey":{"$in""#) {
-            return client.write_all(b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
-        }
-        let mut server = TcpStream::connect(&rest)?;
-        server.write_all(head.replacen("\r\n", "\r\nconnection: close\r\n", 1).as_bytes())?;
-        server.write_all(&body)?;
-        io::copy(&mut server, &mut client).map(drop)
-    };
-    std::thread::spawn(move || {
-        for client in listener.incoming() {
-            // A command that is killed leaves in the middle of a request.
-            let _gone = relay(client.expect("a client"));
-        }
-    });
-    url
 }
 
 #[tokio::test]
@@ -308,49 +269,6 @@ fn an_instance_is_migrated_by_element_id() {
     assert_eq!(dev.first("jobs", "elementId"), "send");
     dev.ok(&format!("{migrate} --process-version 1 --map send=offer"));
     assert_eq!(dev.json("instances")[0]["processDefinitionVersion"], 1);
-}
-
-#[tokio::test]
-async fn commands_work_with_what_a_cluster_records() {
-    let [loan, risk] = loan();
-    let (dev, folder) =
-        Dev::with(&[loan, risk, ("a.bpmn", service("a")), ("b.bpmn", failing("b"))]);
-    let options = format!("--address {} --rest-address {}", dev.address("grpc"), as_cluster(&dev));
-    let line = |arguments: &str| format!("{arguments} {options}");
-
-    let arguments = line(&format!(r#"run {}/a.bpmn --variables {{"n":1}}"#, folder.path()));
-    let mut running = Running::start(&mut dev.command(&arguments));
-    assert_has(
-        &running.out.until("step waits for a worker for its job of type 'a'"),
-        "  step (service task)\n",
-    );
-    let key = dev.first("instances", "processInstanceKey");
-    assert_has(&dev.ok(&line(&format!("instances describe {key}"))), "Only the embedded broker");
-    dev.ok(&line(&format!(r#"jobs --instance {key} --complete {{"n":2}}"#)));
-    assert_eq!(running.ended().await, Some(0));
-    let (code, out, _) = run(&mut dev.command(&line(&format!("run {}/b.bpmn", folder.path()))));
-    assert!(code == 1 && out.contains("step has incident "), "{out}");
-
-    dev.ok(&format!("deploy {}", folder.write("a.bpmn", &script("a", "n"))));
-    let (_, out, err) = run(&mut dev.command(&line(&format!("instances rerun {key}"))));
-    assert_has(&out, r#"{"n":2,"result":2}"#);
-    assert_has(&err, "the current variables are used");
-
-    family().iter().for_each(|(name, xml)| drop(folder.write(&format!("family/{name}"), xml)));
-    let arguments = r#"--process parent --variables {"items":[1]}"#;
-    let running = Running::start(
-        &mut dev.command(&line(&format!("run {}/family {arguments}", folder.path()))),
-    );
-    running.out.until("step waits for a worker for its job of type 'child'");
-    let parent = dev.first("instances --process parent", "processInstanceKey");
-    assert_eq!(dev.first(&line(&format!("jobs --instance {parent}")), "type"), "child");
-
-    let decided = dev.ok(&line(r#"decisions evaluate risk --variables {"amount":200}"#));
-    assert_eq!(decided, "decision risk returned \"low\"\n  Amount = 200\n  rule 2 (low) matched\n");
-    assert_eq!(dev.fails(&line("publish nobody"), 0), "");
-    for command in ["timers".to_owned(), format!("instances test-case {key}")] {
-        assert_has(&dev.fails(&line(&command), 2), "only the embedded broker");
-    }
 }
 
 #[test]

@@ -59,6 +59,19 @@ pub fn run_tour() -> Result<()> {
     screenshots(&artifacts)
 }
 
+/// Runs the commands and the processes page with the searches of some releases, or of all.
+pub fn run_through_relay(releases: &[String]) -> Result<()> {
+    if skipped(browser())? {
+        return Ok(());
+    }
+    let mut python = Command::new("python3");
+    python.env("PYTHONPATH", "tests/interop/python").args(["-m", "searches"]).args(releases);
+    // The commands run in a folder of their own.
+    run(python
+        .env("BEEGATE_BINARY", gateway::build()?.canonicalize()?)
+        .env("BEEGATE_ARTIFACTS", artifacts()?))
+}
+
 /// Saves the images of the manual in a folder.
 pub fn screenshots(folder: &Path) -> Result<()> {
     browser()?;

@@ -10,17 +10,6 @@ from checks import check
 from pages import HOSTILE, Page, eventually, tour
 from processes_tour import DROP, MODELS, REST, looks, post, press, select, write
 
-# Responds to the embedded broker's own paths as a cluster would.
-AS_CLUSTER = """
-const send = window.fetch;
-const own = /timers|-messages|gateway-evaluations|variable-changes|visible-variables|tree$|explanation$|test-case$/;
-window.fetch = async (url, request) => {
-  if (own.test(url)) return new Response('{}', { status: 404 });
-  const response = await send(url, request);
-  return /rerun-plan$/.test(url) ? Response.json({ ...(await response.json()), isCurrent: true }) : response;
-};
-"""
-
 # The buttons of the current view that are outside the window's width, or outside a part that scrolls.
 OUT_OF_VIEW = """
 return [...document.querySelectorAll('main button')].filter((one) => one.checkVisibility())
@@ -352,26 +341,6 @@ def never_misleads(page: Page) -> None:
     page.browser.console()  # 404 is an error to the console.
 
 
-def leaves_out_what_a_cluster_lacks(page: Page) -> None:
-    instance = start_loan({"loanId": "c-1"})
-    post(f"jobs/{job_of(instance)}/completion", {})
-    page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
-    go(page, f"#instances/{instance}")
-    page.browser.run("location.reload()")
-    has(
-        page,
-        "a cluster's limits are stated",
-        "instance",
-        "does not report when timers are due",
-        "not the conditions of gateways",
-    )
-    has(page, "the timer comes from the model", "waits-rows", "'Two hours' (PT2H)")
-    has(page, "decisions are still explained", "decided", "2, matched")
-    check(not {"Fire now", "History…"} & set(page.browser.run(VISIBLE_BUTTONS)), "its missing actions are not offered")
-    go(page, "#messages")
-    has(page, "nor are its messages listed", "messages", "A cluster does not list")
-
-
 def main() -> None:
     with tour("explanations") as page:
         page.browser.open(f"{REST}/")
@@ -385,7 +354,6 @@ def main() -> None:
             acts_on_all_matches,
             selects_beyond_a_partial_list,
             explains_a_backoff_and_a_stopped_clock,
-            leaves_out_what_a_cluster_lacks,
         )
 
 

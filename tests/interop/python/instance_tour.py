@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from checks import check
-from explanations_tour import AS_CLUSTER, OUT_OF_VIEW, VISIBLE_BUTTONS, find, go, has, listed
+from explanations_tour import OUT_OF_VIEW, VISIBLE_BUTTONS, find, go, has, listed
 from launcher import request
 from pages import HOSTILE, Page, eventually, tour
 from processes_tour import DROP, MODELS, REST, looks, marked, post, press, select, tree, write
@@ -267,29 +267,6 @@ def logs_in_with_any_password(page: Page) -> None:
     });
     """)
     check(header == "Basic dGVzdDoxMjPCoyA=", "a password is sent whole, in UTF-8", header)
-
-
-def works_on_a_cluster(page: Page) -> None:
-    page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
-    earlier = set(open_jobs("wrap"))
-    go(page, f"#instances/{start(parcels=PARCELS, weight=2)}")
-    eventually("the broker's tree is shown", lambda: HOSTILE in page.text("tree"))
-    own = tree(page)
-    job = max(set(open_jobs("wrap")) - earlier)
-    post(f"jobs/{job}/failure", {"retries": 0, "errorMessage": "the string tore"})
-    page.browser.run("location.reload()")
-    has(page, "a cluster has the waits", "pane", "A cluster records", "job of type 'wrap'", "the string tore")
-    check(tree(page) == own, "and the same tree", tree(page))
-    press(page, "instance", "Run again…")
-    has(page, "it runs again with the last variables", "dialog", "the last ones")
-    check(json.loads(value(page, "#dialog textarea")) == {"parcels": PARCELS, "weight": 2}, "of the process alone")
-    try_postage(page, {"weight": 12, "address": {"country": "DE"}})
-    has(page, "and shows the rules that matched", "dialog", "1, matched", "Result: 7")
-    press(page, "dialog", "Close")
-    go(page, f"#instances/{start(parcels=[f'p{number}' for number in range(50)])}")
-    has(page, "a large tree is cut", "instance", "too large to show whole")
-    select(page, "Pack a parcel #1 ")
-    has(page, "but a selected scope is opened", "waits-rows", "Packing › Wrap_it", '"p0"')
     check(page.browser.run("return window.pwned === undefined"), "no text became markup")
 
 
@@ -373,7 +350,6 @@ def main() -> None:
             opens_readable,
             lists_where_large_instances_are,
             logs_in_with_any_password,
-            works_on_a_cluster,
         )
 
 

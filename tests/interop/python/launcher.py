@@ -37,6 +37,7 @@ class Gateway:
     process: subprocess.Popen[bytes]
     grpc: str
     rest: str
+    monitoring: str
     admin: str
     # The address at which other gateways join its embedded broker.
     contact: str
@@ -62,7 +63,8 @@ def gateway(*settings: str) -> Iterator[Gateway]:
                 if process.poll() is not None or time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)
-        yield Gateway(process, f"127.0.0.1:{ports['grpc']}", url("rest"), url("admin"), f"127.0.0.1:{internal}")
+        grpc, contact = f"127.0.0.1:{ports['grpc']}", f"127.0.0.1:{internal}"
+        yield Gateway(process, grpc, url("rest"), url("monitoring"), url("admin"), contact)
     finally:
         process.kill()
         process.wait()

@@ -1,6 +1,6 @@
-"""Tests what the page and the commands of BEEGATE_BINARY offer with brokers of Camunda 8.8.
+"""Tests that the page of BEEGATE_BINARY keeps every function if its embedded broker follows Camunda 8.8.
 
-An embedded broker serves all of it. For a gateway in another process, that broker is a cluster.
+The package `searches` tests what it offers in front of a cluster.
 """
 
 import os
@@ -8,7 +8,7 @@ import subprocess
 
 from checks import check
 from explanations_tour import VISIBLE_BUTTONS, go, has
-from launcher import Gateway, gateway, member
+from launcher import Gateway, gateway
 from pages import Page, tour
 from processes_tour import MODELS
 
@@ -44,20 +44,11 @@ def explains_the_order_of_conditions(page: Page, own: Gateway) -> None:
 def main() -> None:
     with (
         gateway("broker.camunda_version=8.8", f"broker.seed={MODELS / 'assistant.bpmn'}") as own,
-        gateway(*member(own, "front"), f"rest.reads_from={own.rest}", "authentication.mode=none") as front,
         tour("releases") as page,
     ):
         instance = command(own, "start", "assistant")
         print(command(own, "jobs", "--instance", instance, "--tool", 'weather={"city": "Oslo"}'))
         check(all((found := offers(page, own, instance)).values()), "the embedded broker has every function", found)
-        check(not any((found := offers(page, front, instance)).values()), "a cluster of 8.8 has none", found)
-        for arguments, needed in [
-            (["clock", "advance", "1h"], "this needs Camunda 8.9 or later"),
-            (["jobs", "--instance", instance, "--response", "{}"], "this needs Camunda 8.9 or later"),
-            (["instances", "suspend", instance], "this needs Camunda 8.10 or later"),
-            (["evaluate", "1", "--instance", instance], "needs brokers of version 8.10"),
-        ]:
-            check(needed in (error := command(front, *arguments)), f"`{arguments[0]}` names its release", error)
         explains_the_order_of_conditions(page, own)
 
 

@@ -1,0 +1,218 @@
+"""Runs every command that calls a gateway. Unless a step lets the relay catch up, its searches lag."""
+
+import json
+import os
+import subprocess
+import urllib.error
+
+from checks import check
+from launcher import request, until
+
+from .cluster import LETTER, MODELS, SIGNING, Cluster, price, with_courier
+
+# With their subcommands. They use no gateway's API, or only that of a broker of their own.
+WITHOUT_CLUSTER = "dev fault example test check health hash-password convert completions man".split()
+
+
+def listed(cluster: Cluster, line: str, field: str) -> list[str]:
+    return [item[field] for item in json.loads(cluster.run(f"{line} --json"))]
+
+
+def deploys_and_lists(cluster: Cluster) -> None:
+    names = "claim.bpmn claim-check.form loan.bpmn risk.dmn shipment.bpmn assistant.bpmn".split()
+    files = [*(MODELS / name for name in names), cluster.write("signing.bpmn", SIGNING)]
+    cluster.run(f"deploy {' '.join(map(str, files))}", "claim")
+    cluster.write("risk.dmn", (MODELS / "risk.dmn").read_text().replace("Risk of a loan", "Risk"))
+    cluster.run("deploy risk.dmn", "version 2")
+    cluster.relay.catch_up()
+    cluster.run("processes list", "Insurance claim", "Loan Request")
+    check(listed(cluster, "decisions list", "version") == [2], "only the newest version of a decision is listed")
+    check(sorted(listed(cluster, "decisions --all", "version")) == [1, 2], "unless all are asked for")
+    cluster.run("""decisions evaluate risk --variables '{"amount": 200}'""", 'returned "low"', "rule 2 (low) matched")
+    cluster.run("start lona", "no process with the id lona is deployed; did you mean loan?", code=2)
+    cluster.run("start audit", "beegate publish 'audit-requested'", code=2)
+
+
+def follows_and_reruns(cluster: Cluster) -> None:
+    cluster.write("price.bpmn", price("n + 1"))
+    key = json.loads(cluster.run("""run price.bpmn --variables '{"n": 1}' --json"""))["processInstanceKey"]
+    cluster.write("price.bpmn", price("n + 2"))
+    cluster.run("deploy price.bpmn")
+    cluster.run(f"instances rerun {key}", "process price, version 2", '"price":3', "the current variables are used")
+    cluster.run(f"instances test-case {key}", "only the embedded broker", code=2)
+    cluster.run("""start price --wait --variables '{"n": 5}'""", '"price":7')
+    cluster.write("price.bpmn", price("assert(null, false)"))
+    cluster.relay.updates_incidents = False
+    cluster.run("run price.bpmn", "step has incident ", code=1)
+    cluster.relay.updates_incidents = True
+
+
+def describes_and_finds(cluster: Cluster) -> None:
+    key = cluster.run("""start shipment --variables '{"parcels": ["pen", "ink"], "order": 7, "paid": true}'""")
+    cluster.run(f"instances describe {key}", 'parcel = "ink"', "job of type 'wrap'", "Only the embedded broker")
+    as_text, other = cluster.start("assistant", order="7", paid=True), cluster.start("assistant", order=8)
+    cluster.relay.catch_up()
+    elements = json.loads(cluster.run(f"instances describe {key} --json"))["elementInstances"]
+    check([one["elementId"] for one in elements] == ["ordered", "pack", "pack", "pack"], "as JSON too", elements)
+    rows = cluster.run("instances list --state active").splitlines()
+    for instance, position in [(key, "Pack a parcel"), (other, "Agent")]:
+        check(any(row.startswith(instance) and position in row for row in rows), f"one is at {position}", rows)
+    line = "instances --process shipment --variable order=7"
+    check(listed(cluster, line, "processInstanceKey") == [key], "a number is found")
+    line = "instances --process assistant --variable order=7 --variable paid=true"
+    check(listed(cluster, line, "processInstanceKey") == [as_text], "and so is a string beside a boolean")
+    cluster.run("instances --tag none --with-incident", "there are no process instances")
+    check(listed(cluster, f"jobs --instance {key}", "type") == ["wrap", "wrap"], "jobs of called instances are listed")
+    cluster.run(f"tasks --instance {key}", "there are no user tasks")
+    cluster.run(f"incidents --instance {key}", "there are no")
+    cluster.relay.cap = 3
+    cluster.run("instances --limit 2", "showing 2 of 3+ process instances")
+    cluster.run("jobs --limit 3", "showing 3 of 3+ open jobs")
+    cluster.relay.cap = 10_000
+    if cluster.release.has("8.10"):
+        cluster.run(f"instances suspend {key}", "is suspended")
+        cluster.run("instances --state suspended", key)
+        cluster.run(f"instances resume {key}", "is resumed")
+        cluster.run(f"evaluate order --instance {key}", "7")
+    else:
+        for line in [f"instances suspend {key}", "instances --state suspended", f"instances resume {key}"]:
+            cluster.run(line, "this needs Camunda 8.10 or later", code=2)
+        cluster.run(f"evaluate order --instance {key}", "needs brokers of version 8.10", code=2)
+    cluster.run(f"instances cancel {key} {as_text} {other}", f"instance {other} is canceled")
+
+
+def changes_and_migrates(cluster: Cluster) -> None:
+    key = cluster.start("shipment", **LETTER)
+    cluster.run(f"""instances set {key} --variables '{{"weight": 4}}'""", "1 variable set")
+    cluster.run(f"instances move {key} --from post --to heavy", "has moved from post to heavy")
+    cluster.relay.catch_up()
+    cluster.run(f"deploy {cluster.write('shipment.bpmn', with_courier())}")
+    cluster.run(f"instances migrate {key} --map post=courier --process-version 2", "is migrated to version 2")
+    cluster.run(f"instances migrate {key} --map courier=post --process-version 1", "is migrated to version 1")
+    cluster.run(f"deploy {MODELS / 'shipment.bpmn'}")
+    cluster.run(f"instances migrate {key}", "is migrated to version 3")
+    cluster.run(f"jobs --instance {key} --complete {{}}", "is completed")
+
+
+def ends_waits(cluster: Cluster) -> None:
+    loan = cluster.start("loan", loanId="a-1", amount=200)
+    cluster.run(f"jobs --instance {loan} --complete {{}}", "of type send-offer", "is completed")
+    cluster.relay.catch_up()
+    cluster.run(f"instances describe {loan}", "'offer-accepted' with the key 'a-1'", "'Two hours' (PT2H)")
+    cluster.run("publish offer-accepted --key a-1", "is published")
+    cluster.run("broadcast year-ended")
+    cluster.run("jobs inspect", '"elementId":"inspect"')
+    cluster.relay.catch_up()
+    cluster.run("jobs inspect", "1 open job of type inspect cannot be activated")
+    cluster.run("jobs inspekt --peek", "did you mean inspect?")
+    for line in ["timers list", f"timers fire {loan}"]:
+        cluster.run(line, "only the embedded broker", code=2)
+    cluster.run("events", "embedded broker", code=2)
+
+    cluster.start("claim")
+    cluster.start("signing")
+    cluster.relay.catch_up()
+    cluster.run("tasks list", "Check the claim", "Sign it")
+    check(listed(cluster, "tasks --assignee demo", "name") == ["Sign it"], "a task that runs as a job has an assignee")
+    for task in listed(cluster, "tasks", "userTaskKey"):
+        cluster.run(f"""tasks complete {task} --variables '{{"approved": false}}'""", "is completed")
+
+    agent = cluster.start("assistant")
+    cluster.run(f"""jobs --instance {agent} --tool 'weather={{"city": "Oslo"}}'""", "has called weather")
+    cluster.relay.catch_up()
+    respond = f"""jobs --instance {agent} --response '{{"body": {{"sky": "blue"}}}}'"""
+    if cluster.release.has("8.9"):
+        cluster.run(respond, '{"toolCallResult":"blue"}')
+        cluster.run("evaluate 1+1", "2")
+        cluster.run("clock advance 1s", "the clock stands at")
+    else:
+        for line in [respond, "clock advance 1s"]:
+            cluster.run(line, "this needs Camunda 8.9 or later", code=2)
+    cluster.run("clock pin 1s", "the clock stands at")
+    cluster.run("clock reset", "follows the system time")
+
+
+def repairs(cluster: Cluster) -> None:
+    relay = cluster.relay
+    relay.catch_up()
+    relay.updates_incidents = False
+    key = cluster.start("loan", loanId="b-1", amount=200)
+    cluster.run(f"jobs --instance {key} --throw UNKNOWN", "has thrown UNKNOWN", "cannot check yet")
+    relay.catch_up()
+    cluster.run(f"instances describe {key}", "has incident", "UNKNOWN")
+    (incident,) = listed(cluster, f"incidents list --instance {key}", "incidentKey")
+    relay.updates_incidents = True
+    cluster.run(f"resolve {incident} --retries 3", "is resolved")
+    check([job["retries"] for job in cluster.find("jobs", processInstanceKey=key)] == [3], "its job has the retries")
+    cluster.run(f"jobs --instance {key} --fail closed", "has failed")
+    relay.catch_up()
+    described = cluster.run(f"instances describe {key}", "closed")
+    check(incident not in described, "a resolved incident is not shown", described)
+    cluster.run("incidents --group", "closed")
+    cluster.run("resolve --process loan --yes", "1 resolved")
+    cluster.run("resolve --process price --yes", "0 resolved, 1 recurred", code=1)
+
+
+def autoscaler_gets(cluster: Cluster, job_type: str) -> int | str:
+    """The number of open jobs, or the reason for a 503."""
+    try:
+        return int(request(f"{cluster.gateway.monitoring}/job-types/{job_type}")["open"])
+    except urllib.error.HTTPError as error:
+        check(error.code == 503, "without a count, the autoscaler gets 503", error.code)
+        return str(json.load(error)["detail"])
+
+
+def counts_jobs(cluster: Cluster) -> None:
+    key = cluster.start("shipment", parcels=["cup"])
+    cluster.relay.is_permitted = False
+    until("a type is not counted", lambda: "may not read" in str(autoscaler_gets(cluster, "wrap")))
+    until("a type without jobs has none", lambda: autoscaler_gets(cluster, "other") == 0)
+    cluster.run("instances --process loan", "is deployed, or you may not read it")
+    cluster.relay.is_permitted = True
+    until("the type is counted", lambda: autoscaler_gets(cluster, "wrap") == 1)
+    cluster.run("workers wrap", "no worker")
+    cluster.post(f"process-instances/{key}/cancellation", {})
+    until("its count falls to zero", lambda: autoscaler_gets(cluster, "wrap") == 0)
+    cluster.run("doctor wrap", "No problems")
+    for action in ["pause", "resume", "limit --rate 1", "unlimit", "protect", "unprotect"]:
+        cluster.run(f"job-types {action} wrap", "wrap")
+    cluster.run("job-types list")
+
+
+def verifies(cluster: Cluster) -> None:
+    cluster.run("status", cluster.release.name)
+    cluster.run("verify --run-process", "a search finds the deployed process")
+    cluster.relay.has_storage = False
+    cluster.run("verify", "the cluster runs without secondary storage")
+    cluster.run("run price.bpmn", "`run` cannot follow an instance here", "secondary storage", code=2)
+    cluster.relay.has_storage = True
+
+
+def leaves_none_out(cluster: Cluster) -> None:
+    subprocess.run([os.environ["BEEGATE_BINARY"], "man", cluster.folder / "man"], check=True)
+    names = {page.stem for page in (cluster.folder / "man").iterdir()}
+    check("beegate-instances-describe" in names, "the man pages name the commands", names)
+    exempt = tuple(f"beegate-{name}-" for name in WITHOUT_CLUSTER)
+    missing = sorted(name for name in names - cluster.commands if not f"{name}-".startswith(exempt))
+    check(not missing, "every command has run through the relay", missing)
+
+
+def before_8_8(cluster: Cluster) -> None:
+    """Each command names the release that it needs, and `run` starts nothing that it cannot follow."""
+    cluster.write("price.bpmn", price("1"))
+    for line in ["instances", "jobs", "processes", "instances describe 1", "run price.bpmn"]:
+        output = cluster.run(line, "they need Camunda 8.8 or later", code=2)
+        check(output == "", "and prints nothing else", output)
+
+
+STEPS = [
+    deploys_and_lists,
+    follows_and_reruns,
+    describes_and_finds,
+    changes_and_migrates,
+    ends_waits,
+    repairs,
+    counts_jobs,
+    verifies,
+    leaves_none_out,
+]

@@ -1,0 +1,219 @@
+"""A relay that makes the embedded broker's searches behave like those of a cluster, with the limits of each storage.
+
+New items appear late, and incidents are PENDING at first and stay open after their resolution. Other changes to an
+item appear at once. The broker must have one partition, so that its keys ascend.
+"""
+
+import json
+import re
+import threading
+import time
+import urllib.error
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+from launcher import TIMEOUT
+from ports import free_port
+
+from .release import Json, Release, matching, mixes_types, scalars
+
+# Seconds from the first request that could have found an item until one does. So the first never finds it.
+LAG = 0.3
+# The field by which the items of a collection appear in order.
+KEYS = {
+    "process-definitions": "processDefinitionKey",
+    "process-instances": "processInstanceKey",
+    "element-instances": "elementInstanceKey",
+    "jobs": "jobKey",
+    "user-tasks": "userTaskKey",
+    "incidents": "incidentKey",
+    "message-subscriptions": "messageSubscriptionKey",
+    "variables": "variableKey",
+    "decision-definitions": "decisionDefinitionKey",
+    "decision-instances": "decisionEvaluationKey",
+}
+
+
+class Problem(Exception):
+    """An error response."""
+
+    def __init__(self, status: int, detail: str) -> None:
+        self.status = status
+        self.detail = detail
+
+
+@dataclass(frozen=True)
+class Moment:
+    """The broker's state: its newest key, and its open incidents."""
+
+    key: int
+    open_incidents: frozenset[str]
+
+
+class Relay:
+    def __init__(self, broker: str, release: Release) -> None:
+        self.broker = broker
+        self.release = release
+        self.url = ""
+        # Where searches stop counting.
+        self.cap = 10_000
+        self.has_storage = True
+        # A caller without permissions gets empty searches, and no error.
+        self.is_permitted = True
+        # With Elasticsearch, a background task updates the states of incidents. It can fall far behind.
+        self.updates_incidents = True
+        # The searches that got a 400 or a 500, each with the reason.
+        self.refused: set[tuple[str, str]] = set()
+        self.lock = threading.Lock()
+        self.updated = self.exported = Moment(0, frozenset())
+        # The moment that is being exported, and when it arrives.
+        self.next: tuple[Moment, float] | None = None
+
+    def call(self, method: str, path: str, body: Json | None) -> Any:
+        """The broker's JSON, or else its text."""
+        data = None if body is None else json.dumps(body).encode()
+        message = urllib.request.Request(f"{self.broker}/v2/{path}", data, method=method)
+        message.add_header("Content-Type", "application/json")
+        try:
+            with urllib.request.urlopen(message, timeout=TIMEOUT) as response:
+                text = response.read().decode()
+                return json.loads(text) if "json" in response.headers.get_content_type() else text
+        except urllib.error.HTTPError as error:
+            raise Problem(error.code, json.load(error)["detail"]) from None
+
+    def now(self) -> Moment:
+        # A message without a lifetime has no effect, but takes the next key.
+        key = self.call("POST", "messages/publication", {"name": "relay", "correlationKey": ""})["messageKey"]
+        found = self.call("POST", "incidents/search", {"filter": {"state": "ACTIVE"}, "page": {"limit": 10_000}})
+        return Moment(int(key), frozenset(item["incidentKey"] for item in found["items"]))
+
+    def catch_up(self) -> None:
+        """Shows everything that has happened, so that a test need not wait for it."""
+        with self.lock:
+            self.exported, self.next = self.now(), None
+            if self.updates_incidents:
+                self.updated = self.exported
+
+    def advance(self) -> None:
+        with self.lock:
+            if self.next and time.monotonic() >= self.next[1]:
+                if self.updates_incidents:
+                    self.updated = self.exported
+                self.exported, self.next = self.next[0], None
+            if not self.next:
+                self.next = (self.now(), time.monotonic() + LAG)
+
+    def respond(self, method: str, target: str, request: Json | None) -> Any:
+        path = target.split("?")[0]
+        pattern = matching(self.release.paths, path)
+        if pattern is None:
+            raise Problem(404, f"No static resource v2/{path}.")
+        if pattern in ("topology", "authentication/me", "license"):
+            return self.call(method, target, request)
+        if not self.has_storage:
+            raise Problem(403, "This endpoint requires a secondary storage, but none is set.")
+        self.advance()
+        if named := re.match(r"([a-z-]+)/(\d+)", path):
+            if named[1] in KEYS and int(named[2]) > self.exported.key:
+                raise Problem(404, f"Nothing with key '{named[2]}' was found")
+        if pattern.endswith("/search"):
+            return self.search(pattern, target, request or {})
+        response = self.call(method, target, request)
+        return self.shown(path.split("/")[0], response) if re.fullmatch(r"[a-z-]+/\*", pattern) else response
+
+    def search(self, pattern: str, target: str, request: Json) -> Json:
+        for name in self.release.refusals(pattern, request):
+            self.refused.add((pattern, name))
+            raise Problem(400, f"Request property [{name}] cannot be parsed")
+        conditions = dict(request.get("filter", {}))
+        if mixes_types(conditions):
+            self.refused.add((pattern, "a number and a string in $in"))
+            raise Problem(500, "operator does not exist: character varying = bigint")
+        collection = pattern.split("/")[-2]
+        if pattern == f"{collection}/search" and collection in KEYS:
+            own = conditions.get(KEYS[collection], {})
+            own = own if isinstance(own, dict) else {"$eq": own}
+            newest = self.exported.key if self.is_permitted else 0
+            conditions[KEYS[collection]] = own | {"$lte": str(min(newest, int(own.get("$lte", newest))))}
+        if collection == "incidents":
+            found = self.search_incidents(target, request, conditions)
+        else:
+            found = self.call("POST", target, request | {"filter": conditions})
+        found["items"] = [self.shown(collection, item) for item in found["items"]]
+        if found["page"]["totalItems"] > self.cap:
+            found["page"].update(totalItems=self.cap, hasMoreTotalItems=True)
+        return found
+
+    def search_incidents(self, target: str, request: Json, conditions: Json) -> Json:
+        """Their states differ from the broker's, so the relay filters and pages them."""
+        wanted = conditions.pop("state", {})
+        items = self.call("POST", target, request | {"filter": conditions, "page": {"limit": 10_000}})["items"]
+        items = [item for item in items if int(item["incidentKey"]) <= self.exported.key]
+        for operator, value in (wanted if isinstance(wanted, dict) else {"$eq": wanted}).items():
+            is_listed = {"$eq": True, "$in": True, "$neq": False, "$notIn": False}[operator]
+            items = [item for item in items if (self.state_of(item) in scalars(value)) == is_listed]
+        page = request.get("page", {})
+        start = int(page.get("after") or page.get("from", 0))
+        part = items[start : start + page.get("limit", 100)]
+        end = str(start + len(part)) if part else None
+        return {"items": part, "page": {"totalItems": len(items), "hasMoreTotalItems": False, "endCursor": end}}
+
+    def state_of(self, incident: Json) -> str:
+        if int(incident["incidentKey"]) > self.updated.key:
+            return "PENDING"
+        return "ACTIVE" if incident["incidentKey"] in self.updated.open_incidents else "RESOLVED"
+
+    def shown(self, collection: str, item: Json) -> Json:
+        if collection == "incidents":
+            item["state"] = self.state_of(item)
+        if collection == "jobs" and item["state"] == "CREATED":
+            # Brokers do not export activations.
+            item.update(worker="", deadline=None)
+        return self.release.known_part(collection, item)
+
+
+@contextmanager
+def relay(broker: str, release: Release) -> Iterator[Relay]:
+    """Serves a relay in front of the REST port at the URL `broker` until the block ends."""
+    state = Relay(broker, release)
+
+    class Handler(BaseHTTPRequestHandler):
+        def serve(self) -> None:
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            status, media = 200, "application/json"
+            try:
+                response = state.respond(self.command, self.path.removeprefix("/v2/"), json.loads(body or "null"))
+            except Problem as problem:
+                status, media = problem.status, "application/problem+json"
+                response = {"type": "about:blank", "status": status, "detail": problem.detail}
+            if isinstance(response, str):
+                media, content = "text/xml", response.encode()
+            else:
+                content = json.dumps(response).encode()
+            # The page abandons its requests when its view changes.
+            with suppress(ConnectionError):
+                self.send_response(status if content else 204)
+                self.send_header("Content-Type", media)
+                self.send_header("Content-Length", str(len(content)))
+                self.end_headers()
+                self.wfile.write(content)
+
+        do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = serve
+
+        def log_message(self, *_: Any) -> None:
+            pass
+
+    class Server(ThreadingHTTPServer):
+        request_queue_size = 128
+
+    with Server(("127.0.0.1", free_port()), Handler) as server:
+        state.url = f"http://127.0.0.1:{server.server_port}"
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield state
+        finally:
+            server.shutdown()
