@@ -1,14 +1,37 @@
-//! Resolving incidents, and finding out whether they have come back.
+//! Finding open incidents, resolving them, and finding out whether they have come back.
+
+use std::borrow::Borrow;
+use std::collections::BTreeSet;
 
 use futures::{Stream, StreamExt as _, stream};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::Rest;
 use beegate_rest_model::Key;
-use beegate_rest_model::items::{Incident, Job};
+use beegate_rest_model::items::{Found, Incident, Item, Job};
 
 /// How many incidents are handled at once. It hides a cluster's latency without flooding it.
 pub const CONCURRENCY: usize = 8;
+/// The states in which clusters store an open incident. They are searched one by one, because 8.8
+/// takes no operator, and in this order, so that one that moves on meanwhile is not missed.
+const OPEN_STATES: [&str; 2] = ["PENDING", "ACTIVE"];
+
+/// The open incidents that match a filter: of each state, the newest up to the limit.
+pub async fn open<T: Item + Borrow<Incident>, R: Rest>(
+    rest: &R,
+    mut filter: Value,
+    limit: usize,
+) -> Result<Found<T>, R::Error> {
+    let mut found = Found::<T>::complete(Vec::new());
+    for state in OPEN_STATES {
+        filter["state"] = json!(state);
+        found.extend(rest.search(filter.clone(), "-creationTime", limit).await?);
+    }
+    let (read, mut seen) = (found.items.len(), BTreeSet::new());
+    found.items.retain(|item| seen.insert(item.borrow().incident_key));
+    found.total_items -= read - found.items.len();
+    Ok(found)
+}
 
 /// Resolves each incident once, and yields the results in order. A failure does not stop the rest.
 pub fn resolve_all<'a, R: Rest>(
@@ -28,7 +51,7 @@ pub async fn resolve<R: Rest>(
     retries: Option<i32>,
 ) -> Result<(), R::Error> {
     if let Some(key) = incident.job_key.filter(Key::is_set)
-        && incident.state == "ACTIVE"
+        && incident.is_open()
     {
         let job = rest.first::<Job>(json!({"jobKey": key}));
         if retries.is_some() || job.await?.is_none_or(|job| job.retries <= 0) {
@@ -38,13 +61,24 @@ pub async fn resolve<R: Rest>(
     rest.resolve_incident(incident.incident_key).await
 }
 
-/// The newest open incident of the same element instance. While a cluster's searches lag behind the
-/// resolution, that is the resolved one itself.
-pub async fn successor<R: Rest>(
-    rest: &R,
-    resolved: &Incident,
-) -> Result<Option<Incident>, R::Error> {
-    let filter = json!({"elementInstanceKey": resolved.element_instance_key, "state": "ACTIVE"});
+/// What the searches show of an incident that has been resolved.
+pub enum Check {
+    /// Its element has no newer incident that is open.
+    Gone,
+    /// This one has replaced it.
+    Recurred(Incident),
+    /// They lag, and show neither its resolution nor a newer one.
+    NotYetKnown,
+}
+
+/// Looks at the newest incident of the same element instance. The search names no state, because
+/// a cluster shows a new incident as PENDING long before it shows the old one as resolved.
+pub async fn check<R: Rest>(rest: &R, resolved: &Incident) -> Result<Check, R::Error> {
+    let filter = json!({"elementInstanceKey": resolved.element_instance_key});
     let newest = rest.search::<Incident>(filter, "-incidentKey", 1).await?.items.pop();
-    Ok(newest.filter(|newest| newest.incident_key >= resolved.incident_key))
+    Ok(match newest.filter(Incident::is_open) {
+        None => Check::Gone,
+        Some(newest) if newest.incident_key > resolved.incident_key => Check::Recurred(newest),
+        Some(_) => Check::NotYetKnown,
+    })
 }

@@ -203,5 +203,8 @@ impl<'a, R: Rest> Searcher<'a, R> {
 /// The open incidents of an instance and of those that it has called.
 pub async fn open_incidents<R: Rest>(rest: &R, key: Key) -> Result<Vec<Whole<Incident>>, R::Error> {
     let path = format!("process-instances/{key}/incidents/search");
-    Ok(rest.search_at(&path, json!({"state": "ACTIVE"}), "creationTime", ITEMS_MAX).await?.items)
+    // In 8.8, this search has no filter.
+    let found =
+        rest.search_at::<Whole<Incident>>(&path, json!({}), "creationTime", ITEMS_MAX).await?;
+    Ok(found.items.into_iter().filter(|incident| incident.is_open()).collect())
 }

@@ -22,18 +22,22 @@ pub trait Item: DeserializeOwned + Send + 'static {
     const PATH: &str;
     /// The field to sort by, unless a caller needs another order.
     const ORDER: &str;
+    /// Items per request: fewer if each may have a large value.
+    const PAGE: usize = 1_000;
 }
 
 impl<T: Item> Item for Whole<T> {
     const PATH: &str = T::PATH;
     const ORDER: &str = T::ORDER;
+    const PAGE: usize = T::PAGE;
 }
 
 macro_rules! searches {
-    ($($item:ty: $path:literal by $order:literal,)*) => {
+    ($($item:ty: $path:literal by $order:literal $(in pages of $page:literal)?,)*) => {
         $(impl Item for $item {
             const PATH: &str = $path;
             const ORDER: &str = $order;
+            $(const PAGE: usize = $page;)?
         })*
     };
 }
@@ -47,7 +51,7 @@ searches! {
     Incident: "incidents/search" by "incidentKey",
     Subscription: "message-subscriptions/search" by "messageSubscriptionKey",
     Correlation: "correlated-message-subscriptions/search" by "messageKey",
-    Variable: "variables/search?truncateValues=false" by "name",
+    Variable: "variables/search?truncateValues=false" by "name" in pages of 100,
     VariableChange: "variable-changes/search" by "name",
     Evaluation: "decision-instances/search" by "decisionEvaluationKey",
     PublishedMessage: "published-messages/search" by "messageKey",
@@ -72,6 +76,9 @@ pub struct Page<T> {
 #[serde(rename_all = "camelCase")]
 pub struct Position {
     pub total_items: usize,
+    /// A cluster stops counting at 10,000.
+    #[serde(default)]
+    pub has_more_total_items: bool,
     pub end_cursor: Option<String>,
 }
 
@@ -81,6 +88,33 @@ pub struct Position {
 pub struct Found<T> {
     pub items: Vec<T>,
     pub total_items: usize,
+    /// Whether there may be more than `total_items`, because the cluster has stopped counting.
+    #[serde(skip)]
+    pub is_capped: bool,
+}
+
+impl<T> Found<T> {
+    /// All matches.
+    pub fn complete(items: Vec<T>) -> Self {
+        Self { total_items: items.len(), items, is_capped: false }
+    }
+
+    /// Adds the result of another search.
+    pub fn extend(&mut self, other: Self) {
+        self.items.extend(other.items);
+        self.total_items += other.total_items;
+        self.is_capped |= other.is_capped;
+    }
+
+    /// Whether some matches may be left out.
+    pub fn is_partial(&self) -> bool {
+        self.is_capped || self.total_items > self.items.len()
+    }
+
+    /// The number of matches, such as `12` or `10000+`.
+    pub fn total(&self) -> String {
+        format!("{}{}", self.total_items, if self.is_capped { "+" } else { "" })
+    }
 }
 
 /// The state of a process instance, an element instance or a user task.
@@ -264,6 +298,13 @@ pub struct Incident {
     pub error_type: String,
     pub error_message: String,
     pub tenant_id: String,
+}
+
+impl Incident {
+    /// With Elasticsearch, an open incident is PENDING for up to a minute before it is ACTIVE.
+    pub fn is_open(&self) -> bool {
+        self.state != "RESOLVED"
+    }
 }
 
 #[derive(Debug, Deserialize)]

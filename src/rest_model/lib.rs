@@ -7,6 +7,7 @@
 )]
 
 pub mod admin;
+pub mod error_message;
 pub mod explanation;
 pub mod items;
 mod json;

@@ -66,9 +66,13 @@ pub struct RerunPlan {
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Resolution {
     /// The message of the incident that replaced it at once.
     pub recurrence: Option<String>,
+    /// Present if the searches do not show yet whether one did.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unchecked: bool,
 }
 
 /// What a user gives a job in place of its connector or agent.

@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
+use crate::error_message::without_ids;
+
 /// How many different error messages are counted.
 const ERRORS_MAX: usize = 4;
 
@@ -29,12 +31,11 @@ impl RecentJobs {
         other.job_errors.iter().for_each(|(message, count)| self.count_error(message, *count));
     }
 
-    /// Messages that differ only in their numbers count as one. In a full list, a new one inherits
+    /// Messages that differ only in their ids count as one. In a full list, a new one inherits
     /// the count of the rarest, so that a common one cannot be kept out (Space-Saving).
     pub fn count_error(&mut self, message: &str, count: u64) {
-        let is_text = |byte: &u8| !byte.is_ascii_digit();
         let is_alike =
-            |known: &str| known.bytes().filter(is_text).eq(message.bytes().filter(is_text));
+            |known: &str| known == message || without_ids(known).eq(without_ids(message));
         let errors = &mut self.job_errors;
         if let Some((_, total)) = errors.iter_mut().find(|(known, _)| is_alike(known)) {
             *total += count;

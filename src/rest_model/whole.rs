@@ -25,6 +25,12 @@ impl<T> std::ops::Deref for Whole<T> {
     }
 }
 
+impl<T> std::borrow::Borrow<T> for Whole<T> {
+    fn borrow(&self) -> &T {
+        &self.known
+    }
+}
+
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Whole<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let json = Value::deserialize(deserializer)?;

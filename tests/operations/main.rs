@@ -13,6 +13,7 @@ mod embedded;
 mod explanations;
 mod exposition;
 mod idle;
+mod incidents;
 mod installation;
 mod jobs;
 mod jvm_metrics;

@@ -24,10 +24,12 @@ fn several_keys_and_a_filter_resolve_incidents_with_different_messages() {
     let open = keys(&dev, "incidents --process a --element step", "incidentKey");
     let errors = dev.fails(&format!("resolve 123 {0} {1} {0}", open[0], open[1]), 2);
     assert_has(&errors, "2 resolved, 0 recurred, 1 failed");
+    assert_has(&errors, "incident 123: there is no open incident");
 
     let (code, out, _) = run(&mut dev.command("resolve 123 --group --json"));
     assert_eq!((code, out.as_str()), (2, ""));
-    assert_has(&dev.fails("resolve --yes", 2), "required");
+    assert_has(&dev.fails("resolve --yes", 2), "<INCIDENT|--process <ID>|--instance <KEY>|");
+    assert_has(&dev.fails("resolve --process A --yes", 0), "no process with the id A is deployed");
     assert_has(&dev.fails("resolve --tenant= --yes", 2), "--tenant is empty");
     assert_has(&dev.fails("resolve 123 --process a", 2), "cannot be used with");
     assert_eq!(dev.ok("resolve --element end --yes"), "0 resolved, 0 recurred, 0 failed\n");
@@ -40,7 +42,6 @@ fn several_keys_and_a_filter_resolve_incidents_with_different_messages() {
 #[tokio::test]
 async fn a_filter_acts_once_on_each_match_although_they_recur() {
     let (dev, _folder) = Dev::with(&[("b.bpmn", failing("b"))]);
-    // More than a page of a search.
     for _ in 0..105 {
         dev.post("process-instances", json!({"processDefinitionId": "b"})).await;
     }

@@ -97,19 +97,19 @@ impl HttpClient {
         body: Option<&Value>,
     ) -> Result<T, CallError> {
         let body = body.map(Value::to_string).unwrap_or_default();
-        let response = self.fetch(method, url, authorization, body).await?;
+        let response = successful_body(self.fetch(method, url, authorization, body).await?, url)?;
         serde_json::from_slice(if response.is_empty() { b"null" } else { &response })
             .map_err(|error| CallError::Failed(format!("cannot read the JSON of {url}: {error}")))
     }
 
-    /// Like [`Self::json`], for a response of any type.
+    /// Like [`Self::json`], for a response of any type and status.
     pub(super) async fn fetch(
         &self,
         method: Method,
         url: &str,
         authorization: Option<HeaderValue>,
         body: String,
-    ) -> Result<Bytes, CallError> {
+    ) -> Result<Response<Bytes>, CallError> {
         let mut request = Request::builder()
             .method(method)
             .uri(url)
@@ -119,7 +119,7 @@ impl HttpClient {
         if let Some(authorization) = authorization {
             request = request.header(AUTHORIZATION, authorization);
         }
-        self.successful(request, body).await
+        self.send(request, body).await
     }
 
     /// Sends a request and returns the body of its response. Any status but 2xx is an error.
@@ -129,15 +129,27 @@ impl HttpClient {
         body: String,
     ) -> Result<Bytes, CallError> {
         let url = request.uri_ref().map(ToString::to_string).unwrap_or_default();
-        let response = self.send(request, body).await?;
-        let (status, body) = (response.status(), response.into_body());
-        if status.is_success() {
-            return Ok(body);
-        }
-        let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let detail = problem["detail"].as_str().unwrap_or(&url).to_owned();
-        Err(CallError::Status { status, detail })
+        successful_body(self.send(request, body).await?, &url)
     }
+}
+
+/// The body of a response from `url`. Any status but 2xx is an error.
+pub(super) fn successful_body(response: Response<Bytes>, url: &str) -> Result<Bytes, CallError> {
+    let (status, body) = (response.status(), response.into_body());
+    if status.is_success() {
+        return Ok(body);
+    }
+    let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let detail = problem["detail"].as_str().unwrap_or(url).to_owned();
+    Err(CallError::Status { status, detail })
+}
+
+/// Whether a quota or backpressure has refused the request. Another 503 may come from a proxy that
+/// had passed it on.
+pub(super) fn is_refusal(response: &Response<Bytes>) -> bool {
+    let problem = || serde_json::from_slice::<Value>(response.body()).unwrap_or_default();
+    response.status() == 429
+        || (response.status() == 503 && problem()["title"] == "RESOURCE_EXHAUSTED")
 }
 
 fn authority(request: &request::Builder) -> String {

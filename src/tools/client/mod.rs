@@ -12,6 +12,7 @@ mod grpc;
 mod http;
 mod lookups;
 mod options;
+mod patience;
 mod probe;
 mod target;
 

@@ -99,7 +99,12 @@ impl Kind {
     }
 
     /// The message for an id that is certainly not deployed.
-    async fn missing(&self, client: &Client, id: &str, tenant: &TenantOption) -> Option<String> {
+    pub(crate) async fn missing(
+        &self,
+        client: &Client,
+        id: &str,
+        tenant: &TenantOption,
+    ) -> Option<String> {
         let found = self.search(client, false, tenant, COMPARED_MAX).await.ok()?;
         let ids: Vec<String> = found.items.iter().map(|item| item.id.clone()).collect();
         if ids.iter().any(|known| known == id) || found.total_items > ids.len() {

@@ -1,10 +1,12 @@
 //! `beegate incidents`: lists incidents.
 
+use std::borrow::Borrow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 
 use super::definitions::PROCESSES;
@@ -12,12 +14,11 @@ use super::listing::{ListOptions, print_list};
 use crate::client::{Client, TenantOption};
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_operations::Rest as _;
+use beegate_model::UtcTime;
+use beegate_operations::{ITEMS_MAX, Rest as _, incidents};
+use beegate_rest_model::error_message::without_ids;
 use beegate_rest_model::items::{Found, Incident};
 use beegate_rest_model::{Key, Whole, object};
-
-/// The maximum number of incidents that are grouped.
-const GROUPED_MAX: usize = 10_000;
 
 /// The options that select incidents, besides their process and tenant.
 #[derive(Args, Debug)]
@@ -29,23 +30,34 @@ pub(crate) struct IncidentFilter {
     /// Only those at the element with this id.
     #[arg(long, value_name = "ID")]
     element: Option<String>,
+
+    /// Only those whose message contains this text, in any case.
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    message: Option<String>,
 }
 
 impl IncidentFilter {
-    /// The filter of a search for the open ones.
-    pub(crate) async fn open(
+    /// The filter of a search. It lacks the message, which each kind of database matches differently.
+    pub(crate) async fn for_search(
         &self,
         process: Option<&str>,
         tenant: &TenantOption,
         client: &Client,
     ) -> Result<Value, CallError> {
         Ok(json!({
-            "state": "ACTIVE",
             "processDefinitionId": process,
             "processInstanceKey": client.with_called(self.instance).await?,
             "elementId": self.element,
             "tenantId": tenant.named(),
         }))
+    }
+
+    /// Removes the incidents that lack the text of `--message`.
+    pub(crate) fn retain_matches(&self, incidents: &mut Vec<impl Borrow<Incident>>) {
+        if let Some(text) = &self.message {
+            let text = text.to_lowercase();
+            incidents.retain(|item| item.borrow().error_message.to_lowercase().contains(&text));
+        }
     }
 }
 
@@ -59,7 +71,7 @@ pub struct IncidentsArguments {
     #[arg(long)]
     all: bool,
 
-    /// Counts those with the same process, element and message; see `beegate resolve --group`.
+    /// Counts those with the same process, element and message, apart from ids in the message.
     #[arg(long)]
     group: bool,
 
@@ -72,15 +84,31 @@ pub(crate) async fn run(
     client: &Client,
 ) -> Result<ExitCode, CallError> {
     let IncidentsArguments { filter, all, group, list } = arguments;
-    let mut filter = filter.open(list.process.as_deref(), &list.tenant, client).await?;
-    if *all {
-        filter["state"] = Value::Null;
+    client.patience.enable();
+    let search = filter.for_search(list.process.as_deref(), &list.tenant, client).await?;
+    let reads_all = *group || filter.message.is_some();
+    let limit = if reads_all { ITEMS_MAX } else { list.limit };
+    let mut found: Found<Whole<Incident>> = if *all {
+        client.search(search, "-creationTime", limit).await?
+    } else {
+        incidents::open(client, search, limit).await?
+    };
+    PROCESSES.explain_empty(client, list, &found.items).await;
+    found.items.sort_by_cached_key(|incident| {
+        Reverse(incident.json["creationTime"].as_str().and_then(UtcTime::parse))
+    });
+    if reads_all {
+        if found.is_partial() {
+            let (read, total) = (found.items.len(), found.total());
+            warn(format!("only the newest {read} of {total} incidents are read"));
+        }
+        filter.retain_matches(&mut found.items);
+        found = Found::complete(found.items);
     }
     if *group {
-        return groups(client, filter, list.limit).await;
+        return Ok(print_groups(client, found.items, list.limit));
     }
-    let found = client.search(filter, "-creationTime", list.limit).await?;
-    PROCESSES.explain_empty(client, list, &found.items).await;
+    found.items.truncate(list.limit);
     Ok(print_list(client, &found, "incidents", |incident: &Whole<Incident>| {
         object! {
             "incident": incident.incident_key,
@@ -105,19 +133,20 @@ struct Group {
 /// What the incidents of a group have in common.
 fn cause(incident: &Incident) -> [String; 5] {
     let Incident { tenant_id, process_definition_id: process, element_id, .. } = incident;
-    [tenant_id, process, element_id, &incident.error_type, &incident.error_message].map(Into::into)
+    let message = without_ids(&incident.error_message).collect();
+    [tenant_id.clone(), process.clone(), element_id.clone(), incident.error_type.clone(), message]
 }
 
 /// Prints the newest incident of each group with the group's size, the largest first.
-async fn groups(client: &Client, filter: Value, limit: usize) -> Result<ExitCode, CallError> {
+fn print_groups(client: &Client, newest_first: Vec<Whole<Incident>>, limit: usize) -> ExitCode {
     let mut groups = BTreeMap::new();
-    for newest in newest(client, filter).await? {
+    for newest in newest_first {
         groups.entry(cause(&newest)).or_insert(Group { count: 0, newest }).count += 1;
     }
-    let mut found = Found { total_items: groups.len(), items: groups.into_values().collect() };
+    let mut found = Found::complete(groups.into_values().collect());
     found.items.sort_by_key(|group| Reverse(group.count));
     found.items.truncate(limit);
-    Ok(print_list(client, &found, "incidents", |Group { count, newest }| {
+    print_list(client, &found, "incidents", |Group { count, newest }| {
         object! {
             "count": count,
             "newest incident": newest.incident_key,
@@ -126,25 +155,27 @@ async fn groups(client: &Client, filter: Value, limit: usize) -> Result<ExitCode
             "type": newest.error_type,
             "message": newest.error_message,
         }
-    }))
+    })
 }
 
 /// The open incidents of this one's group.
 pub(crate) async fn group_of(client: &Client, like: &Incident) -> Result<Vec<Incident>, CallError> {
-    // A cluster matches messages by their words, so they are compared here.
-    let filter = json!({
-        "state": "ACTIVE",
-        "processDefinitionId": like.process_definition_id,
-        "elementId": like.element_id,
-    });
-    let incidents = newest(client, filter).await?.into_iter().map(|incident| incident.known);
-    Ok(incidents.filter(|incident| cause(incident) == cause(like)).collect())
+    let filter =
+        json!({"processDefinitionId": like.process_definition_id, "elementId": like.element_id});
+    let wanted = cause(like);
+    let mut group = all_open(client, filter).await?;
+    group.retain(|incident| cause(incident) == wanted);
+    Ok(group)
 }
 
-async fn newest(client: &Client, filter: Value) -> Result<Vec<Whole<Incident>>, CallError> {
-    let Found { items, total_items } = client.search(filter, "-creationTime", GROUPED_MAX).await?;
-    if total_items > items.len() {
-        warn(format!("only the newest {GROUPED_MAX} of {total_items} incidents are grouped"));
+/// All open incidents that match a filter. It fails rather than return a part of them.
+pub(crate) async fn all_open(client: &Client, filter: Value) -> Result<Vec<Incident>, CallError> {
+    let mut incidents: Vec<Incident> = incidents::open(client, filter, ITEMS_MAX + 1).await?.items;
+    if incidents.len() > ITEMS_MAX {
+        return Err(CallError::Failed(format!(
+            "over {ITEMS_MAX} incidents are open; narrow the filter"
+        )));
     }
-    Ok(items)
+    incidents.sort_by_key(|incident| incident.incident_key);
+    Ok(incidents)
 }

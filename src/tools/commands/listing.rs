@@ -7,28 +7,40 @@ use serde::Serialize;
 
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::output::{print_result, table, warn};
-use beegate_rest_model::Object;
+use beegate_model::DEFAULT_TENANT;
 use beegate_rest_model::items::Found;
+use beegate_rest_model::{Json, Object};
 
 /// Says so if a limit has cut off results.
 pub(crate) fn report_omitted<T>(found: &Found<T>, what: &str) {
-    if found.total_items > found.items.len() {
-        warn(format!("showing {} of {} {what}", found.items.len(), found.total_items));
+    if found.is_partial() {
+        warn(format!("showing {} of {} {what}", found.items.len(), found.total()));
     }
 }
 
-/// Prints a JSON array or a table.
+/// Prints a JSON array or a table. The table names the tenants, unless all are the default one.
 pub(crate) fn print_list<T: Serialize>(
     client: &Client,
     found: &Found<T>,
     what: &str,
     row: impl Fn(&T) -> Object,
 ) -> ExitCode {
-    let table = table(found.items.iter().map(row));
+    let mut rows = Vec::from_iter(found.items.iter().map(row));
+    let tenants = Vec::from_iter(found.items.iter().map(tenant_of));
+    if tenants.iter().flatten().any(|tenant| tenant != DEFAULT_TENANT) {
+        for (row, tenant) in rows.iter_mut().zip(&tenants) {
+            row.0.shift_insert(1, "tenant".to_owned(), Json::of(tenant));
+        }
+    }
+    let table = table(rows);
     let none = format!("there are no {what}");
     print_result(client.json, &found.items, table.strip_prefix('\n').unwrap_or(&none));
     report_omitted(found, &format!("{what}; --limit shows more"));
     ExitCode::SUCCESS
+}
+
+fn tenant_of(item: &impl Serialize) -> Option<String> {
+    Json::of(item).read::<Object>().ok()?.member("tenantId")
 }
 
 /// The options of every list.

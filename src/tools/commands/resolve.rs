@@ -3,7 +3,7 @@
 //! The searches only add to the command: without them, as before 8.8, it needs `--job` and cannot
 //! see what follows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -12,34 +12,39 @@ use clap::{ArgGroup, Args};
 use futures::{Stream, StreamExt as _, stream};
 use serde::Serialize;
 
-use super::incidents::{IncidentFilter, group_of};
+use super::definitions::PROCESSES;
+use super::incidents::{IncidentFilter, all_open, group_of};
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::{CallError, optional};
 use crate::output::{cell, confirm, counted, print, print_json, warn};
+use beegate_model::DEFAULT_TENANT;
 use beegate_operations::Rest as _;
-use beegate_operations::incidents::{self, CONCURRENCY};
+use beegate_operations::incidents::{self, CONCURRENCY, Check};
 use beegate_rest_model::Key;
 use beegate_rest_model::items::Incident;
 
-/// The pause between two lookups of an incident that a cluster's searches still show as active.
+/// The pause between two lookups of an incident that a cluster's searches still show as open.
 const INTERVAL: Duration = Duration::from_millis(250);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+const FILTERS: [&str; 5] = ["process", "instance", "element", "message", "tenant"];
+const NOT_CONFIRMED: &str = "nothing was resolved; --yes resolves them without asking";
 
 /// Arguments of `beegate resolve`.
 #[derive(Args, Debug)]
 #[command(
     after_help = "Exit codes: 0 if all are resolved, 1 if one recurs at once, 2 if a call failed.",
+    group = ArgGroup::new("selection").arg("keys").args(FILTERS).multiple(true).required(true),
     group = ArgGroup::new("filters")
-        .args(["process", "instance", "element", "tenant"])
+        .args(FILTERS)
         .multiple(true)
         .conflicts_with_all(["keys", "group", "job"])
 )]
 pub struct ResolveArguments {
-    /// The incident keys. Without them, --process, --instance, --element or --tenant select.
-    #[arg(value_name = "INCIDENT", required_unless_present = "filters")]
+    /// The incident keys. Without them, --process, --instance, --element, --message or --tenant select.
+    #[arg(value_name = "INCIDENT")]
     keys: Vec<Key>,
 
-    /// Resolves all open incidents with the same process, element and message.
+    /// Resolves all open incidents with the same process, element and message, apart from ids in the message.
     #[arg(long, conflicts_with = "job")]
     group: bool,
 
@@ -53,7 +58,7 @@ pub struct ResolveArguments {
     #[command(flatten)]
     tenant: TenantOption,
 
-    /// Resolves the matches of a filter without asking.
+    /// Resolves the matches of a filter, or a group's other messages, without asking.
     #[arg(long)]
     yes: bool,
 
@@ -76,19 +81,27 @@ struct Resolved {
     incident_key: Key,
     #[serde(skip_serializing_if = "Option::is_none")]
     replaced_by_incident_key: Option<Key>,
+    /// Whether the searches could not show if it has recurred.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_unchecked: bool,
 }
 
 #[derive(Default)]
 struct Outcome {
+    /// Whether the command names a single incident.
+    is_single: bool,
     resolved: Vec<Resolved>,
     /// The exit code of each failure.
     failures: Vec<ExitCode>,
+    /// Why the last of the unchecked incidents could not be checked.
+    why_unchecked: Option<String>,
 }
 
 pub(crate) async fn run(
     arguments: &ResolveArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
+    client.patience.enable();
     let mut retries = arguments.retries;
     if let Some(job) = arguments.job {
         if arguments.keys.len() > 1 {
@@ -96,22 +109,15 @@ pub(crate) async fn run(
         }
         client.update_retries(job, *retries.get_or_insert(1)).await?;
     }
-    let mut outcome = Outcome::default();
-    let mut incidents = Vec::new();
-    if arguments.keys.is_empty() {
-        incidents = confirmed_matches(arguments, client).await?;
-    }
-    for &key in BTreeSet::from_iter(&arguments.keys) {
-        match look_up(key, arguments.group, client).await {
-            Ok(Some(found)) => incidents.extend(found),
-            Ok(None) => outcome.resolve_unseen(key, client).await,
-            Err(error) if arguments.keys.len() == 1 => return Err(error),
-            Err(error) => outcome.failures.push(error.report()),
-        }
-    }
-    // Several keys can name the same group.
-    let mut seen = BTreeSet::new();
-    incidents.retain(|incident| seen.insert(incident.incident_key));
+    let is_single = arguments.keys.len() == 1 && !arguments.group;
+    let mut outcome = Outcome { is_single, ..Outcome::default() };
+    let incidents = if arguments.keys.is_empty() {
+        confirmed_matches(arguments, client).await?
+    } else if arguments.group {
+        outcome.confirmed_groups(arguments, client).await?
+    } else {
+        outcome.look_up(&arguments.keys, client).await
+    };
     outcome.resolve(&incidents, retries, client).await;
     Ok(outcome.report(arguments, client.json))
 }
@@ -126,38 +132,124 @@ async fn confirmed_matches(
     if tenant.is_empty() {
         return Err(CallError::Failed("--tenant is empty; name a tenant".to_owned()));
     }
-    let incidents = client.all(filter.open(process.as_deref(), tenant, client).await?).await?;
-    warn(format!("the filter matches {}", counted(incidents.len(), "open incident")));
+    let search = filter.for_search(process.as_deref(), tenant, client).await?;
+    let mut incidents = all_open(client, search).await?;
+    if let Some(id) = process
+        && incidents.is_empty()
+        && let Some(missing) = PROCESSES.missing(client, id, tenant).await
+    {
+        warn(missing);
+    }
+    filter.retain_matches(&mut incidents);
+    warn(format!("the filter matches {}", described(&incidents)));
     if *yes || incidents.is_empty() || confirm("resolve them?")? {
         return Ok(incidents);
     }
-    Err(CallError::Failed("nothing was resolved; --yes resolves them without asking".to_owned()))
+    Err(CallError::Failed(NOT_CONFIRMED.to_owned()))
 }
 
-/// An incident or its group; `None` if the searches do not have it.
-async fn look_up(
-    key: Key,
-    with_group: bool,
-    client: &Client,
-) -> Result<Option<Vec<Incident>>, CallError> {
-    let lookup = client.get(&format!("incidents/{key}")).await;
-    if !with_group {
-        let incident = optional(lookup, &format!("cannot look up incident {key}"));
-        return Ok(incident.map(|incident| vec![incident]));
+/// The number of incidents, and of each tenant's unless all have the default one.
+fn described(incidents: &[Incident]) -> String {
+    let total = counted(incidents.len(), "open incident");
+    if incidents.iter().all(|incident| incident.tenant_id == DEFAULT_TENANT) {
+        return total;
     }
-    let group = group_of(client, &lookup?).await?;
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for incident in incidents {
+        *counts.entry(&incident.tenant_id).or_default() += 1;
+    }
+    let tenants = counts.iter().map(|(tenant, count)| format!("{count} of tenant {tenant}"));
+    format!("{total} ({})", Vec::from_iter(tenants).join(", "))
+}
+
+/// An incident's message, and the open incidents of its group.
+async fn group(key: Key, client: &Client) -> Result<(String, Vec<Incident>), CallError> {
+    let like: Incident = client.get(&format!("incidents/{key}")).await?;
+    let group = group_of(client, &like).await?;
     if group.is_empty() {
         return Err(CallError::Failed(format!("no open incident is like {key}")));
     }
-    Ok(Some(group))
+    Ok((like.error_message, group))
 }
 
 impl Outcome {
-    async fn resolve_unseen(&mut self, incident_key: Key, client: &Client) {
-        match client.resolve_incident(incident_key).await {
-            Ok(()) => self.resolved.push(Resolved { incident_key, replaced_by_incident_key: None }),
-            Err(error) => self.failures.push(error.report()),
+    /// The incidents with these keys. Those that the searches lack are resolved at once.
+    async fn look_up(&mut self, keys: &[Key], client: &Client) -> Vec<Incident> {
+        let mut incidents = Vec::new();
+        for &key in BTreeSet::from_iter(keys) {
+            let lookup = client.get(&format!("incidents/{key}")).await;
+            match optional(lookup, &format!("cannot look up incident {key}")) {
+                Some(incident) => incidents.push(incident),
+                None => match client.resolve_incident(key).await {
+                    Ok(()) => self.add_unchecked(key, "no search has found it".to_owned()),
+                    Err(error) => self.add_failure(key, &error),
+                },
+            }
         }
+        incidents
+    }
+
+    /// The groups of the keys. Messages with other ids need consent, because a number in a message
+    /// may also be an error code.
+    async fn confirmed_groups(
+        &mut self,
+        arguments: &ResolveArguments,
+        client: &Client,
+    ) -> Result<Vec<Incident>, CallError> {
+        // Several keys can name the same group.
+        let (mut members, mut same_message) = (BTreeMap::new(), BTreeSet::new());
+        for &key in BTreeSet::from_iter(&arguments.keys) {
+            match group(key, client).await {
+                Ok((message, group)) => {
+                    for incident in group {
+                        if incident.error_message == message {
+                            same_message.insert(incident.incident_key);
+                        }
+                        members.insert(incident.incident_key, incident);
+                    }
+                }
+                Err(error) if arguments.keys.len() == 1 => return Err(error),
+                Err(error) => self.add_failure(key, &error),
+            }
+        }
+        let (mut chosen, similar): (Vec<_>, Vec<_>) =
+            members.into_values().partition(|it| same_message.contains(&it.incident_key));
+        let Some(example) = similar.first() else { return Ok(chosen) };
+        warn(format!(
+            "the group also has {} with other ids in the message, such as: {}",
+            described(&similar),
+            cell(&example.error_message)
+        ));
+        if arguments.yes || confirm("resolve those too?")? {
+            chosen.extend(similar);
+        } else if chosen.is_empty() {
+            return Err(CallError::Failed(NOT_CONFIRMED.to_owned()));
+        } else {
+            warn("those stay open; --yes resolves them without asking");
+        }
+        Ok(chosen)
+    }
+
+    fn add_failure(&mut self, key: Key, error: &CallError) {
+        let prefix = if self.is_single { String::new() } else { format!("incident {key}: ") };
+        self.failures.push(error.report_after(&prefix));
+    }
+
+    fn add_checked(&mut self, incident_key: Key, replaced_by_incident_key: Option<Key>) {
+        self.resolved.push(Resolved {
+            incident_key,
+            replaced_by_incident_key,
+            is_unchecked: false,
+        });
+    }
+
+    fn add_unchecked(&mut self, incident_key: Key, reason: String) {
+        self.resolved.push(Resolved {
+            incident_key,
+            replaced_by_incident_key: None,
+            is_unchecked: true,
+        });
+        self.why_unchecked = Some(reason);
     }
 
     /// Resolves all before it checks any, so that it waits for a cluster's searches only once.
@@ -168,26 +260,51 @@ impl Outcome {
         while let Some((incident, result)) = results.next().await {
             match result {
                 Ok(()) => resolved.push(incident),
-                Err(error) => self.failures.push(error.report()),
+                Err(error) => self.add_failure(incident.incident_key, &error),
             }
         }
         let began = Instant::now();
-        let checks = stream::iter(&resolved).map(|incident| check(incident, began, client));
-        let checks = with_progress("checking", resolved.len(), checks.buffered(CONCURRENCY));
-        self.resolved.extend(checks.collect::<Vec<_>>().await);
+        let checks = stream::iter(&resolved)
+            .map(async |incident| (incident.incident_key, check(incident, began, client).await));
+        let mut checks =
+            pin!(with_progress("checking", resolved.len(), checks.buffered(CONCURRENCY)));
+        while let Some((key, check)) = checks.next().await {
+            match check {
+                Ok(Check::Gone) => self.add_checked(key, None),
+                Ok(Check::Recurred(Incident { incident_key: next, error_message, .. })) => {
+                    let message = cell(&error_message);
+                    warn(format!(
+                        "incident {key} was replaced at once by incident {next}: {message}"
+                    ));
+                    self.add_checked(key, Some(next));
+                }
+                Ok(Check::NotYetKnown) => {
+                    let reason = "the searches lag; see `beegate incidents` later";
+                    self.add_unchecked(key, reason.to_owned());
+                }
+                Err(error) => self.add_unchecked(key, error.to_string()),
+            }
+        }
     }
 
     fn report(&self, arguments: &ResolveArguments, is_json: bool) -> ExitCode {
         let (recurred, gone): (Vec<_>, Vec<_>) =
             self.resolved.iter().partition(|it| it.replaced_by_incident_key.is_some());
-        let counts = format!(
+        let unchecked = gone.iter().filter(|it| it.is_unchecked).count();
+        let mut counts = format!(
             "{} resolved, {} recurred, {} failed",
-            gone.len(),
+            gone.len() - unchecked,
             recurred.len(),
             self.failures.len()
         );
-        let is_single = arguments.keys.len() == 1 && !arguments.group;
-        if is_json && is_single {
+        if let Some(reason) = &self.why_unchecked {
+            warn(format!(
+                "cannot tell whether {} recurred: {reason}",
+                counted(unchecked, "incident")
+            ));
+            counts = format!("{counts}, {unchecked} resolved but not checked");
+        }
+        if is_json && self.is_single {
             self.resolved.iter().for_each(print_json);
         } else if is_json {
             print_json(&self.resolved);
@@ -198,7 +315,7 @@ impl Outcome {
             for Resolved { incident_key, .. } in gone {
                 print(format!("incident {incident_key} is resolved"));
             }
-            if !is_single {
+            if !self.is_single {
                 warn(counts);
             }
         }
@@ -217,34 +334,12 @@ fn with_progress<S: Stream>(step: &str, total: usize, items: S) -> impl Stream<I
     })
 }
 
-/// Warns if a resolved incident has recurred.
-async fn check(incident: &Incident, began: Instant, client: &Client) -> Resolved {
-    let key = incident.incident_key;
-    let next = successor(incident, began, client).await;
-    let next = optional(next, &format!("cannot tell whether incident {key} recurs")).flatten();
-    if let Some(Incident { incident_key: next, error_message, .. }) = &next {
-        let message = cell(error_message);
-        warn(format!("incident {key} was replaced at once by incident {next}: {message}"));
-    }
-    Resolved { incident_key: key, replaced_by_incident_key: next.map(|next| next.incident_key) }
-}
-
-/// The incident that the same element has now. A cluster's searches lag, so this first waits until
-/// they show the resolution, up to the timeout after `began`.
-async fn successor(
-    incident: &Incident,
-    began: Instant,
-    client: &Client,
-) -> Result<Option<Incident>, CallError> {
+/// Waits until the searches show what became of an incident, up to the timeout after `began`.
+async fn check(incident: &Incident, began: Instant, client: &Client) -> Result<Check, CallError> {
     loop {
-        match incidents::successor(client, incident).await? {
-            Some(newest) if newest.incident_key == incident.incident_key => {}
-            newest => return Ok(newest),
-        }
-        if began.elapsed() >= client.timeout {
-            return Err(CallError::Failed(
-                "the searches do not show its resolution yet".to_owned(),
-            ));
+        let check = incidents::check(client, incident).await?;
+        if !matches!(check, Check::NotYetKnown) || began.elapsed() >= client.timeout {
+            return Ok(check);
         }
         tokio::time::sleep(INTERVAL).await;
     }

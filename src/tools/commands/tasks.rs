@@ -87,8 +87,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
     let mut found = client.search::<Whole<UserTask>>(filter, "-creationDate", list.limit).await?;
     let jobs = jobs(arguments, &instances, client).await;
     if let Some(jobs) = optional(jobs, "user tasks that run as jobs are not listed") {
-        found.total_items += jobs.total_items;
-        found.items.extend(jobs.items);
+        found.extend(jobs);
     }
     let created = |task: &UserTask| UtcTime::parse(task.creation_date.as_ref()?);
     found.items.sort_by_key(|task| Reverse(created(task)));
@@ -124,14 +123,14 @@ async fn jobs(
         "tenantId": list.tenant.named(),
     });
     let limit = if assignee.is_some() { JOBS_MAX.max(list.limit) } else { list.limit };
-    let Found { mut items, mut total_items } =
+    let Found { mut items, mut total_items, mut is_capped } =
         client.search::<Whole<Job>>(filter, "-jobKey", limit).await?;
     if assignee.is_some() {
-        if total_items > limit {
+        if is_capped || total_items > limit {
             warn(format!("only the newest {limit} tasks that run as jobs are searched"));
         }
         items.retain(|job| job.task_header("assignee") == assignee.as_ref());
-        total_items = items.len();
+        (total_items, is_capped) = (items.len(), false);
     }
     let (mut elements, mut tasks) = (BTreeMap::<_, Element>::new(), Vec::new());
     for Whole { known: job, mut json } in items.into_iter().take(list.limit) {
@@ -148,7 +147,7 @@ async fn jobs(
         json["dueDate"] = json!(job.task_header("dueDate"));
         tasks.push(serde_json::from_value(json).map_err(std::io::Error::from)?);
     }
-    Ok(Found { items: tasks, total_items })
+    Ok(Found { items: tasks, total_items, is_capped })
 }
 
 async fn complete(arguments: &CompleteArguments, client: &Client) -> Result<ExitCode, CallError> {

@@ -48,7 +48,7 @@ fn facts(Facts { gateways, decisions, missed_messages, variable_changes, .. }: &
         + &omitted("variableChanges", variable_changes)
 }
 
-fn omitted<T>(kind: &str, Found { items, total_items }: &Found<T>) -> String {
+fn omitted<T>(kind: &str, Found { items, total_items, .. }: &Found<T>) -> String {
     let note = format!("\n{kind}: the last {} of {total_items} are shown\n", items.len());
     if items.len() < *total_items { note } else { String::new() }
 }

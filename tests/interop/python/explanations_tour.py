@@ -29,13 +29,25 @@ return [...document.querySelectorAll('main button')].filter((one) => one.checkVi
   .map((one) => one.textContent);
 """
 
-# Delays resolutions until `window.proceed()`.
+# Delays resolutions until `window.proceed()`. Then it refuses two, as a quota and as backpressure do.
 HOLD_RESOLUTIONS = """
 const send = window.fetch;
 const released = new Promise((resolve) => (window.proceed = resolve));
+const refusals = [429, 503].map((status) => Response.json({ title: 'RESOURCE_EXHAUSTED' }, { status }));
 window.fetch = async (url, request) => {
-  if (/resolution$/.test(url)) await released;
-  return send(url, request);
+  if (!/resolution$/.test(url)) return send(url, request);
+  await released;
+  return refusals.pop() ?? send(url, request);
+};
+"""
+
+# Shows all incidents in the tenant `north`.
+IN_TENANT = """
+const send = window.fetch;
+window.fetch = async (url, request) => {
+  const response = await send(url, request);
+  if (!/v2.incidents.search$/.test(url)) return response;
+  return new Response((await response.text()).replaceAll('<default>', 'north'), response);
 };
 """
 
@@ -170,9 +182,11 @@ def acts_on_all_matches(page: Page) -> None:
 
     fail()
     post(f"jobs/{job_of(other)}/failure", {"retries": 0})
+    page.browser.run(IN_TENANT)
     go(page, "#incidents?q=no offer")
-    has(page, "incidents have different messages", "incidents-rows", jobs[0])
+    has(page, "messages that differ in ids are a group", "incidents-rows", "and 26 with other ids", "(tenant north)")
     press(page, "incidents", "Resolve all matches…")
+    has(page, "the question names the tenant", "dialog", "27 of tenant north")
     page.browser.run(HOLD_RESOLUTIONS)
     press(page, "dialog", "Resolve 27 incidents")
     has(page, "progress is shown", "notice", "0 of 27 are done")
@@ -181,7 +195,7 @@ def acts_on_all_matches(page: Page) -> None:
     has(page, "a second action is refused meanwhile", "dialog", "still running")
     press(page, "dialog", "Close")
     page.browser.run("window.proceed()")
-    has(page, "and are resolved together", "notice", "Resolved 27 of 27 incidents.")
+    has(page, "refused ones are repeated", "notice", "Resolved 27 of 27 incidents.")
     fail()
     go(page, "#instances?q=many")
     has(page, "tags are listed", "instances-rows", "many")

@@ -16,10 +16,10 @@ use beegate_config::BasePath;
 
 const PAGE: Page = Page(files!(
     "assets": "page.html", "main.js", "processes.css",
-    "client/api.js", "client/embedded.js", "client/feel.js", "client/job-types.js",
-    "client/models.js", "client/user-tasks.js",
+    "client/api.js", "client/embedded.js", "client/feel.js", "client/incidents.js",
+    "client/job-types.js", "client/models.js", "client/user-tasks.js",
     "ui/address.js", "ui/blocks.js", "ui/dialog.js", "ui/header.js", "ui/heading.js", "ui/json.js",
-    "ui/live.js", "ui/notice.js", "ui/pager.js", "ui/states.js", "ui/times.js",
+    "ui/live.js", "ui/notice.js", "ui/pager.js", "ui/states.js", "ui/tenants.js", "ui/times.js",
     "model/bpmn.js", "model/events.js", "model/layout.js", "model/reads.js", "model/routes.js",
     "diagram/badges.js", "diagram/diagram.js", "diagram/diagram.css", "diagram/icons.js",
     "diagram/shapes.js", "diagram/viewport.js",

@@ -9,6 +9,7 @@ use super::super::endpoint::PageAction;
 use super::super::internal::{Api, Outcome};
 use super::super::problem::Problem;
 use super::super::request::media::PROBLEM;
+use beegate_operations::incidents::Check;
 use beegate_operations::tree::Searcher;
 use beegate_operations::{Rest as _, incidents, plans, stand_in};
 use beegate_rest_model::plans::{Resolution, TreeOptions};
@@ -56,9 +57,16 @@ async fn run(
         PageAction::Resolve => {
             let incident = api.get(&format!("incidents/{key}")).await?;
             incidents::resolve(api, &incident, None).await?;
-            let next = incidents::successor(api, &incident).await?;
-            let next = next.filter(|next| next.incident_key != key);
-            ok.json(Resolution { recurrence: next.map(|next| next.error_message) })
+            ok.json(match incidents::check(api, &incident).await {
+                Ok(Check::Gone) => Resolution { recurrence: None, is_unchecked: false },
+                Ok(Check::Recurred(next)) => {
+                    Resolution { recurrence: Some(next.error_message), is_unchecked: false }
+                }
+                // After an error response, the page could repeat a resolution that has happened.
+                Ok(Check::NotYetKnown) | Err(_) => {
+                    Resolution { recurrence: None, is_unchecked: true }
+                }
+            })
         }
     })
 }

@@ -75,14 +75,19 @@ fn facts(database: &Connection, key: i64) -> QueryResult<Facts> {
     };
     let all = |table| Rows::of(table, Condition::new("1", []));
     let by_evaluation = ["decisionEvaluationKey", "decisionEvaluationInstanceKey"];
-    let Found { items, total_items } = oldest_first(own(all(&DECISION_INSTANCES), &by_evaluation))?;
+    let Found { items, total_items, is_capped } =
+        oldest_first(own(all(&DECISION_INSTANCES), &by_evaluation))?;
     let ids = items.into_iter().map(|item: Evaluation| item.decision_evaluation_instance_key);
     let missed = messages(database, newest(&["publishDate", "messageKey"]).as_bytes(), Some(key));
     let changes = own(variables::changes(), &["setDate", "revision", "variableKey"]);
     Ok(Facts {
         process_instance_key: Key(key),
         gateways: oldest_first(own(all(&GATEWAY_EVALUATIONS), &["elementInstanceKey"]))?,
-        decisions: Found { items: decisions::explained(database, ids.collect())?, total_items },
+        decisions: Found {
+            items: decisions::explained(database, ids.collect())?,
+            total_items,
+            is_capped,
+        },
         missed_messages: oldest_first(missed)?,
         timers: oldest_first(own(all(&TIMERS), &["dueDate"]))?,
         variable_changes: oldest_first(changes)?,
@@ -106,5 +111,5 @@ pub fn variables_seen(database: &Connection, key: i64) -> QueryResult<Option<Jso
 fn oldest_first<T: serde::de::DeserializeOwned>(page: QueryResult<Json>) -> QueryResult<Found<T>> {
     let Page { mut items, page } = typed(page?)?;
     items.reverse();
-    Ok(Found { items, total_items: page.total_items })
+    Ok(Found { items, total_items: page.total_items, is_capped: false })
 }

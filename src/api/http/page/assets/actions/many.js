@@ -13,7 +13,8 @@ const INTERVAL = 1000;
 let isRunning = false;
 
 /**
- * Acts once on each item, and returns the failures. They do not stop the rest.
+ * Acts once on each item, and returns the failures. They do not stop the rest, unless the gateway
+ * keeps refusing calls: then each further item would wait as long.
  * @template T
  * @param {T[]} items
  * @param {(item: T) => Promise<unknown>} action
@@ -24,9 +25,16 @@ export async function applyToAll(items, action) {
   isRunning = true;
   const [queue, failures] = [items.values(), []];
   let done = 0;
+  let refusal = null;
   const work = async () => {
     for (const item of queue) {
-      await action(item).catch(({ message }) => failures.push({ item, message }));
+      try {
+        if (refusal) throw refusal;
+        await action(item);
+      } catch (error) {
+        if (error.isRefusal) refusal = error;
+        failures.push({ item, message: error.message });
+      }
       done += 1;
     }
   };

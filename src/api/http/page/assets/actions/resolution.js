@@ -1,7 +1,6 @@
 // Resolving incidents, and reporting whether they came back.
 
-import { OPERATIONS, send } from '../client/api.js';
-import { hasExplanations } from '../client/embedded.js';
+import { OPERATIONS, patiently, send } from '../client/api.js';
 import { count } from '../format.js';
 import { applyToAll } from './many.js';
 import { notice } from '../ui/notice.js';
@@ -9,32 +8,46 @@ import { notice } from '../ui/notice.js';
 /** The label of the button for an incident. */
 export const verbOf = ({ jobKey }) => (jobKey ? 'Retry' : 'Resolve');
 
-/** Resolves an incident. Returns the message of the one that replaced it at once, if any. */
-export const resolveIncident = async ({ incidentKey }) =>
-  (await send('POST', `${OPERATIONS}/incidents/${incidentKey}/resolution`)).recurrence;
+/**
+ * Resolves an incident. After a refusal it starts again, which is safe because the resolution is its last change.
+ * @param {{ incidentKey: string }} incident
+ * @returns {Promise<{ recurrence: string | null, isUnchecked?: boolean }>}
+ */
+export const resolveIncident = ({ incidentKey }) =>
+  patiently(() => send('POST', `${OPERATIONS}/incidents/${incidentKey}/resolution`));
 
-/** A cluster's searches lag, so that a new incident may not have been seen. */
-const caveat = async () => ((await hasExplanations()) ? '' : ' If the cause remains, a new incident appears shortly.');
+/**
+ * The line for resolved incidents of which the searches show nothing yet; empty if there are none.
+ * @param {number} number
+ */
+export const uncheckedLine = (number) =>
+  number > 0 ? `${count(number)} could not be checked yet. If the cause remains, new incidents appear shortly.` : '';
 
 export async function resolveOne(incident) {
-  const again = await resolveIncident(incident);
-  if (again) notice('bad', `The incident occurred again: ${again}`);
+  const { recurrence, isUnchecked } = await resolveIncident(incident);
+  if (recurrence !== null) notice('bad', `The incident occurred again: ${recurrence}`);
+  else if (isUnchecked) notice('warn', 'The incident is resolved. Whether it occurred again cannot be checked yet.');
   else if (incident.jobKey) notice('good', 'The incident is resolved, and the job can run again.');
-  else notice('good', `The incident is resolved.${await caveat()}`);
+  else notice('good', 'The incident is resolved.');
 }
 
 /** Resolves incidents, and reports the counts. */
 export async function resolveAll(incidents) {
   const recurred = [];
+  let unchecked = 0;
   const failures = await applyToAll(incidents, async (incident) => {
-    const again = await resolveIncident(incident);
-    if (again) recurred.push(again);
+    const { recurrence, isUnchecked } = await resolveIncident(incident);
+    if (recurrence !== null) recurred.push(recurrence);
+    if (isUnchecked) unchecked += 1;
   });
   const resolved = incidents.length - failures.length - recurred.length;
+  const [failure] = failures;
   const lines = [
-    `Resolved ${count(resolved)} of ${count(incidents.length)} incidents.${await caveat()}`,
+    `Resolved ${count(resolved)} of ${count(incidents.length)} incidents.`,
+    uncheckedLine(unchecked),
     recurred.length > 0 && `${count(recurred.length)} occurred again: ${recurred[0]}`,
-    failures.length > 0 && `${count(failures.length)} failed: ${failures[0].message}`,
+    failure && `${count(failures.length)} failed, such as incident ${failure.item.incidentKey}: ${failure.message}`,
   ];
-  notice(resolved === incidents.length ? 'good' : 'bad', lines.filter(Boolean).join('\n'));
+  const tone = unchecked > 0 ? 'warn' : 'good';
+  notice(resolved === incidents.length ? tone : 'bad', lines.filter(Boolean).join('\n'));
 }

@@ -6,6 +6,7 @@ import { openDialog } from '../ui/dialog.js';
 import { $, make } from '../dom.js';
 import { formFields } from '../forms/form.js';
 import { indented, jsonField } from '../ui/json.js';
+import { withTenant } from '../ui/tenants.js';
 import { modelOf } from '../client/models.js';
 import { variablesRead } from '../model/reads.js';
 import { loadForm } from '../client/user-tasks.js';
@@ -66,7 +67,7 @@ export async function openStartDialog(definition, { given = undefined, at = unde
     location.hash = `#instances/${made.processInstanceKey}`;
   };
   // A form may have submit buttons of its own, which stay enabled.
-  const title = `Start ${name || id}${at ? ` at “${at.name || at.id}”` : ''}`;
+  const title = `Start ${withTenant(name || id, definition)}${at ? ` at “${at.name || at.id}”` : ''}`;
   openDialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], () => {
     starting ??= start().finally(() => {
       starting = null;

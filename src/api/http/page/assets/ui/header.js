@@ -1,8 +1,9 @@
 // The parts of the header that depend on the gateway: the link to its admin page, incidents and the clock.
 
 import { $, text } from '../dom.js';
-import { HttpError, get, total } from '../client/api.js';
+import { HttpError, get } from '../client/api.js';
 import { hasExplanations } from '../client/embedded.js';
+import { countOpen } from '../client/incidents.js';
 import { all } from './pager.js';
 
 /** The statuses that say that this user, or this cluster, has no search for incidents. */
@@ -23,7 +24,7 @@ export async function linkToAdminPage() {
 }
 
 /**
- * Shows the number of active incidents on their tab. A failure only hides the number, because the
+ * Shows the number of open incidents on their tab. A failure only hides the number, because the
  * view reports its own errors.
  * @param {AbortSignal} signal
  */
@@ -31,7 +32,7 @@ export async function countIncidents(signal) {
   if (isRefused) return;
   const badge = $('incident-count');
   try {
-    const page = await total('incidents', { state: 'ACTIVE' }, signal);
+    const page = await countOpen({}, signal);
     text(badge, all(page));
     badge.hidden = page.totalItems === 0;
   } catch (error) {

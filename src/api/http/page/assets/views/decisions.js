@@ -9,6 +9,7 @@ import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { buttonAction } from '../ui/notice.js';
 import { pager } from '../ui/pager.js';
+import { withTenant } from '../ui/tenants.js';
 import { tryDecision } from '../actions/try-decision.js';
 
 const pages = pager($('decisions-pager'), 20);
@@ -28,7 +29,7 @@ async function drawDeployed(signal) {
     deployed.slice(latest).map((one) => ({
       key: one.decisionDefinitionKey,
       cells: [
-        free(nameOf(one)),
+        free(withTenant(nameOf(one), one)),
         code(one.decisionDefinitionId),
         num(one.version),
         free(one.decisionRequirementsName || one.decisionRequirementsId),

@@ -2,6 +2,7 @@
 
 import { $ } from '../dom.js';
 import { HttpError, get, search, searchAll } from '../client/api.js';
+import { allOpen, newestOpen } from '../client/incidents.js';
 
 const PAGE = 1000;
 /** Maximum number of processes whose names are compared with a text. */
@@ -82,12 +83,6 @@ export async function latestProcesses(signal) {
   }
   const nameOf = (one) => one.name || one.processDefinitionId;
   return all.sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
-}
-
-/** The newest active incidents, as a search response. */
-export function activeIncidents(signal) {
-  const sort = [{ field: 'creationTime', order: 'DESC' }];
-  return search('incidents', { filter: { state: 'ACTIVE' }, sort, page: { limit: PAGE } }, signal);
 }
 
 /** The incidents whose message contains a text, in any case. */
@@ -184,13 +179,10 @@ async function waysToMatch(text, { processes, incidents, nested }, signal) {
 /** The alternatives of a filter for the instances that match a text, and whether a limit may have left some out. */
 export async function alternatives(text, processes, signal) {
   const someVariables = (filter) => itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
-  const [incidents, nested] = await Promise.all([
-    activeIncidents(signal),
-    withNestedValue(text, someVariables, signal),
-  ]);
+  const [incidents, nested] = await Promise.all([newestOpen(signal), withNestedValue(text, someVariables, signal)]);
   const ways = await waysToMatch(text, { processes, incidents: incidents.items, nested: nested.items }, signal);
   const isCut = ways.some((filters) => filters.length > 1);
-  const isPartial = isCut || nested.isPartial || incidents.page.totalItems > incidents.items.length;
+  const isPartial = isCut || nested.isPartial || incidents.isPartial;
   return { $or: ways.flatMap((filters) => filters.slice(0, 1)), isPartial };
 }
 
@@ -202,7 +194,7 @@ export async function alternatives(text, processes, signal) {
  */
 export async function allFilters(text, processes) {
   const allVariables = (filter) => searchAll('variables', filter, 'variableKey').catch(noneIfRefused);
-  const incidents = await searchAll('incidents', { state: 'ACTIVE' }, 'incidentKey');
+  const incidents = await allOpen({});
   const nested = await withNestedValue(text, allVariables);
   return (await waysToMatch(text, { processes, incidents, nested: nested.items })).flat();
 }

@@ -1,10 +1,10 @@
-// The view of active incidents, grouped by message and element.
+// The view of open incidents, grouped by message and element.
 
 import { $, buttons, link, make, num, rows, text } from '../dom.js';
 import { filterValue, wireFilter } from '../ui/address.js';
-import { searchAll } from '../client/api.js';
+import { allOpen, newestOpen } from '../client/incidents.js';
 import { note, openDialog } from '../ui/dialog.js';
-import { activeIncidents, withMessage } from './find.js';
+import { withMessage } from './find.js';
 import { count } from '../format.js';
 import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
@@ -12,33 +12,55 @@ import { namesOf } from '../client/models.js';
 import { buttonAction } from '../ui/notice.js';
 import { all } from '../ui/pager.js';
 import { resolveAll, verbOf } from '../actions/resolution.js';
+import { tenantNotes, withTenant } from '../ui/tenants.js';
 import { since } from '../ui/times.js';
 
 const GROUPS_MAX = 100;
 /** Maximum number of instances that a group links to. */
 const LINKS_MAX = 3;
-
-const groupOf = (one) =>
-  JSON.stringify([one.tenantId, one.processDefinitionId, one.elementId, one.errorType, one.errorMessage]);
+const WORD = /(?:[\w-]|(?<=\d)[.:](?=\d))+/g;
 
 /**
- * Counts the incidents of a group, or else all with the filter's text, and asks whether to resolve them.
+ * Replaces each word with four or more digits, by the rule of `rest_model/error_message.rs`.
+ * @param {string} message
+ */
+const withoutIds = (message) => message.replace(WORD, (word) => (word.replace(/\D/g, '').length >= 4 ? '#' : word));
+
+/**
+ * A remark if some of the incidents have other ids in their message than this one.
+ * @param {any} like
+ * @param {any[]} group
+ */
+function otherMessages(like, group) {
+  const others = group.filter((one) => one.errorMessage !== like.errorMessage).length;
+  return others > 0 ? [make('div', { class: 'muted' }, `and ${count(others)} with other ids`)] : [];
+}
+
+const groupOf = (one) =>
+  JSON.stringify([one.tenantId, one.processDefinitionId, one.elementId, one.errorType, withoutIds(one.errorMessage)]);
+
+/**
+ * Counts the incidents with the filter's text, of one group or of all, and asks whether to resolve them.
  * It searches again, because the view has only the newest.
  * @param {any} [like] An incident of the group.
  * @param {string} [name] The name of its element.
  */
 async function confirm(like, name) {
   const wanted = filterValue('q').trim();
-  const filter = { state: 'ACTIVE', processDefinitionId: like?.processDefinitionId, elementId: like?.elementId };
-  const found = await searchAll('incidents', filter, 'incidentKey');
-  const matches = like ? found.filter((one) => groupOf(one) === groupOf(like)) : withMessage(found, wanted);
-  if (matches.length === 0) throw new Error('No active incident matches.');
+  const found = await allOpen({ processDefinitionId: like?.processDefinitionId, elementId: like?.elementId });
+  const matches = withMessage(found, wanted).filter((one) => !like || groupOf(one) === groupOf(like));
+  if (matches.length === 0) throw new Error('No open incident matches.');
   const action = `${verbOf(like ?? {})} ${count(matches.length)} ${matches.length === 1 ? 'incident' : 'incidents'}`;
-  const scope = wanted ? `All with “${wanted}” in their message.` : 'All active incidents of all processes.';
+  const scope = wanted ? `All with “${wanted}” in their message.` : 'All open incidents of all processes.';
   openDialog(
     like ? `${action} at “${name}”?` : `${action}?`,
     action,
-    [make('p', { class: 'pre' }, like?.errorMessage ?? scope), ...[...new Set(matches.map(effectOf))].map(note)],
+    [
+      make('p', { class: 'pre' }, like?.errorMessage ?? scope),
+      ...(like ? otherMessages(like, matches) : []),
+      ...tenantNotes(matches),
+      ...[...new Set(matches.map(effectOf))].map(note),
+    ],
     () => resolveAll(matches),
   );
 }
@@ -67,10 +89,10 @@ async function row([key, group], signal) {
   return {
     key,
     cells: [
-      { parts: [newest.errorMessage, kind], class: 'pre' },
+      { parts: [newest.errorMessage, ...otherMessages(newest, group), kind], class: 'pre' },
       link(
         `#processes/${newest.processDefinitionKey}?${filter}`,
-        `${nameOf(newest.elementId)} in ${nameOf(newest.processDefinitionId)}`,
+        withTenant(`${nameOf(newest.elementId)} in ${nameOf(newest.processDefinitionId)}`, newest),
         'wrap',
       ),
       num(count(group.length)),
@@ -83,13 +105,12 @@ async function row([key, group], signal) {
 
 async function refresh(signal) {
   const wanted = filterValue('q').trim();
-  const { items, page } = await activeIncidents(signal);
+  const { items, page, isPartial } = await newestOpen(signal);
   $('incidents-resolve').hidden = items.length === 0;
   const groups = [...Map.groupBy(withMessage(items, wanted), groupOf)].sort((a, b) => b[1].length - a[1].length);
   const shown = [];
   // One after the other, so that groups of the same process share the request for its model.
   for (const group of groups.slice(0, GROUPS_MAX)) shown.push(await row(group, signal));
-  const isPartial = page.totalItems > items.length;
   const whenNoneMatches = isPartial ? 'None of the newest incidents has this text.' : 'No incident has this text.';
   rows($('incidents-rows'), shown, wanted ? whenNoneMatches : 'There are no incidents.');
   const notes = [

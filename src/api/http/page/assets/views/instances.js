@@ -5,6 +5,7 @@ import { filterValue } from '../ui/address.js';
 import { search } from '../client/api.js';
 import { allFilters, alternatives, latestProcesses, named, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
+import { withTenant } from '../ui/tenants.js';
 import { drawList, placeList } from './instance-list.js';
 
 const VERSIONS_MAX = 100;
@@ -39,7 +40,13 @@ async function offerVersions(processDefinitionId, signal) {
 function linkProcesses(processes) {
   const links = processes
     .slice(0, LINKS_MAX)
-    .map((one) => make('a', { href: `#processes/${one.processDefinitionKey}` }, one.name || one.processDefinitionId));
+    .map((one) =>
+      make(
+        'a',
+        { href: `#processes/${one.processDefinitionKey}` },
+        withTenant(one.name || one.processDefinitionId, one),
+      ),
+    );
   const more = processes.length > LINKS_MAX ? `, and ${processes.length - LINKS_MAX} more` : '';
   $('found-processes').replaceChildren('Matching processes: ', ...links.flatMap((one) => [', ', one]).slice(1), more);
   $('found-processes').hidden = links.length === 0;

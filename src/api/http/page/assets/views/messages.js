@@ -7,6 +7,7 @@ import { hasExplanations } from '../client/embedded.js';
 import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { pager } from '../ui/pager.js';
+import { withTenant } from '../ui/tenants.js';
 import { when } from '../ui/times.js';
 
 const WHICH = { missed: { reachedInstanceKey: { $exists: false } }, buffered: { isBuffered: true } };
@@ -17,7 +18,7 @@ const pages = pager($('messages-pager'), 25);
 const messageRow = (one) => ({
   key: one.messageKey,
   cells: [
-    one.messageName,
+    withTenant(one.messageName, one),
     code(one.correlationKey || null),
     when(one.publishDate),
     one.isBuffered ? when(one.expiryDate) : '–',

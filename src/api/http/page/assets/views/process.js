@@ -6,6 +6,7 @@ import { get, query, search } from '../client/api.js';
 import { isTarget } from '../actions/changes.js';
 import { draw } from '../diagram/diagram.js';
 import { heading } from '../ui/heading.js';
+import { withTenant } from '../ui/tenants.js';
 import { drawList, filterChanged, placeList } from './instance-list.js';
 import { modelOf } from '../client/models.js';
 import { buttonAction } from '../ui/notice.js';
@@ -58,7 +59,7 @@ function instances(model, signal) {
 
 async function refresh(key, signal) {
   definition = await get(`process-definitions/${key}`, signal);
-  heading('process-h', definition.name || definition.processDefinitionId);
+  heading('process-h', withTenant(definition.name || definition.processDefinitionId, definition));
   const model = await modelOf(definition, signal);
   const at = model.elements.get(filterValue('element'));
   const canStart = definition.state !== 'DELETED';

@@ -6,9 +6,11 @@ import { latestProcesses, named } from './find.js';
 import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { total } from '../client/api.js';
+import { countOpen } from '../client/incidents.js';
 import { buttonAction } from '../ui/notice.js';
 import { all, pager } from '../ui/pager.js';
 import { startProcess } from '../actions/triggers.js';
+import { withTenant } from '../ui/tenants.js';
 
 const pages = pager($('processes-pager'), 20);
 /** The last counts of each process, shown until there are newer ones. */
@@ -17,10 +19,10 @@ const counts = new Map();
 const keyOf = (one) => `${one.tenantId} ${one.processDefinitionId}`;
 
 async function recount(definition, anyIncident, signal) {
-  const own = { processDefinitionId: definition.processDefinitionId, tenantId: definition.tenantId, state: 'ACTIVE' };
+  const own = { processDefinitionId: definition.processDefinitionId, tenantId: definition.tenantId };
   const [running, incidents] = await Promise.all([
-    total('process-instances', own, signal),
-    anyIncident ? total('incidents', own, signal) : { totalItems: 0 },
+    total('process-instances', { ...own, state: 'ACTIVE' }, signal),
+    anyIncident ? countOpen(own, signal) : { totalItems: 0 },
   ]);
   counts.set(keyOf(definition), { running: all(running), incidents: all(incidents) });
 }
@@ -33,7 +35,7 @@ function draw(items, empty) {
       return {
         key: one.processDefinitionKey,
         cells: [
-          link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId, 'wrap'),
+          link(`#processes/${one.processDefinitionKey}`, withTenant(one.name || one.processDefinitionId, one), 'wrap'),
           code(one.processDefinitionId),
           num(one.version),
           num(running),
@@ -49,10 +51,7 @@ function draw(items, empty) {
 
 async function refresh(signal) {
   const wanted = filterValue('q').trim();
-  const [latest, incidents] = await Promise.all([
-    latestProcesses(signal),
-    total('incidents', { state: 'ACTIVE' }, signal),
-  ]);
+  const [latest, incidents] = await Promise.all([latestProcesses(signal), countOpen({}, signal)]);
   const items = pages.slice(named(latest, wanted).filter((one) => one.state !== 'DELETED'));
   const empty = wanted
     ? 'No process has this name or id.'

@@ -1,15 +1,15 @@
 // The selection in a list of instances, and the actions on all selected ones.
 
 import { $, make, text } from '../dom.js';
-import { search, send } from '../client/api.js';
+import { patiently, send } from '../client/api.js';
+import { allOpenIn } from '../client/incidents.js';
 import { openDialog } from '../ui/dialog.js';
 import { count } from '../format.js';
 import { applyToAll } from '../actions/many.js';
 import { buttonAction, notice } from '../ui/notice.js';
-import { resolveIncident } from '../actions/resolution.js';
+import { resolveIncident, uncheckedLine } from '../actions/resolution.js';
+import { tenantNotes } from '../ui/tenants.js';
 
-/** Maximum number of incidents that one retry resolves in each instance. */
-const INCIDENTS_MAX = 1000;
 /** Maximum number of failures that a notice lists. */
 const LISTED_MAX = 3;
 
@@ -98,16 +98,21 @@ async function selectMatches() {
   }
 }
 
-/** Applies an action to each instance, and reports the result. Those that failed stay selected. */
+/**
+ * Applies an action to each instance, and reports the result. Those that failed stay selected.
+ * An action returns `isUnchecked` if its effect cannot be seen yet.
+ */
 async function apply(chosen, action, done) {
+  let unchecked = 0;
   const failed = await applyToAll(chosen, async ({ processInstanceKey: key }) => {
-    await action(key);
+    const result = await action(key);
+    if (result?.isUnchecked) unchecked += 1;
     selected.delete(key);
   });
   const failures = failed.map(({ item, message }) => `${item.processInstanceKey}: ${message}`);
   update();
-  const summary = `${done} ${instances(chosen.length - failures.length)}.`;
-  if (failures.length === 0) notice('good', summary);
+  const summary = `${done} ${instances(chosen.length - failures.length)}. ${uncheckedLine(unchecked)}`.trim();
+  if (failures.length === 0) notice(unchecked > 0 ? 'warn' : 'good', summary);
   else notice('bad', [`${summary} ${failures.length} failed:`, ...failures.slice(0, LISTED_MAX)].join('\n'));
 }
 
@@ -117,17 +122,15 @@ async function apply(chosen, action, done) {
  * also finds the incidents of the instances that it called.
  */
 async function retry(key, owners) {
-  const { items } = await search(`process-instances/${key}/incidents`, {
-    filter: { state: 'ACTIVE' },
-    page: { limit: INCIDENTS_MAX },
-  });
-  let again;
-  for (const incident of items) {
+  const results = [];
+  for (const incident of await allOpenIn(key)) {
     if ((owners.get(incident.elementInstanceKey) ?? key) !== key) continue;
     owners.set(incident.elementInstanceKey, key);
-    again = (await resolveIncident(incident)) ?? again;
+    results.push(await resolveIncident(incident));
   }
-  if (again) throw new Error(`the incident occurred again: ${again}`);
+  const again = results.find(({ recurrence }) => recurrence !== null);
+  if (again) throw new Error(`the incident occurred again: ${again.recurrence}`);
+  return { isUnchecked: results.some((one) => one.isUnchecked) };
 }
 
 function retrySelected() {
@@ -135,7 +138,8 @@ function retrySelected() {
   const run = () => apply(chosen, (key) => retry(key, owners), 'Retried');
   if (!isByFilter) return run();
   const note = make('p', {}, 'Their incidents are resolved. Each job without retries gets one more attempt.');
-  return openDialog(`Retry ${instances(chosen.length)}?`, `Retry ${instances(chosen.length)}`, [note], run);
+  const action = `Retry ${instances(chosen.length)}`;
+  return openDialog(`${action}?`, action, [note, ...tenantNotes(chosen)], run);
 }
 
 function cancel() {
@@ -148,9 +152,10 @@ function cancel() {
       ),
   );
   const note = make('p', {}, 'All their active elements are terminated. This cannot be undone.');
-  openDialog(`Cancel ${instances(chosen.length)}?`, `Cancel ${instances(chosen.length)}`, [note], () => {
+  const action = `Cancel ${instances(chosen.length)}`;
+  openDialog(`${action}?`, action, [note, ...tenantNotes(chosen)], () => {
     for (const one of chosen) if (!roots.includes(one)) selected.delete(one.processInstanceKey);
-    return apply(roots, (key) => send('POST', `process-instances/${key}/cancellation`), 'Canceled');
+    return apply(roots, (key) => patiently(() => send('POST', `process-instances/${key}/cancellation`)), 'Canceled');
   });
 }
 

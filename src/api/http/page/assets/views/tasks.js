@@ -7,6 +7,7 @@ import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { buttonAction } from '../ui/notice.js';
 import { pager } from '../ui/pager.js';
+import { withTenant } from '../ui/tenants.js';
 import { when } from '../ui/times.js';
 import { findTasks } from '../client/user-tasks.js';
 
@@ -37,7 +38,7 @@ async function refresh(signal) {
       key: one.id,
       cells: [
         link(`#tasks/${one.id}`, one.name, 'wrap'),
-        free(one.processName),
+        free(withTenant(one.processName, one)),
         link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'),
         free(one.assignee),
         free(one.candidates.join(', ') || null),

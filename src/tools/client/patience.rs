@@ -1,0 +1,73 @@
+//! Repeats calls that a quota or backpressure has refused, and that were therefore not executed.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use crate::output::warn;
+
+/// How long one call is repeated.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// How long a client's calls are repeated. By default, they are not.
+#[derive(Default)]
+pub(crate) struct Patience {
+    limit: Cell<Duration>,
+    has_warned: Cell<bool>,
+}
+
+impl Patience {
+    /// For a command that makes so many calls that it can use up a quota by itself.
+    pub(crate) fn enable(&self) {
+        self.limit.set(WAIT_MAX);
+    }
+
+    /// Makes a call until it is not refused, or until the limit has passed.
+    pub(super) async fn repeat<T>(
+        &self,
+        call: impl AsyncFn() -> T,
+        is_refused: fn(&T) -> bool,
+    ) -> T {
+        let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+        loop {
+            let result = Box::pin(call()).await;
+            if !is_refused(&result) {
+                return result;
+            }
+            if began.elapsed() >= self.limit.get() {
+                // Otherwise each of thousands of calls could wait as long.
+                self.limit.set(Duration::ZERO);
+                return result;
+            }
+            if !self.has_warned.replace(true) {
+                warn("a quota or overload refuses calls; continuing more slowly");
+            }
+            tokio::time::sleep(pause).await;
+            pause = PAUSE_MAX.min(pause * 2);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How often a call is made that would be refused so many times.
+    async fn attempts(patience: &Patience, refusals: usize) -> usize {
+        let made = Cell::new(0);
+        patience.repeat(async || made.replace(made.get() + 1) < refusals, |is| *is).await;
+        made.get()
+    }
+
+    #[tokio::test]
+    async fn calls_are_repeated_until_one_has_been_refused_for_too_long() {
+        let patience = Patience::default();
+        assert_eq!(attempts(&patience, 2).await, 1);
+        patience.enable();
+        assert_eq!(attempts(&patience, 2).await, 3);
+        patience.limit.set(PAUSE_MIN);
+        assert!(attempts(&patience, 9).await <= 2);
+        assert_eq!(attempts(&patience, 9).await, 1);
+    }
+}

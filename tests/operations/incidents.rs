@@ -1,0 +1,159 @@
+//! `incidents` and `resolve` with the searches of a cluster, which lag, stop counting and refuse.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use harness::mock::{self, Request, Response};
+use harness::process::{Process, address, beegate, creation, run};
+use serde_json::{Value, json};
+
+use crate::dev_process::{Dev, assert_has, failing, service};
+
+/// Runs a command against the gRPC port of `dev`, with the searches at `rest`.
+fn with_searches(dev: &Dev, rest: &str, arguments: &str) -> (i32, String, String) {
+    run(dev.command(arguments).args(["--address", dev.address("grpc"), "--rest-address", rest]))
+}
+
+/// The response to a search among `items`. As in 8.8, its filter takes no operators.
+fn search(request: &Request, items: &[Value]) -> Response {
+    let body: Value = request.body_json().expect("JSON");
+    let filter = body["filter"].as_object().cloned().unwrap_or_default();
+    let matches = |item: &&Value| filter.iter().all(|(name, value)| item[name] == *value);
+    let found = Vec::from_iter(items.iter().filter(matches));
+    let from = body["page"]["after"].as_str().map_or(0, |at| at.parse().expect("a cursor"));
+    let limit: usize = serde_json::from_value(body["page"]["limit"].clone()).expect("a limit");
+    let end = found.len().min(from + limit);
+    let page = json!({
+        "totalItems": found.len().min(10_000),
+        "hasMoreTotalItems": found.len() > 10_000,
+        "endCursor": end.to_string(),
+    });
+    Response::new(200).set_body_json(json!({"items": found[from..end], "page": page}))
+}
+
+fn with(mut item: Value, field: &str, value: impl Into<Value>) -> Value {
+    item[field] = value.into();
+    item
+}
+
+#[test]
+fn a_pending_incident_is_open_and_a_failed_check_is_not_counted() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    dev.ok("jobs a --fail no");
+    let pending = [with(dev.json("incidents")[0].take(), "state", "PENDING")];
+    let rest = mock::serve(move |request| match request.url.path() {
+        _ if String::from_utf8_lossy(&request.body).contains("elementInstanceKey") => {
+            Response::new(500)
+        }
+        "/v2/incidents/search" => search(request, &pending),
+        _ => search(request, &[]),
+    });
+    assert_has(&with_searches(&dev, &rest, "incidents").1, "PENDING");
+
+    let (code, out, err) = with_searches(&dev, &rest, "resolve --process a --retries 3 --yes");
+    assert_eq!(
+        (code, &*out),
+        (0, "0 resolved, 0 recurred, 0 failed, 1 resolved but not checked\n"),
+        "{err}"
+    );
+    assert_has(&err, "cannot tell whether 1 incident recurred: the gateway returned 500");
+    assert_eq!(dev.json("jobs")[0]["retries"], 3);
+}
+
+#[test]
+fn a_recurrence_is_awaited_and_seen_while_it_is_pending() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", failing("a"))]);
+    dev.instance("a", "{}");
+    let old = dev.json("incidents")[0].take();
+    let key = dev.first("incidents", "incidentKey");
+    let next = with(with(old.clone(), "state", "PENDING"), "incidentKey", i64::MAX.to_string());
+    let newest_first = [next, old];
+    let searches = AtomicUsize::new(0);
+    let rest = mock::serve(move |request| match request.url.path() {
+        "/v2/incidents/search" if searches.fetch_add(1, Relaxed) == 0 => {
+            search(request, &newest_first[1..])
+        }
+        "/v2/incidents/search" => search(request, &newest_first),
+        _ => Response::new(200).set_body_json(&newest_first[1]),
+    });
+    let (code, _, err) = with_searches(&dev, &rest, &format!("resolve {key}"));
+    assert_eq!(code, 1, "{err}");
+    assert_has(&err, &format!("was replaced at once by incident {}", i64::MAX));
+}
+
+#[test]
+fn lists_go_beyond_the_count_of_a_search_in_pages_of_1000() {
+    static SEARCHES: AtomicUsize = AtomicUsize::new(0);
+    let incident = |key: usize| {
+        json!({
+            "incidentKey": key, "state": "ACTIVE", "processDefinitionId": "a", "elementId": "step",
+            "processInstanceKey": 1, "elementInstanceKey": 1, "errorType": "UNKNOWN",
+            "errorMessage": if key == 1 { "no 1000" } else { "no 2000" }, "tenantId": "north",
+        })
+    };
+    let incidents = Vec::from_iter((2..=10_051).map(incident));
+    let rest = mock::serve(move |request| {
+        if request.url.path() == "/v2/incidents/1" {
+            return Response::new(200).set_body_json(incident(1));
+        }
+        // Each page is refused once.
+        match SEARCHES.fetch_add(1, Relaxed) % 4 {
+            0 => Response::new(429),
+            2 => Response::new(503).set_body_json(json!({"title": "RESOURCE_EXHAUSTED"})),
+            _ => search(request, &incidents),
+        }
+    });
+    let command = |arguments: &[&str]| {
+        run(beegate().args(arguments).args(["--rest-address", &rest, "--timeout", "90s"]))
+    };
+    let (_, out, err) = command(&["incidents", "--group"]);
+    assert_has(&(out + &err), "\n10050  north ");
+    assert_eq!(SEARCHES.load(Relaxed), 2 * 12, "one page of pending ones, and 11 of active ones");
+    assert_has(&command(&["incidents"]).2, "showing 50 of 10000+ incidents");
+    let (code, _, err) = command(&["resolve", "1", "--group"]);
+    assert_eq!(code, 2, "{err}");
+    assert_has(&err, "also has 10050 open incidents (10050 of tenant north) with other ids");
+}
+
+#[tokio::test]
+async fn a_repair_keeps_to_a_quota() {
+    let gateway = Process::embedded("").await;
+    gateway.deploy("a").await;
+    let mut client = gateway.client().await;
+    for _ in 0..6 {
+        client.create_process_instance(creation("a", String::new())).await.expect("creates");
+    }
+    let command = |arguments: &str| {
+        let addresses = ["--address", address(&gateway.grpc), "--rest-address", &gateway.rest];
+        run(beegate().args(arguments.split(' ')).args(addresses).args(["--timeout", "90s"]))
+    };
+    assert_eq!(command("jobs a --max 8 --fail no").0, 0);
+    gateway.rewrite("[quotas.client]\nrate = 10");
+    gateway.signal("HUP");
+    gateway.logged("event=configuration_reloaded").await;
+    let (code, out, err) = command("resolve --process a --yes");
+    assert_eq!((code, &*out), (0, "8 resolved, 0 recurred, 0 failed\n"), "{err}");
+}
+
+#[test]
+fn messages_that_differ_in_ids_are_one_group_but_need_consent() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    for message in ["402/O-1000", "503/O-1001", "503/O-1002", "503/O-1003", "Late"] {
+        dev.instance("a", "{}");
+        dev.ok(&format!("jobs a --fail {message}"));
+    }
+    let group = &dev.json("incidents --group")[0];
+    assert_eq!((&group["count"], &group["errorMessage"]), (&json!(3), &json!("503/O-1003")));
+    assert!(!dev.ok("incidents").contains("tenant"));
+    let resolve =
+        format!("resolve {} --group", dev.first("incidents --message o-1001", "incidentKey"));
+    let errors = dev.fails(&resolve, 0);
+    assert_has(&errors, "the group also has 2 open incidents with other ids in the message");
+    assert_has(&errors, "1 resolved, 0 recurred, 0 failed");
+    assert_has(&dev.fails(&format!("{resolve} --yes"), 0), "2 resolved, 0 recurred, 0 failed");
+
+    assert_has(&dev.fails("resolve --message= --yes", 2), "a value is required");
+    assert_eq!(dev.ok("resolve --message LAT --yes"), "1 resolved, 0 recurred, 0 failed\n");
+    assert_eq!(dev.json("incidents").as_array().map(Vec::len), Some(1));
+    assert_eq!(dev.first("incidents", "errorMessage"), "402/O-1000");
+}
