@@ -80,6 +80,11 @@ async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
         });
         let activation = dev.request("rest", "POST /v2/jobs/activation", body);
         assert_eq!(response(activation).await.0, status, "{arguments:?}");
+        let body = json!({"name": "m", "correlationKey": 4711});
+        let publication = dev.request("rest", "POST /v2/messages/publication", body);
+        assert_eq!(response(publication).await.0, status, "{arguments:?}");
+        let search = dev.request("rest", "POST /v2/jobs/search", json!({"filter": {"jobKey": 1}}));
+        assert_eq!(response(search).await.0, status, "{arguments:?}");
     }
 }
 
@@ -116,6 +121,40 @@ async fn a_newer_field_is_refused_whatever_its_value() {
     dev.post("process-instances", json!({"processDefinitionId": "work", "tags": ["a"]})).await;
     let key = dev.instance("work", r#"{"a":1}"#);
     assert_eq!(dev.ok(&format!("evaluate a --instance {key}")), "1\n", "it sends `scopeKey`");
+}
+
+/// Camunda's `JacksonConfig` switches off every coercion of scalars from 8.8 on.
+#[tokio::test]
+async fn a_value_of_the_wrong_type_is_refused_unless_responses_have_numeric_keys() {
+    let dev = Dev::start(&["--camunda", "8.8"]);
+    let filter = json!({"filter": {"$or": [{"processInstanceKey": {"$in": ["1", 2]}}]}});
+    for (path, body, field, expected) in [
+        (
+            "process-instances",
+            json!({"processDefinitionKey": 1}),
+            "processDefinitionKey",
+            "a string",
+        ),
+        ("process-instances", json!({"awaitCompletion": "true"}), "awaitCompletion", "a boolean"),
+        ("process-instances", json!({"tags": ["a", true]}), "tags", "a string"),
+        ("messages/publication", json!({"timeToLive": "5"}), "timeToLive", "an integer"),
+        ("jobs/1/failure", json!({"retries": 1.5}), "retries", "an integer"),
+        ("jobs/1/completion", json!({"result": {"denied": 0}}), "result.denied", "a boolean"),
+        ("groups", json!({"groupId": 7, "name": "a"}), "groupId", "a string"),
+        ("process-instances/search", filter, "filter.processInstanceKey", "a string"),
+    ] {
+        let request = || dev.request("rest", &format!("POST /v2/{path}"), body.clone());
+        let detail = json!(format!(
+            "Request property [{field}] cannot be parsed; from 8.8 on, Camunda converts no types. \
+             Send {expected}, or set `rest.reject_unknown_fields = false`"
+        ));
+        let (status, problem) = response(request()).await;
+        assert_eq!((status, &problem["detail"]), (400, &detail));
+        let numeric = request().header("accept", "application/vnd.camunda.api.keys.number+json");
+        assert_ne!(response(numeric).await.1["detail"], detail);
+    }
+    let message = json!({"name": "m", "messageId": null, "variables": {"orderKey": 1, "name": 2}});
+    dev.post("messages/publication", message).await;
 }
 
 /// `JobStateEnum` of the Python SDK has both states in 10.0.1, and neither in 9.0.1.

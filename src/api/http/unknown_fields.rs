@@ -8,7 +8,7 @@ use super::json::UnknownField;
 use super::problem::Problem;
 use crate::call::CallKind;
 use beegate_config::Config;
-use beegate_model::{CommandKind, Release, event};
+use beegate_model::{Behaviour, CommandKind, Release, event};
 
 /// How many different fields are logged. Clients choose the names.
 const LOGGED_MAX: usize = 256;
@@ -44,6 +44,11 @@ impl UnknownFields {
         let release =
             if config.has_own_brokers() { config.broker.camunda_version.release() } else { None };
         Self { rejects: config.rest.reject_unknown_fields, release, logged: Mutex::default() }
+    }
+
+    /// Whether values of the wrong type are refused too. In front of a cluster they never are.
+    pub(super) fn rejects_wrong_types(&self) -> bool {
+        self.rejects && Behaviour::UnknownFieldsRejected.applies(self.release)
     }
 
     /// Refuses a field that is unknown to the embedded broker's release, whatever its value.

@@ -11,7 +11,7 @@ pub(in crate::http) struct Description {
     pub(super) tag: Option<&'static str>,
     pub(super) query: &'static [&'static str],
     pub(super) request: Option<&'static str>,
-    pub(super) request_schema: Option<fn() -> Json>,
+    pub(in crate::http) request_schema: Option<fn() -> Json>,
     pub(super) response: Option<&'static str>,
     pub(super) outcome: Option<&'static str>,
 }
