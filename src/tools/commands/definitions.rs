@@ -100,7 +100,12 @@ impl Kind {
     }
 
     /// The message for an id that the searches lack. They leave out what the caller may not read.
-    async fn missing(&self, client: &Client, id: &str, tenant: &TenantOption) -> Option<String> {
+    pub(crate) async fn missing(
+        &self,
+        client: &Client,
+        id: &str,
+        tenant: &TenantOption,
+    ) -> Option<String> {
         self.not_deployed(client, id, tenant, ", or you may not read it").await
     }
 
@@ -137,7 +142,7 @@ impl Kind {
         match search((!all_versions).then_some(true), limit).await {
             // Decisions have that filter from 8.9 on.
             Err(CallError::Status { status: StatusCode::BAD_REQUEST, .. }) if !all_versions => {
-                Ok(newest_versions(search(None, ITEMS_MAX).await?, limit))
+                Ok(newest_versions(search(None, ITEMS_MAX).await?.items, limit))
             }
             found => found,
         }
@@ -145,11 +150,11 @@ impl Kind {
 }
 
 /// Keeps the newest version of each id in each tenant.
-fn newest_versions(mut found: Found<Whole<Definition>>, limit: usize) -> Found<Whole<Definition>> {
+fn newest_versions(mut items: Vec<Whole<Definition>>, limit: usize) -> Found<Whole<Definition>> {
     let identity = |item: &Whole<Definition>| (item.id.clone(), item.json["tenantId"].to_string());
-    found.items.sort_by_cached_key(|item| (identity(item), Reverse(item.version)));
-    found.items.dedup_by_key(|item| identity(item));
-    found.total_items = found.items.len();
+    items.sort_by_cached_key(|item| (identity(item), Reverse(item.version)));
+    items.dedup_by_key(|item| identity(item));
+    let mut found = Found::complete(items);
     found.items.truncate(limit);
     found
 }
