@@ -56,7 +56,7 @@ fn a_pending_incident_is_open_and_a_failed_check_is_not_counted() {
         (0, "0 resolved, 0 recurred, 0 failed, 1 resolved but not checked\n"),
         "{err}"
     );
-    assert_has(&err, "cannot tell whether 1 incident recurred: the gateway returned 500");
+    assert_has(&err, "cannot check whether 1 incident recurred: the gateway returned 500");
     assert_eq!(dev.json("jobs")[0]["retries"], 3);
 }
 

@@ -5,6 +5,7 @@
 //! admin port.
 
 mod admin;
+mod backoff;
 mod credentials;
 mod environment;
 mod gateway;
@@ -12,7 +13,6 @@ mod grpc;
 mod http;
 mod lookups;
 mod options;
-mod patience;
 mod probe;
 mod target;
 

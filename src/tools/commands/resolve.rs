@@ -101,7 +101,7 @@ pub(crate) async fn run(
     arguments: &ResolveArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
-    client.patience.enable();
+    client.backoff.enable();
     let mut retries = arguments.retries;
     if let Some(job) = arguments.job {
         if arguments.keys.len() > 1 {
@@ -299,7 +299,7 @@ impl Outcome {
         );
         if let Some(reason) = &self.why_unchecked {
             warn(format!(
-                "cannot tell whether {} recurred: {reason}",
+                "cannot check whether {} recurred: {reason}",
                 counted(unchecked, "incident")
             ));
             counts = format!("{counts}, {unchecked} resolved but not checked");

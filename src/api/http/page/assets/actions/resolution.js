@@ -1,6 +1,6 @@
 // Resolving incidents, and reporting whether they came back.
 
-import { OPERATIONS, patiently, send } from '../client/api.js';
+import { OPERATIONS, send, withBackoff } from '../client/api.js';
 import { count } from '../format.js';
 import { applyToAll } from './many.js';
 import { notice } from '../ui/notice.js';
@@ -14,7 +14,7 @@ export const verbOf = ({ jobKey }) => (jobKey ? 'Retry' : 'Resolve');
  * @returns {Promise<{ recurrence: string | null, isUnchecked?: boolean }>}
  */
 export const resolveIncident = ({ incidentKey }) =>
-  patiently(() => send('POST', `${OPERATIONS}/incidents/${incidentKey}/resolution`));
+  withBackoff(() => send('POST', `${OPERATIONS}/incidents/${incidentKey}/resolution`));
 
 /**
  * The line for resolved incidents of which the searches show nothing yet; empty if there are none.

@@ -1,7 +1,7 @@
 // The selection in a list of instances, and the actions on all selected ones.
 
 import { $, make, text } from '../dom.js';
-import { patiently, send } from '../client/api.js';
+import { send, withBackoff } from '../client/api.js';
 import { allOpenIn } from '../client/incidents.js';
 import { openDialog } from '../ui/dialog.js';
 import { count } from '../format.js';
@@ -155,7 +155,7 @@ function cancel() {
   const action = `Cancel ${instances(chosen.length)}`;
   openDialog(`${action}?`, action, [note, ...tenantNotes(chosen)], () => {
     for (const one of chosen) if (!roots.includes(one)) selected.delete(one.processInstanceKey);
-    return apply(roots, (key) => patiently(() => send('POST', `process-instances/${key}/cancellation`)), 'Canceled');
+    return apply(roots, (key) => withBackoff(() => send('POST', `process-instances/${key}/cancellation`)), 'Canceled');
   });
 }
 

@@ -12,12 +12,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// How long a client's calls are repeated. By default, they are not.
 #[derive(Default)]
-pub(crate) struct Patience {
+pub(crate) struct Backoff {
     limit: Cell<Duration>,
     has_warned: Cell<bool>,
 }
 
-impl Patience {
+impl Backoff {
     /// For a command that makes so many calls that it can use up a quota by itself.
     pub(crate) fn enable(&self) {
         self.limit.set(WAIT_MAX);
@@ -54,20 +54,20 @@ mod tests {
     use super::*;
 
     /// How often a call is made that would be refused so many times.
-    async fn attempts(patience: &Patience, refusals: usize) -> usize {
+    async fn attempts(backoff: &Backoff, refusals: usize) -> usize {
         let made = Cell::new(0);
-        patience.repeat(async || made.replace(made.get() + 1) < refusals, |is| *is).await;
+        backoff.repeat(async || made.replace(made.get() + 1) < refusals, |is| *is).await;
         made.get()
     }
 
     #[tokio::test]
     async fn calls_are_repeated_until_one_has_been_refused_for_too_long() {
-        let patience = Patience::default();
-        assert_eq!(attempts(&patience, 2).await, 1);
-        patience.enable();
-        assert_eq!(attempts(&patience, 2).await, 3);
-        patience.limit.set(PAUSE_MIN);
-        assert!(attempts(&patience, 9).await <= 2);
-        assert_eq!(attempts(&patience, 9).await, 1);
+        let backoff = Backoff::default();
+        assert_eq!(attempts(&backoff, 2).await, 1);
+        backoff.enable();
+        assert_eq!(attempts(&backoff, 2).await, 3);
+        backoff.limit.set(PAUSE_MIN);
+        assert!(attempts(&backoff, 9).await <= 2);
+        assert_eq!(attempts(&backoff, 9).await, 1);
     }
 }
