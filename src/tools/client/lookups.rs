@@ -71,11 +71,6 @@ impl Client {
         matches!(if_served(self.get::<IgnoredAny>("clock/status").await), Ok(None))
     }
 
-    /// How much longer a cluster's searches may lack what happened before the command began.
-    pub(crate) fn remaining_lag(&self) -> Duration {
-        EXPORT_DELAY.saturating_sub(self.began.elapsed())
-    }
-
     /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.
     pub(crate) async fn after_export<T>(
         &self,
@@ -84,7 +79,7 @@ impl Client {
     ) -> T {
         let mut found = lookup().await;
         if is_lacking(&found) && self.searches_lag().await {
-            while is_lacking(&found) && !self.remaining_lag().is_zero() {
+            while is_lacking(&found) && self.began.elapsed() < EXPORT_DELAY {
                 tokio::time::sleep(RETRY_DELAY).await;
                 found = lookup().await;
             }

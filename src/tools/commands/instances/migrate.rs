@@ -40,9 +40,7 @@ fn mapping(given: &str) -> Result<(String, String), &'static str> {
 /// Tries every key, even if one fails.
 pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCode {
     if arguments.version.is_none() && client.searches_lag().await {
-        // Otherwise the previous version would pass for the newest right after a deployment.
         warn("waiting for the searches to show the newest version; --process-version skips that");
-        tokio::time::sleep(client.remaining_lag()).await;
     }
     let (mut code, mut migrated) = (ExitCode::SUCCESS, Vec::new());
     for key in &arguments.keys {
@@ -70,10 +68,13 @@ async fn migrate(
     let renamed = arguments.map.iter().cloned().collect();
     let options = MigrationOptions { version: arguments.version, renamed };
     client.find_instance(key).await?;
-    // The target may just have been deployed.
+    // The target may just have been deployed, and then the previous version passes for the newest.
     let plan = async || plans::migration(client, key, &options).await;
-    let is_refused = |plan: &_| matches!(plan, Err(CallError::Failed(_)));
-    let plan = client.after_export(plan, is_refused).await?;
+    let may_be_outdated = |plan: &Result<_, _>| match plan {
+        Ok(_) => arguments.version.is_none(),
+        Err(error) => matches!(error, CallError::Failed(_)),
+    };
+    let plan = client.after_export(plan, may_be_outdated).await?;
     // The broker decides about unmapped elements, because a cluster's searches lag.
     let path = format!("process-instances/{key}/migration");
     let Err(error) = client.send(Method::POST, &path, &plan.request).await else { return Ok(plan) };

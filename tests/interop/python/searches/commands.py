@@ -170,7 +170,7 @@ def counts_jobs(cluster: Cluster) -> None:
     cluster.run("instances --process loan", "is deployed, or you may not read it")
     cluster.relay.is_permitted = True
     until("the type is counted", lambda: autoscaler_gets(cluster, "wrap") == 1)
-    cluster.run("workers wrap", "no worker")
+    cluster.run("workers wrap", "NO WORKER")
     cluster.post(f"process-instances/{key}/cancellation", {})
     until("its count falls to zero", lambda: autoscaler_gets(cluster, "wrap") == 0)
     cluster.run("doctor wrap", "No problems")

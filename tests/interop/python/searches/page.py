@@ -195,7 +195,9 @@ def repairs(visitor: Visitor) -> None:
     visitor.goes(f"instances/{stuck}")
     visitor.presses("waits-rows", "Resolve")
     visitor.waits("the incident recurs", lambda: len(cluster.find("incidents", processInstanceKey=stuck)) == 2)
-    visitor.sees("notice", "cannot be checked yet")
+    # The searches may have caught up before the page asked.
+    honest = re.compile("cannot be checked yet|occurred again:")
+    visitor.waits("which is not called a success", lambda: honest.search(visitor.page.text("notice")))
     visitor.presses("waits-rows", "Set its variables…")
     visitor.fills("#dialog textarea", '{"weight": 31}')
     visitor.confirms("Set")
