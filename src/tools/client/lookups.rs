@@ -7,7 +7,6 @@ use std::time::Duration;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Request, StatusCode};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use super::gateway::Client;
@@ -15,7 +14,7 @@ use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::DevCluster;
 use beegate_operations::{Rest as _, if_served};
-use beegate_rest_model::items::{Instance, Items};
+use beegate_rest_model::items::{Instance, Items, PublishedMessage};
 use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Tree, WaitKind};
 use beegate_rest_model::{Key, Whole};
 
@@ -65,10 +64,11 @@ impl Client {
         Ok(problem.filter(|it| is_refused && it.detail.contains("secondary storage")))
     }
 
-    /// Whether the searches are a cluster's. Only the embedded broker has this path, and its searches
-    /// show every command that it has acknowledged.
+    /// Whether the searches are a cluster's. Only the embedded broker lists messages, and its
+    /// searches show every command that it has acknowledged.
     pub(crate) async fn searches_lag(&self) -> bool {
-        matches!(if_served(self.get::<IgnoredAny>("clock/status").await), Ok(None))
+        let probe = self.first::<PublishedMessage>(json!({"messageKey": Key(0)})).await;
+        matches!(if_served(probe), Ok(None))
     }
 
     /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.

@@ -126,7 +126,9 @@ def finds(visitor: Visitor) -> None:
     check(("suspended" in visitor.page.text("instances-state")) == cluster.release.has("8.10"), "by a release's states")
     visitor.presses("instances-rows", "Shipment")
     visitor.sees("process-h", "Shipment")
-    visitor.run("document.querySelector('#process-diagram [data-id=post]').focus()")
+    focus = """document.querySelector('#process-diagram [data-id=post]')?.focus();
+        return document.activeElement.dataset.id === 'post'"""
+    visitor.waits("an element of the diagram has the focus", lambda: visitor.run(focus))
     visitor.page.browser.press("ENTER")
     visitor.sees("instances-element", "Only at Take it to the post office")
     visitor.lists(number)
