@@ -5,6 +5,7 @@
 //! admin port.
 
 mod admin;
+mod backoff;
 mod credentials;
 mod environment;
 mod gateway;

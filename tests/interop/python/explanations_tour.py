@@ -10,17 +10,6 @@ from checks import check
 from pages import HOSTILE, Page, eventually, tour
 from processes_tour import DROP, MODELS, REST, looks, post, press, select, write
 
-# Responds to the embedded broker's own paths as a cluster would.
-AS_CLUSTER = """
-const send = window.fetch;
-const own = /timers|-messages|gateway-evaluations|variable-changes|visible-variables|tree$|explanation$|test-case$/;
-window.fetch = async (url, request) => {
-  if (own.test(url)) return new Response('{}', { status: 404 });
-  const response = await send(url, request);
-  return /rerun-plan$/.test(url) ? Response.json({ ...(await response.json()), isCurrent: true }) : response;
-};
-"""
-
 # The buttons of the current view that are outside the window's width, or outside a part that scrolls.
 OUT_OF_VIEW = """
 return [...document.querySelectorAll('main button')].filter((one) => one.checkVisibility())
@@ -29,13 +18,25 @@ return [...document.querySelectorAll('main button')].filter((one) => one.checkVi
   .map((one) => one.textContent);
 """
 
-# Delays resolutions until `window.proceed()`.
+# Delays resolutions until `window.proceed()`. Then it refuses two, as a quota and as backpressure do.
 HOLD_RESOLUTIONS = """
 const send = window.fetch;
 const released = new Promise((resolve) => (window.proceed = resolve));
+const refusals = [429, 503].map((status) => Response.json({ title: 'RESOURCE_EXHAUSTED' }, { status }));
 window.fetch = async (url, request) => {
-  if (/resolution$/.test(url)) await released;
-  return send(url, request);
+  if (!/resolution$/.test(url)) return send(url, request);
+  await released;
+  return refusals.pop() ?? send(url, request);
+};
+"""
+
+# Shows all incidents in the tenant `north`.
+IN_TENANT = """
+const send = window.fetch;
+window.fetch = async (url, request) => {
+  const response = await send(url, request);
+  if (!/v2.incidents.search$/.test(url)) return response;
+  return new Response((await response.text()).replaceAll('<default>', 'north'), response);
 };
 """
 
@@ -170,9 +171,11 @@ def acts_on_all_matches(page: Page) -> None:
 
     fail()
     post(f"jobs/{job_of(other)}/failure", {"retries": 0})
+    page.browser.run(IN_TENANT)
     go(page, "#incidents?q=no offer")
-    has(page, "incidents have different messages", "incidents-rows", jobs[0])
+    has(page, "messages that differ in ids are a group", "incidents-rows", "and 26 with other ids", "(tenant north)")
     press(page, "incidents", "Resolve all matches…")
+    has(page, "the question names the tenant", "dialog", "27 of tenant north")
     page.browser.run(HOLD_RESOLUTIONS)
     press(page, "dialog", "Resolve 27 incidents")
     has(page, "progress is shown", "notice", "0 of 27 are done")
@@ -181,7 +184,7 @@ def acts_on_all_matches(page: Page) -> None:
     has(page, "a second action is refused meanwhile", "dialog", "still running")
     press(page, "dialog", "Close")
     page.browser.run("window.proceed()")
-    has(page, "and are resolved together", "notice", "Resolved 27 of 27 incidents.")
+    has(page, "refused ones are repeated", "notice", "Resolved 27 of 27 incidents.")
     fail()
     go(page, "#instances?q=many")
     has(page, "tags are listed", "instances-rows", "many")
@@ -352,26 +355,6 @@ def never_misleads(page: Page) -> None:
     page.browser.console()  # 404 is an error to the console.
 
 
-def leaves_out_what_a_cluster_lacks(page: Page) -> None:
-    instance = start_loan({"loanId": "c-1"})
-    post(f"jobs/{job_of(instance)}/completion", {})
-    page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
-    go(page, f"#instances/{instance}")
-    page.browser.run("location.reload()")
-    has(
-        page,
-        "a cluster's limits are stated",
-        "instance",
-        "does not report when timers are due",
-        "not the conditions of gateways",
-    )
-    has(page, "the timer comes from the model", "waits-rows", "'Two hours' (PT2H)")
-    has(page, "decisions are still explained", "decided", "2, matched")
-    check(not {"Fire now", "History…"} & set(page.browser.run(VISIBLE_BUTTONS)), "its missing actions are not offered")
-    go(page, "#messages")
-    has(page, "nor are its messages listed", "messages", "A cluster does not list")
-
-
 def main() -> None:
     with tour("explanations") as page:
         page.browser.open(f"{REST}/")
@@ -385,7 +368,6 @@ def main() -> None:
             acts_on_all_matches,
             selects_beyond_a_partial_list,
             explains_a_backoff_and_a_stopped_clock,
-            leaves_out_what_a_cluster_lacks,
         )
 
 

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
-use crate::output::{print, print_json};
+use crate::output::{print, print_json, warn};
 use beegate_operations::{Rest as _, plans};
 use beegate_rest_model::Key;
 use beegate_rest_model::plans::{MigrationOptions, MigrationPlan};
@@ -39,6 +39,9 @@ fn mapping(given: &str) -> Result<(String, String), &'static str> {
 
 /// Tries every key, even if one fails.
 pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCode {
+    if arguments.version.is_none() && client.searches_lag().await {
+        warn("waiting for the searches to show the newest version; --process-version skips that");
+    }
     let (mut code, mut migrated) = (ExitCode::SUCCESS, Vec::new());
     for key in &arguments.keys {
         match migrate(arguments, *key, client).await {
@@ -64,7 +67,14 @@ async fn migrate(
 ) -> Result<MigrationPlan, CallError> {
     let renamed = arguments.map.iter().cloned().collect();
     let options = MigrationOptions { version: arguments.version, renamed };
-    let plan = plans::migration(client, key, &options).await?;
+    client.find_instance(key).await?;
+    // The target may just have been deployed, and then the previous version passes for the newest.
+    let plan = async || plans::migration(client, key, &options).await;
+    let may_be_outdated = |plan: &Result<_, _>| match plan {
+        Ok(_) => arguments.version.is_none(),
+        Err(error) => matches!(error, CallError::Failed(_)),
+    };
+    let plan = client.after_export(plan, may_be_outdated).await?;
     // The broker decides about unmapped elements, because a cluster's searches lag.
     let path = format!("process-instances/{key}/migration");
     let Err(error) = client.send(Method::POST, &path, &plan.request).await else { return Ok(plan) };
