@@ -98,10 +98,10 @@ fn instances_are_listed_described_and_canceled() {
 
 #[test]
 fn long_lists_are_fetched_page_by_page() {
-    let seed = json!({"start": [{"process": "a", "times": 230}]}).to_string();
+    let seed = json!({"start": [{"process": "a", "times": 1010}]}).to_string();
     let (dev, _folder) = Dev::with(&[("a.bpmn", service("a")), ("seed.json", seed)]);
-    let keys = fields(&dev.json("instances --limit 220"), "processInstanceKey");
-    assert_eq!(keys.iter().collect::<std::collections::BTreeSet<_>>().len(), 220);
+    let keys = fields(&dev.json("instances --limit 1005"), "processInstanceKey");
+    assert_eq!(keys.iter().collect::<std::collections::BTreeSet<_>>().len(), 1005);
 }
 
 #[test]
