@@ -107,6 +107,18 @@ fn a_command_covers_only_the_content_that_it_deployed() {
 }
 
 #[test]
+fn a_copy_outside_the_paths_adds_no_coverage() {
+    let folder = project("10");
+    folder.write("src/untested.bpmn", &script("untested", "1"));
+    folder.write("copies/p.bpmn", &script("p", "10"));
+    // In the second run, no model is in the paths.
+    for paths in [&["src", "test"][..], &["test"]] {
+        let (code, all) = report(folder.path(), paths);
+        assert_eq!((code, &all["coverage"]["percent"]), (0, &json!(50.0)), "{all:#}");
+    }
+}
+
+#[test]
 fn a_model_that_is_not_executable_loses_with_a_warning() {
     let folder = project("10");
     folder.write("docs/p.bpmn", &script("p", "1").replace("true", "false"));

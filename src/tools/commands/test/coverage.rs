@@ -149,7 +149,10 @@ impl<'a> Hits<'a> {
     /// Relates the hits to the models, including those that no test has used.
     pub(super) fn coverage(&self) -> Coverage<'_> {
         let mut models = Vec::new();
-        for file in self.project.models.iter().filter(|file| !file.is_excluded) {
+        for file in &self.project.models {
+            if file.is_excluded || self.project.is_repetition(file) {
+                continue;
+            }
             let processes =
                 file.outline.processes.iter().map(|process| self.of_process(file, process));
             let decisions =

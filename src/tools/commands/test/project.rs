@@ -154,6 +154,21 @@ impl Project {
         self.definitions.get(id).into_iter().flatten().map(|index| &self.models[*index])
     }
 
+    /// Whether the named paths have models, among them those that these cases name.
+    pub(super) fn has_named_models_for(&self, file: &CaseFile) -> bool {
+        let is_elsewhere = |id: Id| {
+            self.definitions.contains_key(&id) && !self.defining(&id).any(|file| file.is_named)
+        };
+        self.models.iter().any(|file| file.is_named) && !tested(file).any(is_elsewhere)
+    }
+
+    /// Whether a file beyond the named paths only repeats a model that was found before it.
+    pub(super) fn is_repetition(&self, file: &ModelFile) -> bool {
+        let Some(id) = file.outline.ids.first() else { return false };
+        let mut earlier = self.defining(id).take_while(|other| other.location != file.location);
+        !file.is_named && earlier.any(|other| !other.is_excluded && !other.differs_from(file))
+    }
+
     /// The files that define an id, or would without an error. That must not let an older copy
     /// take their place.
     pub(super) fn claimants(&self, id: &Id) -> Vec<&ModelFile> {
@@ -219,8 +234,7 @@ impl Project {
     }
 
     fn lacks_a_definition(&self) -> bool {
-        let cases = self.files.iter().flat_map(|file| file.cases.iter().flatten());
-        let tested = cases.flat_map(|case| cases::names(&case.steps)).filter_map(definition);
+        let tested = self.files.iter().flat_map(tested);
         let references = self.models.iter().flat_map(|file| &file.outline.references);
         let mut used = tested.chain(references.map(|to| (to.kind, to.id.clone())));
         self.models.is_empty()
@@ -247,6 +261,11 @@ pub(super) fn skip_notice(path: &Path) -> String {
 /// The definition that a field of a step names.
 pub(super) fn definition((field, name): (&'static str, String)) -> Option<Id> {
     Some((field.strip_suffix("DefinitionId")?, name))
+}
+
+/// The definitions that the cases of a file name.
+fn tested(file: &CaseFile) -> impl Iterator<Item = Id> {
+    file.cases.iter().flatten().flat_map(|case| cases::names(&case.steps)).filter_map(definition)
 }
 
 /// Changes when a file is added, changed or removed.
