@@ -48,14 +48,17 @@ pub use watch::TlsError;
 
 use beegate_config::{AuthenticationMode, Config};
 
-/// Validates all configured files as a start would, without keeping them.
+/// Validates all configured files as a start would, without keeping them. Returns the warnings.
 ///
 /// # Errors
 /// Every problem that was found.
-pub fn check(config: &Config) -> Result<(), Vec<TlsError>> {
-    let mut errors = Vec::new();
+pub fn check(config: &Config) -> Result<Vec<String>, Vec<TlsError>> {
+    let (mut errors, mut warnings) = (Vec::new(), Vec::new());
     for (table, tls) in config.server_tls() {
-        errors.extend(ServerTls::load(table, tls).err());
+        match ServerTls::load(table, tls) {
+            Ok(loaded) => warnings.extend(loaded.and_then(|loaded| loaded.warning())),
+            Err(error) => errors.push(error),
+        }
     }
     errors.extend(ClusterTls::load(&config.cluster.tls).err());
     let Config { rest, authentication, tracing, workers, .. } = config;
@@ -75,5 +78,5 @@ pub fn check(config: &Config) -> Result<(), Vec<TlsError>> {
             errors.extend(client(key, file).err());
         }
     }
-    if errors.is_empty() { Ok(()) } else { Err(errors) }
+    if errors.is_empty() { Ok(warnings) } else { Err(errors) }
 }

@@ -4,7 +4,7 @@ use beegate_config::{CamundaVersion, Config};
 use beegate_model::Millis;
 
 /// Deploys files, each a name and its content, to an engine that is then discarded.
-type DryRun = fn(Millis, CamundaVersion, Vec<(String, Vec<u8>)>) -> Result<(), String>;
+pub(crate) type DryRun = fn(Millis, CamundaVersion, Vec<(String, Vec<u8>)>) -> Result<(), String>;
 
 #[cfg(feature = "broker")]
 pub(crate) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use crate::dev_process::{Folder, script};
+use crate::dev_process::{Folder, model, script};
 use crate::process::{beegate, run};
 
 const V8_8: &str = "[broker]\ncamunda_version = '8.8'";
 const V8_9: &str = "[broker]\ncamunda_version = '8.9'";
+const V8_10: &str = "[broker]\ncamunda_version = '8.10'";
 const FOREIGN: &str = "title = 'Site'\nbroker = 'amqp'\n[rest]\nreject_unknown_fields = 3";
 const SITE: &str = "title = 'Site'\n[params]\ncamunda_version = '7.20'";
 const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data', new_key = 1 }
@@ -31,8 +32,12 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("b", V8_8)], "b", "../a", Ok(("8.8", "in config.toml:2"))),
     (&[("a", FOREIGN), (".", V8_8)], "a/models", ".", Ok(("8.8", "repo/config.toml:2"))),
     (&[("a", "{{ template }} # camunda_version"), ("..", V8_8)], "a", ".", Ok(("8.10", ""))),
-    (&[("a", V8_8), ("b", V8_9)], ".", "a b", Err("differs from a/config.toml")),
-    (&[("a", V8_8), ("b", V8_9)], ".", "a b --set broker.camunda_version=8.7", Ok(("8.7", ""))),
+    (&[("a", V8_8), (".", V8_9)], ".", ".", Ok(("8.8", "in a/config.toml"))),
+    (&[("a", V8_8)], ".", "a --set broker.camunda_version=8.7", Ok(("8.7", ""))),
+    // What it takes for another program's.
+    (&[("a", "[params]\ncamunda_version = '7.20'"), (".", V8_8)], "a", ".", Ok(("8.8", "repo/config.toml"))),
+    (&[("a", "camunda_version = '7.20'\ntitle = 'Site'\n[log]")], "a", ".", Ok(("8.10", ""))),
+    (&[("a", "camunda_version = {{ version }}")], "a", ".", Ok(("8.10", ""))),
     (&[("a", "[broker]\nurl = 'amqp://queue'"), (".", SITE)], "a", ".", Ok(("8.10", ""))),
     // What it reads.
     (&[("a", PRODUCTION)], "a", ".", Ok(("8.8", "in config.toml:1"))),
@@ -46,7 +51,7 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "[broker]\ncamunda_version = '8.8")], "a", ".", Err("config.toml:2")),
     (&[("a", "camunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
-    (&[("a", "[dev]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
+    (&[("a", "broker.camunda_version = 8.8\n[dev]\ncamunda_version = 8.9")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("write `camunda_version`")),
 ];
@@ -88,6 +93,78 @@ fn check_and_test_find_the_same_release() {
             }
         }
     }
+}
+
+/// A repository with the services `a` and `b`, each with a model and its case.
+fn services(files: Files) -> Folder {
+    let folder = Folder::new();
+    folder.write(".git/HEAD", "");
+    for id in ["a", "b"] {
+        folder.write(&format!("{id}/models/p.bpmn"), &script(id, "1"));
+        folder.write(&format!("{id}/tests/p.json"), &CASES.replace("\"p\"", &format!("\"{id}\"")));
+    }
+    for (place, content) in files {
+        folder.write(&format!("{place}/config.toml"), content);
+    }
+    folder
+}
+
+/// Runs a command at the root, and checks its exit code and a part of its output.
+#[track_caller]
+fn expect(folder: &Folder, line: &str, expected: i32, part: &str) {
+    let (code, out, err) = run(beegate().current_dir(folder.path()).args(line.split(' ')));
+    let output = (out + &err).replace('\\', "/");
+    assert!(code == expected && output.contains(part), "`{line}` gave {code}: {output}");
+}
+
+#[test]
+fn check_judges_each_model_by_its_own_release() {
+    // `from json` exists from 8.9 on.
+    let newer = script("newer", "from json(x)");
+    let folder = services(&[("a", V8_8)]);
+    folder.write("b/newer.bpmn", &newer);
+    expect(&folder, "check . --strict", 0, "extensions: 2 files\nchecked for Camunda 8.8: 1 file");
+    folder.write("b/config.toml", V8_9);
+    expect(&folder, "check . --strict", 0, "checked for Camunda 8.9: 2 files");
+    expect(&folder, "check . --json", 0, r#""camundaVersion": "8.8""#);
+    folder.write("a/newer.bpmn", &newer);
+    expect(&folder, "check . --strict", 1, "a/newer.bpmn:");
+    // Any file can be a resource from 8.10 on.
+    folder.write("a/notes.txt", "text");
+    expect(&folder, "check b a/notes.txt", 1, "a/notes.txt'");
+}
+
+#[test]
+fn check_deploys_a_bound_model_with_its_caller() {
+    let folder = services(&[("a", V8_8)]);
+    let called = r#"<zeebe:calledElement processId="b" bindingType="deployment"/>"#;
+    folder.write("a/caller.bpmn", &model("caller", "callActivity", called));
+    expect(&folder, "check a", 1, "a/caller.bpmn");
+    expect(&folder, "check .", 0, "3 files can be deployed");
+}
+
+#[test]
+fn test_runs_no_folder_on_the_release_of_another() {
+    let folder = services(&[("a", V8_8)]);
+    for line in ["test", "test a b", "test a b/tests", "test -- true"] {
+        expect(&folder, line, 2, "a/config.toml:2 differs from the default release");
+    }
+    folder.write("b/config.toml", V8_9);
+    expect(&folder, "test", 2, "b/config.toml:2 differs from a/config.toml:2");
+    expect(&folder, "test --camunda 8.7", 0, "for Camunda 8.7");
+
+    expect(&services(&[("a", V8_10)]), "test", 0, "2 passed");
+    // Cases follow their models.
+    expect(&services(&[("a/models", V8_8)]), "test a", 0, "for Camunda 8.8");
+}
+
+#[test]
+fn an_example_follows_the_project_around_it() {
+    let folder = services(&[(".", "broker.camunda_version = 8.6")]);
+    expect(&folder, "example demo", 0, "wrote order.bpmn and order.test.json;");
+    expect(&folder, "check .", 0, "checked for Camunda 8.6\n");
+    expect(&folder, "test", 0, "5 passed, 0 failed");
+    expect(&services(&[]), "example demo", 0, "and config.toml;");
 }
 
 #[cfg(unix)]
@@ -140,5 +217,6 @@ fn the_release_comes_with_its_exceptions_and_nothing_else() {
         assert!(printed.contains("camunda_version = \"8.8\""), "{printed}");
         assert!(printed.contains("reject_unknown_fields = false"), "{printed}");
         assert!(!printed.contains("partitions = 77"), "{printed}");
+        assert!(!printed.contains("using the release"), "only the JSON is expected: {printed}");
     }
 }

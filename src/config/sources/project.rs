@@ -14,7 +14,7 @@ use crate::config::Config;
 use crate::encoding;
 use crate::error::{ConfigError, Source};
 use crate::jvm::spelling::{canonical, is_near};
-use beegate_model::CamundaVersion;
+use beegate_model::{CamundaVersion, Release};
 
 /// The file that is read, if it exists, when none is named.
 pub(super) const DEFAULT_FILE: &str = "config.toml";
@@ -41,6 +41,23 @@ pub struct ProjectRelease {
 }
 
 impl ProjectRelease {
+    /// Whether a file in this folder or above it names a release, or is meant to.
+    #[must_use]
+    pub fn is_named_for(folder: &Path) -> bool {
+        !matches!(find(folder, &mut BTreeSet::new()), Ok(None))
+    }
+
+    /// Whether both have the same release and exceptions, where the default is the newest release.
+    #[must_use]
+    pub fn agrees_with(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|it| {
+            let is_default = it.source == Source::Default;
+            let release = if is_default { Some(Release::SUPPORTED) } else { it.version.release() };
+            (release, Vec::from_iter(it.settings.iter().filter(|(key, _)| key != RELEASE)))
+        });
+        own == others
+    }
+
     pub(super) fn merge(
         file: Option<File>,
         environment: &[(String, String)],
@@ -95,13 +112,15 @@ pub(super) fn find(
     Ok(None)
 }
 
-/// Whether a file is unreadable, or has none of our sections and is about more than a release.
+/// Whether a file with an error is unreadable, or does not look like ours.
 fn may_be_foreign(path: &Path) -> bool {
     let Ok(bytes) = std::fs::read(path) else { return true };
-    let Ok(table) = toml::from_slice::<toml::Table>(&bytes) else { return false };
+    let Ok(table) = toml::from_slice::<toml::Table>(&bytes) else {
+        return !mentions(&String::from_utf8_lossy(&bytes), "broker");
+    };
+    let has_release = table.get("broker").is_some_and(|broker| broker.get(NAME).is_some());
     let defaults = Merge::new();
-    let is_ours = |name: &String| name == NAME || defaults.value(name).is_some();
-    table.len() > 1 && !table.keys().any(is_ours)
+    !has_release && table.keys().any(|name| name != NAME && defaults.value(name).is_none())
 }
 
 fn resolved(path: PathBuf) -> PathBuf {
@@ -115,12 +134,15 @@ pub(super) fn read(path: &Path) -> Result<Option<File>, ConfigError> {
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
     let text = match encoding::decode(&bytes) {
         Ok(text) => text,
-        Err(_) if !mentions_release(&String::from_utf8_lossy(&bytes)) => return Ok(None),
+        Err(_) if !mentions(&String::from_utf8_lossy(&bytes), NAME) => return Ok(None),
         Err(cause) => return Err(unreadable(cause)),
     };
     let Ok(table) = DeTable::parse(&text) else {
-        // Merging it reports the syntax error.
-        return Ok(mentions_release(&text).then_some((name, text)));
+        if mentions(&text, NAME) {
+            // This reports the syntax error with its line.
+            Merge::new().file(&name, &text)?;
+        }
+        return Ok(None);
     };
     let mut values = Vec::new();
     collect(&DeValue::Table(table.into_inner()), "", &mut values);
@@ -160,7 +182,7 @@ fn resembles(name: &str, known: &str) -> bool {
     is_near(&canonical(name), &canonical(known))
 }
 
-/// Whether a file that cannot be parsed has the release's key outside a comment.
-fn mentions_release(text: &str) -> bool {
-    text.lines().filter_map(|line| line.split('#').next()).any(|code| code.contains(NAME))
+/// Whether a file that cannot be parsed has a word outside its comments.
+fn mentions(text: &str, word: &str) -> bool {
+    text.lines().filter_map(|line| line.split('#').next()).any(|code| code.contains(word))
 }

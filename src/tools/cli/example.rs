@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use crate::error::CallError;
 use crate::output::{print, printable};
+use beegate_config::ProjectRelease;
 use beegate_model::Release;
 
 const MODEL: &str = include_str!("order.bpmn");
@@ -31,7 +32,8 @@ fn write_project(folder: &Path) -> Result<String, CallError> {
     }
     let mut written = "order.bpmn and order.test.json";
     let config = folder.join("config.toml");
-    if config.symlink_metadata().is_err() {
+    // With a release of its own, it could not be tested together with the project around it.
+    if config.symlink_metadata().is_err() && !ProjectRelease::is_named_for(folder) {
         let text = format!(
             "[broker]\n\
              # Your cluster's release. `beegate dev`, `check` and `test` follow it in this folder.\n\

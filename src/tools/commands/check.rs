@@ -1,6 +1,7 @@
 //! `beegate check`: validates the configuration, or reports why the embedded broker would reject
 //! models.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -9,15 +10,19 @@ use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
 use crate::error::BAD_CONFIGURATION;
-use crate::features::{DRY_RUN, feel_error, needs_broker, unknown_functions};
+use crate::features::{DRY_RUN, DryRun, feel_error, needs_broker, unknown_functions};
 use crate::output::hints::file_hint;
-use crate::output::{print, print_json, printable, warn};
+use crate::output::{counted, print, print_json, printable, warn};
 use crate::project::models::{self, Model};
+use crate::project::{references, releases};
 use beegate_config::{CamundaVersion, ConfigError, Loaded, Loader, Source};
 use beegate_model::Release;
 use beegate_operations::outline::{ConnectorExpression, Outline};
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
+
+/// A release, and the indexes of the models that follow it.
+type Group = (CamundaVersion, Vec<usize>);
 
 /// Arguments of `beegate check`.
 #[derive(Args, Debug, Default)]
@@ -45,20 +50,26 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
     for warning in &loaded.warnings {
         warn(format!("warning: {warning}"));
     }
-    if let Err(errors) = tls::check(&loaded.config) {
-        errors.iter().for_each(warn);
-        return ExitCode::from(BAD_CONFIGURATION);
+    let mut warnings = loaded.warnings.clone();
+    match tls::check(&loaded.config) {
+        Ok(more) => {
+            more.iter().for_each(|warning| warn(format!("warning: {warning}")));
+            warnings.extend(more);
+        }
+        Err(errors) => {
+            errors.iter().for_each(warn);
+            return ExitCode::from(BAD_CONFIGURATION);
+        }
     }
-    let ok = !arguments.strict || loaded.warnings.is_empty();
+    let ok = !arguments.strict || warnings.is_empty();
     let (mode, source) = (json!(loaded.config.authentication.mode), loaded.mode_source());
     if arguments.json {
         let authentication = json!({"mode": mode, "source": source.to_string()});
-        let warnings = &loaded.warnings;
         print_json(
             &json!({"ok": ok, "warnings": warnings, "authentication": authentication, "embedded_broker": loaded.config.embedded_broker()}),
         );
     } else {
-        match loaded.warnings.len() {
+        match warnings.len() {
             0 => print("configuration is valid"),
             1 => print("configuration is valid, with 1 warning"),
             count => print(format!("configuration is valid, with {count} warnings")),
@@ -90,45 +101,72 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let resources = models.iter().map(|model| (model.name.clone(), model.content.to_vec()));
-    let version = match version(arguments, loader, &models) {
-        Ok(version) => version,
+    let groups = match by_version(arguments, loader, &models) {
+        Ok(groups) => groups,
         Err(error) => {
             warn(error);
             return ExitCode::from(BAD_CONFIGURATION);
         }
     };
-    let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
-    let rejection = rejection.map(|reason| models::locate(&reason, &models));
-    let errors = models.iter().flat_map(|model| connector_errors(&model.file(), &model.outline()));
-    let rejection = rejection.or_else(|| errors.reduce(|all, next| all + "\n" + &next));
-    let calls = |model: &Model| unknown_calls(&model.file(), &model.outline(), version.release());
-    let warnings: Vec<String> = models.iter().flat_map(calls).collect();
+    let (errors, warnings) = errors_and_warnings(dry_run, &groups, &models);
+    let rejection = errors.into_iter().reduce(|all, next| all + "\n" + &next);
     warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
     let has_warnings = !warnings.is_empty() || models.iter().any(Model::is_plain);
     let ok = rejection.is_none() && !(arguments.strict && has_warnings);
     let files: Vec<String> = models.iter().map(Model::file).collect();
-    let release = version.release().unwrap_or(Release::SUPPORTED).to_string();
+    let release = |version: &CamundaVersion| version.release().unwrap_or(Release::SUPPORTED);
+    let oldest = groups.iter().map(|(version, _)| release(version)).min().map(|it| it.to_string());
     match (&rejection, &files[..]) {
         _ if arguments.json => print_json(&json!({
-            "ok": ok, "files": files, "error": rejection, "camundaVersion": release,
+            "ok": ok, "files": files, "error": rejection, "camundaVersion": oldest,
         })),
         (Some(rejection), _) => print(rejection),
         (None, [file]) => print(format!("{} can be deployed", printable(file))),
         (None, _) => print(format!("{} files can be deployed", files.len())),
     }
     if !arguments.json {
-        let extensions =
-            if version.release().is_none() { ", with beegate's extensions" } else { "" };
-        print(format!("checked for Camunda {release}{extensions}"));
+        for (version, members) in &groups {
+            let extensions =
+                if version.release().is_none() { ", with beegate's extensions" } else { "" };
+            let mut line = format!("checked for Camunda {}{extensions}", release(version));
+            if groups.len() > 1 {
+                line += &format!(": {}", counted(members.len(), "file"));
+            }
+            print(line);
+        }
     }
     // It may be deployed separately, so this does not fail `--strict`.
     if rejection.is_none() {
-        crate::project::references::missing(&models)
-            .iter()
-            .for_each(|it| warn(format!("note: {it}")));
+        references::missing(&models).iter().for_each(|it| warn(format!("note: {it}")));
     }
     if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Deploys each group on a broker of its release.
+fn errors_and_warnings(
+    dry_run: DryRun,
+    groups: &[Group],
+    models: &[Model],
+) -> (Vec<String>, Vec<String>) {
+    let outlines = Vec::from_iter(models.iter().map(Model::outline));
+    let (mut errors, mut warnings) = (Vec::new(), Vec::new());
+    for (version, members) in groups {
+        let deployed = references::with_bound(members.clone(), models, &outlines);
+        let resource = |at: usize| (models[at].name.clone(), models[at].content.to_vec());
+        let resources = deployed.into_iter().map(resource).collect();
+        if let Err(reason) = dry_run(Clock::system().now(), *version, resources) {
+            errors.push(models::locate(&reason, models));
+        }
+        for &at in members {
+            warnings.extend(unknown_calls(&models[at].file(), &outlines[at], version.release()));
+        }
+    }
+    if errors.is_empty() {
+        for (model, outline) in models.iter().zip(&outlines) {
+            errors.extend(connector_errors(&model.file(), outline));
+        }
+    }
+    (errors, warnings)
 }
 
 /// A line for each expression that a broker deploys, but a connector runtime cannot parse.
@@ -152,20 +190,27 @@ pub(super) fn unknown_calls(
     unknown_functions(&outline.text, release).into_iter().map(located).collect()
 }
 
-/// The release to check against. With `--camunda`, the configuration need not be valid.
-fn version(
+/// Groups the models by their release. With `--camunda`, the configuration need not be valid.
+fn by_version(
     arguments: &CheckArguments,
     loader: &Loader,
     models: &[Model],
-) -> Result<CamundaVersion, ConfigError> {
+) -> Result<Vec<Group>, ConfigError> {
     if let Ok(named) = serde_json::from_value(json!(arguments.camunda)) {
-        return Ok(named);
+        return Ok(vec![(named, (0..models.len()).collect())]);
     }
-    let mut paths = arguments.files.clone();
-    paths.extend(models.iter().map(|model| model.path.clone()));
-    let release = loader.project_release(&paths)?;
-    crate::project::print_source(&release, arguments.json);
-    Ok(release.version)
+    let files = Vec::from_iter(models.iter().map(|model| model.path.as_path()));
+    let (mut groups, mut sources) = (BTreeMap::new(), Vec::new());
+    for (at, found) in releases::of_each(loader, &files)?.into_iter().enumerate() {
+        let (_, members) =
+            groups.entry(found.version.release()).or_insert((found.version, Vec::new()));
+        members.push(at);
+        if !sources.contains(&found.source) {
+            releases::print_source(&found, arguments.json);
+            sources.push(found.source);
+        }
+    }
+    Ok(groups.into_values().collect())
 }
 
 #[cfg(test)]

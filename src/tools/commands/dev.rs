@@ -8,7 +8,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use crate::output::{json_line, printable, warn};
-use crate::project::{models, warn_of_skipped};
+use crate::project::{models, releases};
 use beegate_config::{Config, ConfigError, Loaded, Loader, Preset, Source};
 use beegate_model::Release;
 
@@ -196,14 +196,16 @@ impl DevArguments {
             paths.extend(found.into_iter().map(|(path, _)| path));
         }
         let release = loader.project_release(&paths)?;
-        if !self.is_member() {
-            warn_of_skipped(&release);
+        // A test harness may take the first line of both outputs for the JSON.
+        let is_quiet = self.is_member() || self.prints_json();
+        if !is_quiet {
+            releases::warn_of_skipped([&release]);
         }
         let Source::File { name, .. } = &release.source else { return Ok(Vec::new()) };
         if loader.path() == Path::new(name) {
             return Ok(Vec::new());
         }
-        if !self.is_member() {
+        if !is_quiet {
             warn(format!("using the release in {}", release.source));
         }
         Ok(release.settings)

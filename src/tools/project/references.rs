@@ -24,6 +24,29 @@ pub(crate) fn missing(models: &[Model]) -> Vec<String> {
     sentences
 }
 
+/// The `chosen` models with those that their `deployment` bindings need in the same deployment. All
+/// are given by their index.
+pub(crate) fn with_bound(
+    mut chosen: Vec<usize>,
+    all: &[Model],
+    outlines: &[Outline],
+) -> Vec<usize> {
+    let mut pending = chosen.clone();
+    while let Some(next) = pending.pop() {
+        for to in outlines[next].references.iter().filter(|to| to.is_bound) {
+            let id = (to.kind, to.id.clone());
+            let is_target = |at: &usize| all[*at].name == to.id || outlines[*at].ids.contains(&id);
+            if !chosen.iter().any(is_target)
+                && let Some(target) = (0..all.len()).find(is_target)
+            {
+                chosen.push(target);
+                pending.push(target);
+            }
+        }
+    }
+    chosen
+}
+
 /// Whether a `deployment` binding starts or ends in one of the `changed` files.
 pub(crate) fn are_bound(changed: &[Model], all: &[Model]) -> bool {
     let bindings = |model: &Model| model.outline().references.into_iter().filter(|to| to.is_bound);

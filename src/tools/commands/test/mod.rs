@@ -21,6 +21,7 @@ mod mocks;
 mod observer;
 mod plan;
 mod project;
+mod release;
 mod report;
 mod runner;
 mod select;
@@ -157,13 +158,8 @@ fn start(arguments: &TestArguments, loader: &Loader) -> Result<(Broker, Project)
     let project = arguments.project()?;
     let mut loader = loader.clone();
     if loader.file.is_none() {
-        let mut paths = arguments.paths.clone();
-        let models = project.models.iter().filter(|file| file.is_named && !file.is_excluded);
-        paths.extend(models.map(|file| file.model.path.clone()));
-        paths.extend(project.files.iter().map(|file| file.path.clone()));
-        let release = loader.project_release(&paths);
-        let release = release.map_err(|error| CallError::Failed(error.to_string()))?;
-        crate::project::print_source(&release, arguments.json);
+        let release = release::choose(&project, &arguments.paths, &loader)?;
+        crate::project::releases::print_source(&release, arguments.json);
         loader.overrides.extend(release.settings);
         // The broker would look in the working directory, which may be another project's.
         loader.file = Some(NULL_DEVICE.into());
