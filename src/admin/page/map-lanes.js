@@ -1,6 +1,6 @@
 // Turns the admin port's JSON into the lanes of the map: one for each kind of client, and one for each broker.
 
-import { count, span, sum } from './format.js';
+import { NONE, count, span, sum } from './format.js';
 
 /**
  * @typedef {{ key: string, label: string, name: string, tone: string }} Chip A session or a leader connection.
@@ -24,9 +24,9 @@ const FAULTS = { silent: 'not responding', stuck: 'not responding', timing_out: 
 /** @type {(number: number, noun: string) => string} */
 export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 /** @type {(rate: number) => string} */
-export const perSecond = (rate) => `${count(rate < 10 ? rate : Math.round(rate))}/s`;
+export const perSecond = (rate) => (Number.isNaN(rate) ? NONE : `${count(rate < 10 ? rate : Math.round(rate))}/s`);
 
-/** Derives rates from counters that are read at each refresh. */
+/** Derives rates from counters that are read at each refresh. After the first reading they are NaN. */
 class Rates {
   /** @type {Map<number, number>} */
   #totals = new Map();
@@ -34,8 +34,10 @@ class Rates {
 
   /** @param {[number, number][]} totals Each id with its counter. */
   update(totals) {
+    const isFirst = this.#at === 0;
     const [before, seconds] = [this.#totals, (performance.now() - this.#at) / 1000];
     [this.#totals, this.#at] = [new Map(totals), performance.now()];
+    if (isFirst) return new Map(totals.map(([id]) => [id, Number.NaN]));
     // A counter that decreased means that the gateway restarted.
     return new Map(totals.map(([id, total]) => [id, Math.max(0, total - (before.get(id) ?? total)) / seconds || 0]));
   }
@@ -72,7 +74,7 @@ export function clientLanes(sessions) {
         .slice(0, SESSION_CHIPS)
         .map(({ id }) => ({ key: `session ${id}`, label: `#${id}`, name: `Session #${id}`, tone: '' })),
       rate,
-      wire: rate === 0 && awaitsJobs ? 'awaits jobs' : perSecond(rate),
+      wire: !rate && awaitsJobs ? 'awaits jobs' : perSecond(rate),
       tone: '',
     };
   });

@@ -28,6 +28,9 @@ const REPORTED: [&str; 10] = [
     "actors?without=session",
 ];
 
+const OLD_INCIDENTS: &str =
+    "Earlier failures may have left incidents, which `beegate incidents --group` lists.";
+
 /// Arguments of `beegate doctor`.
 #[derive(Args, Debug)]
 pub struct DoctorArguments {
@@ -63,6 +66,9 @@ pub(crate) async fn run(
         paragraphs.push(format!(
             "Without job counts, beegate cannot see a dead worker's backlog: {reason}."
         ));
+    }
+    if body.problems.is_empty() {
+        paragraphs.push(OLD_INCIDENTS.to_owned());
     }
     let problems = match (body.problems.len(), body.omitted) {
         (0, _) => "No problems".to_owned(),

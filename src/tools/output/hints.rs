@@ -10,6 +10,8 @@ use beegate_config::{Config, lacks_unit, parse_duration};
 
 /// The maximum number of alternative keys that a hint lists.
 const ALTERNATIVES_MAX: usize = 4;
+/// The actions of `job-types` that people try as commands.
+const JOB_RULES: [&str; 4] = ["pause", "resume", "limit", "protect"];
 
 /// Parses a duration on the command line, and warns if it probably lacks its unit.
 pub(crate) fn duration_option(text: &str) -> Result<Duration, String> {
@@ -45,6 +47,9 @@ fn hint(error: &clap::Error, arguments: &[String]) -> Option<String> {
         _ => return None,
     };
     let Some(ContextValue::String(given)) = context.get(kind) else { return None };
+    if JOB_RULES.contains(&given.as_str()) && kind == ContextKind::InvalidSubcommand {
+        return Some(format!("for a job type, run `beegate job-types {given} TYPE`"));
+    }
     let Some(name) = given.strip_prefix("--") else {
         let split_json = arguments.iter().find_map(|argument| quoting_hint(argument));
         return file_hint(given).or(split_json.map(str::to_owned));
@@ -111,6 +116,7 @@ mod tests {
         for (line, expected) in [
             ("beegate --rest-port=8081", "--set rest.port=8081"),
             ("beegate --log.level", "--set log.level=VALUE"),
+            ("beegate pause charge", "`beegate job-types pause TYPE`"),
             ("beegate gate.toml", "--config gate.toml"),
             ("beegate start order --variables '{id: 1}'", "@FILE"),
         ] {

@@ -112,6 +112,8 @@ async fn errors_have_the_form_of_the_release() {
         );
         let unknown = cluster.rest("POST", "/nothing", json!({})).await;
         assert_eq!((unknown.status, unknown.json()["detail"].as_str()), (404, not_found));
+        let actors = cluster.rest("GET", "/actors", json!({})).await.json().to_string();
+        assert_eq!(actors.contains("The admin port has this path"), not_found.is_some());
         let path = format!("/v2/jobs/{}/completion", 4_i64 << 51);
         let no_partition = cluster.rest("POST", &path, json!({})).await.json();
         assert_eq!(no_partition["title"] == "UNAVAILABLE", not_found.is_some());

@@ -109,6 +109,8 @@ pub(in crate::http) fn no_endpoint(request: &HttpRequest) -> HttpResponse {
     let mut detail = format!("No endpoint {} {}.", request.method(), request.path());
     if ["/swagger", "/v3/api-docs"].iter().any(|start| request.path().starts_with(start)) {
         detail += " The OpenAPI description is at /v2/openapi.json.";
+    } else if request.path().starts_with("/actors") {
+        detail += " The admin port has this path, by default on port 9601.";
     }
     Problem::new(StatusCode::NOT_FOUND, "Not Found", detail).response(request.path())
 }
