@@ -21,6 +21,8 @@ With the [JSON Schema](config.schema.json), an editor that uses Taplo completes 
 `./.venv/share/beegate/config.schema.json`. The schema checks keys and types; `beegate check` also checks the values.
 ";
 const TABLE: &str = "\n| key | default | description |\n|---|---|---|\n";
+/// The sections whose keys the page describes only once, under `grpc.tls`.
+const LIKE_GRPC_TLS: [&str; 3] = ["rest.tls.", "monitoring.tls.", "admin.tls."];
 
 fn reference() -> String {
     let (mut page, mut examples) = (format!("{HEADER}{TABLE}"), String::new());
@@ -48,6 +50,9 @@ fn reference() -> String {
             let key = format!("{prefix}{name}");
             let aliases = KEY_ALIASES.iter().filter(|(_, of)| *of == key);
             let mut aliases = aliases.map(|(alias, _)| alias.trim_start_matches(&prefix));
+            if LIKE_GRPC_TLS.contains(&prefix.as_str()) {
+                comment.retain(|sentence| sentence.starts_with("JVM: "));
+            }
             let description = std::mem::take(&mut comment).join(" ");
             assert!(aliases.all(|alias| description.contains(alias)), "{key} omits its alias");
             let mark = if reload::is_reloadable(&key) { " ↻" } else { "" };
@@ -66,17 +71,24 @@ fn rules() -> String {
         "\n## Keys that a variable or `--set` must not leave empty\n\n\
          | key | consequence of an empty value |\n|---|---|\n",
     );
-    for (key, open) in non_empty::OPENS {
-        let _ = writeln!(page, "| `{key}` | {open} |");
-    }
+    page += &rows(non_empty::OPENS.iter().copied());
     page += "\n## Why keys need a restart\n\n| keys without ↻ | why |\n|---|---|\n";
     let mut fixed = reload::FIXED.to_vec();
     fixed.sort_by_key(|&(start, _)| (start.is_empty(), start));
-    for (start, why) in fixed {
-        let name = if start.is_empty() { "all others".to_owned() } else { format!("`{start}`") };
-        let _ = writeln!(page, "| {name} | {why} |");
+    page + &rows(fixed)
+}
+
+/// A row for each text, with all keys that have it. An empty key stands for all others.
+fn rows<'a>(keys: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let mut rows: Vec<(String, &str)> = Vec::new();
+    for (key, text) in keys {
+        let name = if key.is_empty() { "all others".to_owned() } else { format!("`{key}`") };
+        match rows.iter_mut().find(|(_, other)| *other == text) {
+            Some((names, _)) => *names += &format!(", {name}"),
+            None => rows.push((name, text)),
+        }
     }
-    page
+    rows.iter().fold(String::new(), |all, (names, text)| all + &format!("| {names} | {text} |\n"))
 }
 
 #[test]
