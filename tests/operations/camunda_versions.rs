@@ -167,13 +167,13 @@ async fn dev_check_and_test_follow_the_release_of_the_project() {
     // Tests would fail with this mode, so they must take only the release.
     let config = "authentication.mode = 'basic'\n[broker]\ncamunda_version = '8.8'";
     folder.write("config.toml", config);
+    folder.write("new/config.toml", "broker.camunda_version = '8.10'");
     for (line, expected) in [
         ("example .", "wrote order.bpmn and order.test.json;"),
         ("check order.bpmn", "checked for Camunda 8.8\n"),
         ("check order.bpmn --json", r#""8.8""#),
         ("test", " s, for Camunda 8.8\n"),
         ("test --camunda 8.7 --json", r#""8.7""#),
-        ("example new", "and config.toml;"),
         ("check order.bpmn --config new/config.toml", "checked for Camunda 8.10\n"),
     ] {
         let (code, out, err) = run(&mut command(line));

@@ -164,7 +164,10 @@ fn an_example_follows_the_project_around_it() {
     expect(&folder, "example demo", 0, "wrote order.bpmn and order.test.json;");
     expect(&folder, "check .", 0, "checked for Camunda 8.6\n");
     expect(&folder, "test", 0, "5 passed, 0 failed");
-    expect(&services(&[]), "example demo", 0, "and config.toml;");
+
+    let folder = services(&[]);
+    expect(&folder, "example demo", 0, "and config.toml;");
+    expect(&folder, "check demo", 0, "checked for Camunda 8.10\n");
 }
 
 #[cfg(unix)]
