@@ -3,9 +3,13 @@
 //! The parsers coerce such values, as 8.6 does. This check runs before them, and only if the
 //! embedded broker follows a later release.
 
+use std::collections::BTreeMap;
+
 use actix_web::HttpRequest;
 use bytes::Bytes;
+use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::endpoint::{Action, Endpoint};
 use super::frontend::Frontend;
@@ -32,7 +36,11 @@ pub(super) async fn check_command(endpoint: &Endpoint, body: Bytes) -> Result<()
         _ => endpoint.description.as_ref().and_then(|it| it.request_schema).map(|schema| schema()),
     };
     let Some(schema) = schema else { return Ok(()) };
-    offload_if_large(body.len(), move || check_value("", &parsed(&body), &schema)).await
+    offload_if_large(body.len(), move || match parsed(&body) {
+        Some(body) => check_value("", body, &schema),
+        None => Ok(()),
+    })
+    .await
 }
 
 /// Checks the keys in a search or a batch operation. The broker checks their other values itself.
@@ -40,28 +48,32 @@ pub(super) async fn check_search(body: Bytes) -> Result<(), Problem> {
     offload_if_large(body.len(), move || check_keys("", &parsed(&body))).await
 }
 
-/// Null if the body is not JSON, which the endpoint reports.
-fn parsed(body: &[u8]) -> Value {
-    serde_json::from_slice(body).unwrap_or_default()
+/// Empty if the JSON is invalid or has another shape, which the endpoint reports.
+fn parsed<'a, T: Deserialize<'a> + Default>(json: &'a [u8]) -> T {
+    serde_json::from_slice(json).unwrap_or_default()
 }
 
-fn check_value(path: &str, value: &Value, schema: &Value) -> Result<(), Problem> {
+/// Parses only what the schema describes, because variables take far more memory as a tree.
+fn check_value(path: &str, value: &RawValue, schema: &Value) -> Result<(), Problem> {
     // The schema of a key allows both of its forms.
     let expected = if path.ends_with("Key") { Some("string") } else { schema["type"].as_str() };
-    match (expected, value) {
-        (_, Value::Null) => {}
-        (Some("string"), _) if !value.is_string() => return Err(refusal(path, "a string")),
-        (Some("integer"), _) if !value.is_i64() => return Err(refusal(path, "an integer")),
-        (Some("boolean"), _) if !value.is_boolean() => return Err(refusal(path, "a boolean")),
-        (Some("array"), Value::Array(items)) => {
-            for item in items {
+    let json = value.get();
+    if json == "null" {
+        return Ok(());
+    }
+    match expected {
+        Some("string") if !json.starts_with('"') => return Err(refusal(path, "a string")),
+        Some("integer") if json.parse::<i64>().is_err() => return Err(refusal(path, "an integer")),
+        Some("boolean") if json.parse::<bool>().is_err() => return Err(refusal(path, "a boolean")),
+        Some("array") => {
+            for item in parsed::<Vec<&RawValue>>(json.as_bytes()) {
                 check_value(path, item, &schema["items"])?;
             }
         }
-        (Some("object"), Value::Object(members)) => {
-            for (name, member) in members {
-                if let Some(schema) = schema["properties"].get(name) {
-                    check_value(&joined(path, name), member, schema)?;
+        Some("object") if schema["properties"].is_object() => {
+            for (name, member) in parsed::<BTreeMap<String, &RawValue>>(json.as_bytes()) {
+                if let Some(schema) = schema["properties"].get(&name) {
+                    check_value(&joined(path, &name), member, schema)?;
                 }
             }
         }
