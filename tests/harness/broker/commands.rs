@@ -49,9 +49,9 @@ impl Arrived {
 
     /// Whether it is the gateway's probe, which activates no jobs.
     pub fn is_probe(&self) -> bool {
-        let record = JobBatchRecord::from_bytes(&self.request.value);
         self.value_type() == ValueType::JobBatch
-            && record.is_ok_and(|batch| batch.job_type == "beegate-probe")
+            && JobBatchRecord::from_bytes(&self.request.value)
+                .is_ok_and(|batch| batch.job_type == "beegate-probe")
     }
 
     /// The event that follows the command, and echoes its key and value.
