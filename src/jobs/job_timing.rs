@@ -4,7 +4,7 @@ use beegate_model::Millis;
 
 /// How long a broker waits for the response to a push before it offers the job to another worker
 /// (cluster-protocol §8.5).
-const BROKER_PUSH_TIMEOUT: Millis = Millis(5_000);
+pub const BROKER_PUSH_TIMEOUT: Millis = Millis(5_000);
 /// A push that was under way for longer is rejected on arrival.
 pub const PUSH_DELAY_MAX: Millis = Millis(2_500);
 /// How long a job waits in the gateway for a client with room.

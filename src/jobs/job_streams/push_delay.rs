@@ -6,12 +6,12 @@
 //! to our clock is taken for the offset between the two, and anything above it for delay.
 //!
 //! A push is also late if the broker has first tried gateways that are frozen. Such delays are
-//! steady, so they can look like a change of its clock. Therefore the offset from before a change
-//! still decides for a while whether a job's lock has ended.
+//! steady, so they can look like a change of its clock. If they can explain a change, the offset
+//! from before it still decides for a while whether a job's lock has ended.
 
 use std::collections::BTreeMap;
 
-use crate::job_timing::PUSH_DELAY_MAX;
+use crate::job_timing::{BROKER_PUSH_TIMEOUT, PUSH_DELAY_MAX};
 use beegate_model::{Key, Millis};
 
 /// A longer delay can only be a wrong clock.
@@ -23,6 +23,8 @@ const STEADY: i64 = 500;
 /// The longest that a broker's attempts at frozen gateways delay a push, and for how long they go
 /// on. By then gossip has removed those gateways.
 const DETOUR_MAX: Millis = Millis(30_000);
+/// What a busy broker and the network may add to those attempts.
+const DETOUR_SLACK: i64 = 1_500;
 /// Clocks drift apart by less than one part in this many.
 const DRIFT: i64 = 1_000;
 
@@ -37,6 +39,13 @@ impl Sample {
     fn activated(self) -> Millis {
         self.at - self.difference
     }
+}
+
+/// Whether attempts at frozen gateways explain this delay. Each takes the broker's whole timeout,
+/// until gossip removes the gateway.
+fn may_be_detour(delay: Millis) -> bool {
+    // An offset from a poll can make the delay too short by `STEADY`.
+    (delay.0 + STEADY) % BROKER_PUSH_TIMEOUT.0 <= STEADY + DETOUR_SLACK
 }
 
 #[derive(Debug)]
@@ -129,7 +138,9 @@ impl PushDelays {
                 return None;
             }
             leader.pinned_at = (late.activated() == activated).then_some(activated);
-            leader.former.get_or_insert(Sample { at: now, ..leader.offset });
+            if may_be_detour(late.difference - leader.offset.difference) {
+                leader.former.get_or_insert(Sample { at: now, ..leader.offset });
+            }
             leader.offset = sample;
         }
         leader.late = None;
@@ -236,8 +247,24 @@ mod tests {
         let slightly = [(0, 10_000), (1_000, 11_000), (31_000, 41_000), (31_001, 41_001)];
         assert_eq!(delivered(&slightly), [false, false, false, true]);
         assert_eq!(delivered(&[(0, 60_000), (1_000, 61_000)]), [false, true]);
-        let pinned = [(5, 5), (5, 9_000), (5, 10_000), (5, 30_006)];
+        let pinned = [(5, 5), (5, 10_005), (5, 11_005), (5, 30_006)];
         assert_eq!(delivered(&pinned), [true, false, false, true]);
+    }
+
+    #[test]
+    fn a_change_that_frozen_gateways_cannot_explain_costs_one_second_of_pushes() {
+        let pinned = [(5, 5), (5, 3_000), (5, 4_000), (5, 10_005), (5, 15_005)];
+        assert_eq!(delivered(&pinned), [true, false, true, true, true]);
+        assert_eq!(delivered(&[(0, 12_000), (1_000, 13_000)]), [false, true]);
+        for delay in [9_500, 11_500] {
+            assert_eq!(delivered(&[(0, delay), (1_000, 1_000 + delay)]), [false, false], "{delay}");
+        }
+    }
+
+    #[test]
+    fn a_detour_that_gossip_cuts_short_can_still_outlast_a_lock() {
+        assert_eq!(delivered(&[(0, 10_000), (1_000, 11_000), (2_500, 11_500)]), [false; 3]);
+        assert_eq!(delivered(&[(0, 0), (0, 5_000), (0, 8_500)]), [true, false, false]);
     }
 
     #[test]
