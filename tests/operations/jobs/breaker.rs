@@ -113,7 +113,7 @@ async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
         ("job-types protect pay --grace 3600", "with a unit such as 1h"),
         ("job-types protect pay --grace 150m", "pay protected (grace=150m after=3 rate=50)"),
         ("job-types", "rate=50) when all gateways stop admin"),
-        ("job-types protect pay --grace 1h", r#"[workers] protected = ["pay grace=1h"]"#),
+        ("job-types protect pay --grace 1h", r#"list: [workers] protected = ["pay grace=1h"]"#),
         ("job-types protect ship --grace 1m", "the longer grace period of workers.protected"),
         ("job-types protect pay,mail", "a rule has no lists or patterns"),
         ("job-types pause mail --tenant a,b", "`a,b` is taken as one exact name"),
