@@ -86,10 +86,11 @@ impl Stage<'_> {
 
 #[test]
 fn failing_jobs_get_the_advice_to_protect_them_only_if_no_rule_covers_them() {
-    let scenarios: [(&str, Scenario); 6] = [
+    let scenarios: [(&str, Scenario); 7] = [
         ("job-types protect", |stage| stage.fail_despite_rule(Some("other"), Some(60_000))),
         ("already protected. If", |stage| stage.fail_despite_rule(None, Some(60_000))),
         ("with no retries left", |stage| stage.fail_despite_rule(Some("acme"), Some(60_000))),
+        ("give the task more retries", |stage| stage.fail_despite_rule(None, Some(60_000))),
         ("has no grace period", |stage| stage.fail_despite_rule(None, None)),
         ("has no grace period", |stage| {
             stage.fail_despite_rule(Some("acme"), None);
