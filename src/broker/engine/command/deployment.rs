@@ -18,6 +18,7 @@ use crate::trigger::start_event;
 use beegate_bpmn::{Binding, Element, ElementIndex, ElementKind, Form, Process, UserTask};
 use beegate_feel::Expression;
 use beegate_model::intent::deployment;
+use beegate_model::text::shortened;
 use beegate_model::{Behaviour, Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, ProcessMetadata, Record};
 
@@ -252,7 +253,8 @@ fn check_unique(
     if let Some(first) = earlier.iter().find(|candidate| candidate.process.id == process.id) {
         problems.push_str(&format!(
             "\nDuplicated process id in resources '{}' and '{}'",
-            first.resource_name, resource.resource_name
+            shortened(&first.resource_name),
+            shortened(&resource.resource_name)
         ));
     }
 }

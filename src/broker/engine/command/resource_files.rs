@@ -7,6 +7,7 @@ use md5::{Digest, Md5};
 use crate::execution::transaction::Transaction;
 use crate::state::{Event, Resource, ResourceKind};
 use beegate_dmn::DecisionRequirements;
+use beegate_model::text::shortened;
 use beegate_model::{Behaviour, Key, Release};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
@@ -195,14 +196,16 @@ fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate,
 /// Checks that two resources of one deployment share no id.
 pub fn check_unique(earlier: &[Candidate], found: &Candidate, problems: &mut String) {
     for other in earlier.iter().filter(|other| other.kind == found.kind) {
-        let (first, second) = (&other.file.resource_name, &found.file.resource_name);
         let shared_id = (other.id == found.id).then_some((name(found.kind), &found.id));
         let shared_decision = found.decisions.iter().find(|id| other.decisions.contains(id));
         if let Some((what, id)) = shared_id.or(shared_decision.map(|id| ("decision", id))) {
+            let (first, second) = (shortened(&other.file.resource_name), &found.file.resource_name);
             problems.push_str(&format!(
                 "\nExpected the {what} ids to be unique within a deployment but found a duplicated \
                  id '{id}' in the resources '{first}' and '{second}'."
             ));
+            // A line for each pair of files could take gigabytes.
+            return;
         }
     }
 }

@@ -189,3 +189,18 @@ fn a_version_can_be_deleted_when_no_partition_uses_it_and_its_number_is_not_used
     let third = cluster.deploy(&one_task("p", "three"));
     assert_eq!(third.processes_metadata[0].version, 3);
 }
+
+#[test]
+fn the_rejection_of_repeated_ids_has_one_short_line_for_each_file() {
+    let (form, model) = (r#"{"id": "a"}"#, one_task("p", "work"));
+    for (extension, content) in [("form", form), ("bpmn", model.as_str())] {
+        let first = format!("{}.{extension}", "a".repeat(10_000));
+        let other = format!("b.{extension}");
+        let mut files = vec![(other.as_str(), content); 10];
+        files.insert(0, (first.as_str(), content));
+        let response = deploy(&mut Cluster::new(1), &files);
+        let (_, reason) = rejected(&response);
+        assert_eq!(reason.matches(&format!("' and '{other}'")).count(), 10, "{extension}");
+        assert!(reason.len() < 5_000, "{extension}: {} bytes", reason.len());
+    }
+}
