@@ -61,8 +61,10 @@ def main() -> None:
     # The commands mostly wait.
     with ThreadPoolExecutor() as pool:
         beside = pool.submit(run_commands, releases)
-        run_page(releases)
-        beside.result()
+        try:
+            run_page(releases)
+        finally:
+            beside.result()
 
 
 if __name__ == "__main__":

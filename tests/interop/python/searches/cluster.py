@@ -31,8 +31,8 @@ class Cluster:
     # The commands that have run, named as their man pages are.
     commands: set[str] = field(default_factory=set)
 
-    def run(self, line: str, *expected: str, code: int = 0) -> str:
-        """Runs a command, checks its exit code and that it prints each text, and returns its standard output."""
+    def run(self, line: str, *expected: str, code: int | None = 0) -> str:
+        """Runs a command, checks what it prints and its exit code (None for any), and returns its standard output."""
         words = shlex.split(line)
         self.commands.update("-".join(["beegate", *words[:length]]) for length in range(3))
         addresses = ["--address", self.gateway.grpc, "--rest-address", self.gateway.rest]
@@ -42,7 +42,7 @@ class Cluster:
         command = [os.environ["BEEGATE_BINARY"], *words, *addresses, "--timeout", f"{TIMEOUT}s"]
         done = subprocess.run(command, capture_output=True, text=True, cwd=self.folder, timeout=3 * TIMEOUT)
         output = done.stdout + done.stderr
-        is_right = done.returncode == code and all(text in output for text in expected)
+        is_right = code in (None, done.returncode) and all(text in output for text in expected)
         what = f"{self.release.name}: {line}"
         check(is_right, what, f"expected {code} and {expected}, but got {done.returncode} and\n{output}")
         return done.stdout.strip()

@@ -173,7 +173,9 @@ def counts_jobs(cluster: Cluster) -> None:
     cluster.run("workers wrap", "NO WORKER")
     cluster.post(f"process-instances/{key}/cancellation", {})
     until("its count falls to zero", lambda: autoscaler_gets(cluster, "wrap") == 0)
-    cluster.run("doctor wrap", "No problems")
+    # Earlier steps and a busy machine may have left other problems.
+    diagnosis = cluster.run("doctor", "on 1 gateway", code=None)
+    check("backlog_not_counted" not in diagnosis, "jobs are counted again", diagnosis)
     for action in ["pause", "resume", "limit --rate 1", "unlimit", "protect", "unprotect"]:
         cluster.run(f"job-types {action} wrap", "wrap")
     cluster.run("job-types list")

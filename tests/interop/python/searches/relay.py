@@ -48,10 +48,10 @@ class Problem(Exception):
 
 @dataclass(frozen=True)
 class Moment:
-    """The broker's state: its newest key, and its open incidents."""
+    """The broker's state: its newest key, and its resolved incidents."""
 
     key: int
-    open_incidents: frozenset[str]
+    resolved: frozenset[str]
 
 
 class Relay:
@@ -68,6 +68,7 @@ class Relay:
         self.updates_incidents = True
         # The searches that got a 400 or a 500, each with the reason.
         self.refused: set[tuple[str, str]] = set()
+        # A response shows one moment, so requests take turns.
         self.lock = threading.Lock()
         self.updated = self.exported = Moment(0, frozenset())
         # The moment that is being exported, and when it arrives.
@@ -86,9 +87,10 @@ class Relay:
             raise Problem(error.code, json.load(error)["detail"]) from None
 
     def now(self) -> Moment:
+        # In this order, no resolution appears before the incident that has replaced it.
+        found = self.call("POST", "incidents/search", {"filter": {"state": "RESOLVED"}, "page": {"limit": 10_000}})
         # A message without a lifetime has no effect, but takes the next key.
         key = self.call("POST", "messages/publication", {"name": "relay", "correlationKey": ""})["messageKey"]
-        found = self.call("POST", "incidents/search", {"filter": {"state": "ACTIVE"}, "page": {"limit": 10_000}})
         return Moment(int(key), frozenset(item["incidentKey"] for item in found["items"]))
 
     def catch_up(self) -> None:
@@ -99,13 +101,12 @@ class Relay:
                 self.updated = self.exported
 
     def advance(self) -> None:
-        with self.lock:
-            if self.next and time.monotonic() >= self.next[1]:
-                if self.updates_incidents:
-                    self.updated = self.exported
-                self.exported, self.next = self.next[0], None
-            if not self.next:
-                self.next = (self.now(), time.monotonic() + LAG)
+        if self.next and time.monotonic() >= self.next[1]:
+            if self.updates_incidents:
+                self.updated = self.exported
+            self.exported, self.next = self.next[0], None
+        if not self.next:
+            self.next = (self.now(), time.monotonic() + LAG)
 
     def respond(self, method: str, target: str, request: Json | None) -> Any:
         path = target.split("?")[0]
@@ -165,7 +166,7 @@ class Relay:
     def state_of(self, incident: Json) -> str:
         if int(incident["incidentKey"]) > self.updated.key:
             return "PENDING"
-        return "ACTIVE" if incident["incidentKey"] in self.updated.open_incidents else "RESOLVED"
+        return "RESOLVED" if incident["incidentKey"] in self.updated.resolved else "ACTIVE"
 
     def shown(self, collection: str, item: Json) -> Json:
         if collection == "incidents":
@@ -186,7 +187,8 @@ def relay(broker: str, release: Release) -> Iterator[Relay]:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             status, media = 200, "application/json"
             try:
-                response = state.respond(self.command, self.path.removeprefix("/v2/"), json.loads(body or "null"))
+                with state.lock:
+                    response = state.respond(self.command, self.path.removeprefix("/v2/"), json.loads(body or "null"))
             except Problem as problem:
                 status, media = problem.status, "application/problem+json"
                 response = {"type": "about:blank", "status": status, "detail": problem.detail}
