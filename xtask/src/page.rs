@@ -56,7 +56,7 @@ pub fn run_tour() -> Result<()> {
         let mut tour = script(&python, name);
         run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
     }
-    screenshots(&artifacts)
+    Ok(())
 }
 
 /// Runs the commands and the processes page with the searches of some releases, or of all.
