@@ -150,7 +150,12 @@ fn messages_that_differ_in_ids_are_one_group_but_need_consent() {
     let errors = dev.fails(&resolve, 0);
     assert_has(&errors, "the group also has 2 open incidents with other ids in the message");
     assert_has(&errors, "1 resolved, 0 recurred, 0 failed");
-    assert_has(&dev.fails(&format!("{resolve} --yes"), 0), "2 resolved, 0 recurred, 0 failed");
+    assert_has(&dev.fails(&format!("{resolve} --yes"), 2), "nothing was resolved; select them");
+    let next = dev.first("incidents --message o-1002", "incidentKey");
+    let errors = dev.fails(&format!("resolve {next} --group --yes"), 0);
+    assert_has(&errors, "those stay open; select them with --process ID --message TEXT");
+    let rest = dev.ok("resolve --process a --message 503/ --yes");
+    assert_eq!(rest, "1 resolved, 0 recurred, 0 failed\n");
 
     assert_has(&dev.fails("resolve --message= --yes", 2), "a value is required");
     assert_eq!(dev.ok("resolve --message LAT --yes"), "1 resolved, 0 recurred, 0 failed\n");

@@ -27,7 +27,6 @@ use beegate_rest_model::items::Incident;
 const INTERVAL: Duration = Duration::from_millis(250);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 const FILTERS: [&str; 5] = ["process", "instance", "element", "message", "tenant"];
-const NOT_CONFIRMED: &str = "nothing was resolved; --yes resolves them without asking";
 
 /// Arguments of `beegate resolve`.
 #[derive(Args, Debug)]
@@ -44,7 +43,7 @@ pub struct ResolveArguments {
     #[arg(value_name = "INCIDENT")]
     keys: Vec<Key>,
 
-    /// Resolves all open incidents with the same process, element and message, apart from ids in the message.
+    /// Resolves all open incidents with the same process, element and message, and asks about those with other ids in it.
     #[arg(long, conflicts_with = "job")]
     group: bool,
 
@@ -58,7 +57,7 @@ pub struct ResolveArguments {
     #[command(flatten)]
     tenant: TenantOption,
 
-    /// Resolves the matches of a filter, or a group's other messages, without asking.
+    /// Asks nothing: resolves all matches of a filter, but of a group only those with the same message.
     #[arg(long)]
     yes: bool,
 
@@ -145,7 +144,7 @@ async fn confirmed_matches(
     if *yes || incidents.is_empty() || confirm("resolve them?")? {
         return Ok(incidents);
     }
-    Err(CallError::Failed(NOT_CONFIRMED.to_owned()))
+    Err(CallError::Failed("nothing was resolved; --yes resolves them without asking".to_owned()))
 }
 
 /// The number of incidents, and of each tenant's unless all have the default one.
@@ -189,8 +188,8 @@ impl Outcome {
         incidents
     }
 
-    /// The groups of the keys. Messages with other ids need consent, because a number in a message
-    /// may also be an error code.
+    /// The groups of the keys. Messages with other ids need an answer even with `--yes`, because a
+    /// number in a message may also be an error code.
     async fn confirmed_groups(
         &mut self,
         arguments: &ResolveArguments,
@@ -220,12 +219,13 @@ impl Outcome {
             described(&similar),
             cell(&example.error_message)
         ));
-        if arguments.yes || confirm("resolve those too?")? {
+        let advice = "select them with --process ID --message TEXT instead of a key";
+        if !arguments.yes && confirm("resolve those too?")? {
             chosen.extend(similar);
         } else if chosen.is_empty() {
-            return Err(CallError::Failed(NOT_CONFIRMED.to_owned()));
+            return Err(CallError::Failed(format!("nothing was resolved; {advice}")));
         } else {
-            warn("those stay open; --yes resolves them without asking");
+            warn(format!("those stay open; {advice}"));
         }
         Ok(chosen)
     }
