@@ -159,6 +159,15 @@ fn test_runs_no_folder_on_the_release_of_another() {
 }
 
 #[test]
+fn models_follow_a_release_that_only_their_cases_name() {
+    let folder = services(&[("a/tests", V8_8)]);
+    expect(&folder, "test a", 0, "for Camunda 8.8");
+    expect(&folder, "test", 2, "a/tests/config.toml:2 differs from the default release");
+    // A neighbour's models do not follow, even if they have no cases.
+    expect(&services(&[("a", V8_8)]), "test a b/models", 2, "differs from the default release");
+}
+
+#[test]
 fn an_example_follows_the_project_around_it() {
     let folder = services(&[(".", "broker.camunda_version = 8.6")]);
     expect(&folder, "example demo", 0, "wrote order.bpmn and order.test.json;");

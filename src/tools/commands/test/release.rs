@@ -19,14 +19,20 @@ pub(super) fn choose(
     for file in project.models.iter().filter(|file| file.is_named && !file.is_excluded) {
         files.push((file.model.path.as_path(), false));
     }
+    let models = files.len();
     for file in &project.files {
         files.push((file.path.as_path(), project.has_named_models_for(file)));
     }
     let names = Vec::from_iter(files.iter().map(|(path, _)| *path));
     let found = releases::of_each(loader, &names).map_err(failed)?;
+    // A project may name its release only beside its cases. Its models then follow them.
+    let (of_models, of_cases) = found.split_at(models);
+    let cases_decide = !of_cases.is_empty()
+        && of_cases.iter().all(is_from_file)
+        && !of_models.iter().any(is_from_file);
     let mut needed = Vec::new();
     for ((path, may_follow), release) in files.into_iter().zip(found) {
-        if !may_follow || matches!(release.source, Source::File { .. }) {
+        if is_from_file(&release) || !(may_follow || cases_decide) {
             needed.push((path, release));
         }
     }
@@ -48,6 +54,10 @@ pub(super) fn choose(
         )));
     }
     Ok(chosen.clone())
+}
+
+const fn is_from_file(release: &ProjectRelease) -> bool {
+    matches!(release.source, Source::File { .. })
 }
 
 fn origin(release: &ProjectRelease) -> String {
