@@ -52,6 +52,7 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "camunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "broker.camunda_version = 8.8\n[dev]\ncamunda_version = 8.9")], "a", ".", Err("below `[broker]`")),
+    (&[("a", "[brokers]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("write `camunda_version`")),
 ];

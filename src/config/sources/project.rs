@@ -118,7 +118,9 @@ fn may_be_foreign(path: &Path) -> bool {
     let Ok(table) = toml::from_slice::<toml::Table>(&bytes) else {
         return !mentions(&String::from_utf8_lossy(&bytes), "broker");
     };
-    let has_release = table.get("broker").is_some_and(|broker| broker.get(NAME).is_some());
+    // `[Broker]` and `[brokers]` are mistakes in our file.
+    let is_broker = |name: &str| canonical(name).starts_with("broker");
+    let has_release = table.iter().any(|(name, it)| is_broker(name) && it.get(NAME).is_some());
     let defaults = Merge::new();
     !has_release && table.keys().any(|name| name != NAME && defaults.value(name).is_none())
 }
