@@ -12,6 +12,14 @@ use beegate_rest_model::workers::VERIFY;
 const SLOW: Duration = Duration::from_millis(500);
 const DEADLINE_EXCEEDED: Status = Status::Grpc(tonic::Code::DeadlineExceeded as u8);
 const ALREADY_EXISTS: Status = Status::Grpc(tonic::Code::AlreadyExists as u8);
+/// The searches that only the embedded broker has. The commands and the page try them on any cluster.
+const EMBEDDED_SEARCHES: [&str; 5] = [
+    "/v2/gateway-evaluations/search",
+    "/v2/process-instances/{processInstanceKey}/missed-messages/search",
+    "/v2/published-messages/search",
+    "/v2/timers/search",
+    "/v2/variable-changes/search",
+];
 
 /// Counts a call if it was slow or has failed. Every call passes here, so the time is read late.
 pub(super) fn call(failures: &Failures, entry: &Entry, now: impl Fn() -> Millis) {
@@ -55,6 +63,7 @@ fn cause(entry: &Entry) -> Option<Cause> {
         // Clients rely on these to send a message once, and to wait until something exists.
         (ALREADY_EXISTS | Status::Http(409), _) => None,
         (Status::Http(404), _) if note.operation.verb == "GET" => None,
+        (Status::Http(404), _) if EMBEDDED_SEARCHES.contains(&note.operation.name) => None,
         // `beegate verify` provokes rejections.
         _ if entry.user_agent().is_some_and(|agent| agent.starts_with(VERIFY)) => None,
         _ => Some(Cause::Rejected),

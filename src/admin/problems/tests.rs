@@ -576,3 +576,14 @@ fn the_rejections_of_all_methods_add_up() {
     });
     assert_eq!(Vec::from_iter(problems.iter().map(|it| it.severity)), [Severity::Warning; 3]);
 }
+
+#[test]
+fn a_cluster_may_lack_the_searches_of_the_embedded_broker() {
+    for (path, expected) in [("/v2/published-messages/search", 0), ("/v2/jobs/search", 1)] {
+        let problems = Gateway::new().after(60, |stage| {
+            stage.calls(Status::Http(404), |call| call.note.operation.name = path);
+            stage.facts.calls_in_minute = 150;
+        });
+        assert_eq!(problems.len(), expected, "{path}");
+    }
+}
