@@ -579,11 +579,12 @@ fn the_rejections_of_all_methods_add_up() {
 
 #[test]
 fn a_cluster_may_lack_the_searches_of_the_embedded_broker() {
-    for (path, expected) in [("/v2/published-messages/search", 0), ("/v2/jobs/search", 1)] {
-        let problems = Gateway::new().after(60, |stage| {
+    let problems = Gateway::new().after(60, |stage| {
+        for path in ["/v2/published-messages/search", "/v2/jobs/search"] {
             stage.calls(Status::Http(404), |call| call.note.operation.name = path);
-            stage.facts.calls_in_minute = 150;
-        });
-        assert_eq!(problems.len(), expected, "{path}");
-    }
+        }
+        stage.facts.calls_in_minute = 150;
+    });
+    assert_eq!(kinds(&problems), ["calls_rejected"]);
+    assert!(problems[0].summary.contains("/v2/jobs/search"), "{}", problems[0].summary);
 }

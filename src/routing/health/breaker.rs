@@ -15,9 +15,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
-use super::probe::PROBE_INTERVAL;
 use super::{Fault, HealthLog, PING_AFTER};
 use beegate_model::{BrokerId, Millis};
+
+/// A probe without a response is repeated after this long, in case it was lost. More of them would
+/// fill the leader's limit on requests.
+const PROBE_INTERVAL: Millis = Millis(10_000);
 
 /// A fault, and since when it has ejected the partition.
 pub type Ejection = (Fault, Millis);

@@ -15,9 +15,6 @@ pub const PROBE_AFTER: Millis = Millis(2_000);
 /// It is stuck if it sends no response for this long after the probe, although its broker is alive.
 /// A leader without a quorum behaves like this.
 pub const PROBE_TIMEOUT: Millis = Millis(3_000);
-/// A probe without a response is repeated after this long, in case it was lost. More of them would
-/// fill the leader's limit on requests.
-pub const PROBE_INTERVAL: Millis = Millis(10_000);
 
 /// Decides when one connection sends a probe, and judges the result.
 #[derive(Clone, Debug, Default)]

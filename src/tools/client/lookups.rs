@@ -9,7 +9,7 @@ use http::{Request, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::gateway::Client;
+use super::gateway::{Client, NEEDS_8_8};
 use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::DevCluster;
@@ -26,8 +26,6 @@ const TYPES_MAX: usize = 200;
 const EXPORT_DELAY: Duration = Duration::from_secs(5);
 /// The pause between two lookups during that time.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// Why the path of a search does not exist.
-pub(super) const NEEDS_8_8: &str = "there are no searches here; they need Camunda 8.8 or later";
 
 /// The filter on `endTime` for jobs that are neither completed nor canceled. A list of states would
 /// not do: each release has more, and refuses those that it does not know.

@@ -6,7 +6,8 @@ use std::task::{Context, Poll, Waker};
 use super::*;
 use crate::backlog::Backlog;
 use crate::listing::{job_types_of, type_name};
-use beegate_actors::gateway::{Effect, JobTypeReport, Rule, Scope};
+use beegate_actors::gateway::{Effect, Fatal, JobTypeReport, Rule, Scope};
+use beegate_config::Config;
 
 fn limit(job_type: &str) -> Rule {
     let scope =
@@ -31,13 +32,12 @@ fn job_types(count: usize) -> (Vec<JobTypeReport>, Vec<Rule>) {
 }
 
 /// The allocations of one run, and the most of them between two chances for a probe.
-fn cost(count: usize) -> (u64, u64) {
+fn cost(count: usize, backlog: &Backlog) -> (u64, u64) {
     let (reports, rules) = job_types(count);
-    let backlog = Backlog::new(&beegate_config::Config::defaults());
     let (mut tracker, mut facts) = (Tracker::new(Millis(0)), healthy(Millis(0)));
     let mut problems = Vec::new();
     let rules_applied = allocation_counter::measure(|| {
-        facts.job_types = job_types_of(reports, &rules, &backlog);
+        facts.job_types = job_types_of(reports, &rules, backlog);
         tracker.update(&facts);
         facts.now = Millis(3_600_000);
         problems = tracker.update(&facts);
@@ -61,9 +61,16 @@ fn cost(count: usize) -> (u64, u64) {
     (total, steps.into_iter().max().unwrap())
 }
 
-#[test]
-fn the_diagnosis_is_linear_and_lets_probes_pass() {
-    let ((few, _), (many, longest_step)) = (cost(100), cost(1_000));
+#[tokio::test]
+async fn the_diagnosis_is_linear_and_lets_probes_pass() {
+    let endpoint = harness::broker::endpoint("127.0.0.1:1".parse().unwrap());
+    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
+    let (gateway, shutdown) =
+        beegate_actors::Gateway::detached(Config::defaults(), endpoint, Default::default(), fatal)
+            .unwrap();
+    let backlog = Backlog::new(&gateway.config(), gateway.workers().clone());
+    let ((few, _), (many, longest_step)) = (cost(100, &backlog), cost(1_000, &backlog));
+    shutdown.stop(std::time::Duration::ZERO).await;
     assert!(many < 12 * few, "{few} allocations, and {many} for ten times the types");
     assert!(longest_step < many / 20, "{longest_step} of {many} allocations in one step");
 }
