@@ -233,7 +233,10 @@ async fn protocols_are_negotiated_by_alpn() {
     assert_eq!(negotiated(fixture.grpc, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
     assert_eq!(negotiated(fixture.grpc, &[]).await.expect("none is fine"), "");
     assert!(negotiated(fixture.grpc, &[b"http/1.1"]).await.is_err());
-    assert_eq!(negotiated(fixture.rest, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
+    assert_eq!(negotiated(fixture.rest, &[b"h2", b"http/1.1"]).await.expect("1.1"), "http/1.1");
+    for at in [fixture.admin, fixture.monitoring] {
+        assert_eq!(negotiated(at, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
+    }
     assert_eq!(negotiated(fixture.rest, &[b"http/1.1"]).await.expect("1.1"), "http/1.1");
     let version = async |offered: &[&[u8]]| {
         let http = Client::new(&fixture.authority, None, offered);
@@ -241,6 +244,26 @@ async fn protocols_are_negotiated_by_alpn() {
     };
     assert_eq!(version(&[b"h2"]).await, Version::HTTP_2);
     assert_eq!(version(&[b"http/1.1"]).await, Version::HTTP_11);
+}
+
+#[tokio::test]
+async fn rest_serves_http2_to_a_client_that_sends_its_preface_in_pieces() {
+    use harness::raw::{END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, frame, frames, get};
+    let fixture = secured(|_| {}).await;
+    let client = Client::new(&fixture.authority, None, &[b"h2", b"http/1.1"]);
+    let mut stream = client.connect(fixture.rest).await.expect("connects");
+    let request = frame(HEADERS, END_HEADERS | END_STREAM, 1, &get("/v2/topology"));
+    let settings = frame(SETTINGS, 0, 0, &[]);
+    for piece in [&PREFACE[..1], &PREFACE[1..18], &PREFACE[18..], &settings, &request] {
+        stream.write_all(piece).await.expect("sends");
+        stream.flush().await.expect("sends");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let mut response = Vec::new();
+    while !frames(&response).contains(&(HEADERS, 1)) {
+        let count = harness::soon(stream.read_buf(&mut response)).await.expect("reads");
+        assert!(count > 0, "{}", String::from_utf8_lossy(&response));
+    }
 }
 
 /// The principals of all sessions, from the admin port.

@@ -314,18 +314,11 @@ impl Acceptor {
     }
 
     /// Reads the PROXY header, applies the per-address limit and performs the TLS handshake.
-    async fn establish(&self, stream: TcpStream, peer: SocketAddr) -> Option<Established> {
+    async fn establish(&self, mut stream: TcpStream, peer: SocketAddr) -> Option<Established> {
         let timeout = self.config.abuse.header_timeout;
+        let opening = proxies::open(&self.common.proxies, &mut stream, peer, timeout).await;
         let Opening { client: peer, early } =
-            match proxies::open(&self.common.proxies, &stream, peer, timeout).await {
-                Ok(opening) => opening,
-                Err(refused) => {
-                    if let Some(reason) = refused.reason() {
-                        self.ended.ended(reason, peer);
-                    }
-                    return None;
-                }
-            };
+            opening.inspect_err(|refused| refused.count(&self.ended, peer)).ok()?;
         let Some(counted) = self.addresses.enter(peer.ip(), **self.per_address.load()) else {
             self.common.gateway.budget(Limit::PerAddress).count_refusal(&peer.ip());
             self.ended.ended(Reason::AddressFull, peer);

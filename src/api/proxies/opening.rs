@@ -7,13 +7,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::header::{self, LENGTH_MAX, Read};
 use super::trusted::Proxies;
 use beegate_config::ProxyProtocol;
-use beegate_metrics::connections::Reason;
+use beegate_metrics::connections::{Connections, Reason};
 
 /// The result of reading the start of a connection.
 #[derive(Debug)]
@@ -31,17 +31,17 @@ pub(crate) enum Refused {
     TimedOut,
     /// The header is invalid, missing, or from an untrusted peer.
     Header,
-    /// The connection closed.
+    /// The connection closed, or its TLS handshake failed.
     Closed,
 }
 
 impl Refused {
-    /// The reason for the metrics. A client that disconnects is not counted.
-    pub(crate) fn reason(self) -> Option<Reason> {
+    /// Counts and logs the refusal, unless the connection has only closed.
+    pub(crate) fn count(self, connections: &Connections, peer: SocketAddr) {
         match self {
-            Self::TimedOut => Some(Reason::SlowHeaders),
-            Self::Header => Some(Reason::ProxyProtocol),
-            Self::Closed => None,
+            Self::TimedOut => connections.ended(Reason::SlowHeaders, peer),
+            Self::Header => connections.ended(Reason::ProxyProtocol, peer),
+            Self::Closed => {}
         }
     }
 }
@@ -52,7 +52,7 @@ impl Refused {
 /// [`Refused`].
 pub(crate) async fn open(
     proxies: &Proxies,
-    stream: &TcpStream,
+    stream: &mut TcpStream,
     peer: SocketAddr,
     timeout: Duration,
 ) -> Result<Opening, Refused> {
@@ -73,7 +73,11 @@ pub(crate) async fn open(
     tokio::time::timeout(timeout, reading).await.unwrap_or(Err(Refused::TimedOut))
 }
 
-async fn read(stream: &TcpStream, peer: SocketAddr, required: bool) -> Result<Opening, Refused> {
+async fn read(
+    stream: &mut TcpStream,
+    peer: SocketAddr,
+    required: bool,
+) -> Result<Opening, Refused> {
     let mut bytes = BytesMut::new();
     loop {
         match header::read(&bytes) {
@@ -93,7 +97,7 @@ async fn read(stream: &TcpStream, peer: SocketAddr, required: bool) -> Result<Op
 
 /// Waits for data and appends it, up to a total of `max` bytes.
 pub(crate) async fn read_more(
-    stream: &TcpStream,
+    stream: &mut (impl AsyncRead + Unpin),
     bytes: &mut BytesMut,
     max: usize,
 ) -> Result<(), Refused> {
@@ -102,18 +106,12 @@ pub(crate) async fn read_more(
     let Some(free) = chunk.get_mut(..free).filter(|free| !free.is_empty()) else {
         return Err(Refused::Header);
     };
-    loop {
-        stream.readable().await.map_err(|_| Refused::Closed)?;
-        match stream.try_read(free) {
-            Ok(0) => return Err(Refused::Closed),
-            Ok(count) => {
-                bytes.extend_from_slice(free.get(..count).unwrap_or_default());
-                return Ok(());
-            }
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(_gone) => return Err(Refused::Closed),
-        }
+    let count = stream.read(free).await.map_err(|_| Refused::Closed)?;
+    if count == 0 {
+        return Err(Refused::Closed);
     }
+    bytes.extend_from_slice(&free[..count]);
+    Ok(())
 }
 
 /// A connection from which some bytes were already read.
