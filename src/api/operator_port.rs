@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
 use crate::cross_origin::Arrived;
-use crate::handshakes::HttpTls;
+use crate::handshakes::{self, HttpTls};
 use crate::http::{LastBody, Listening, delimit_request};
 use crate::listeners;
 use crate::protocols::{
@@ -89,7 +89,7 @@ pub fn serve(
 async fn open(stream: TcpStream, tls: Option<HttpTls>) -> Result<Incoming<Io>, ()> {
     let peer = stream.peer_addr().ok();
     let Some(tls) = tls else { return Ok((Either::Left(stream), Protocol::Http1, peer)) };
-    let (mut stream, protocol) = tls.accept(stream, peer).await.ok_or(())?;
+    let (mut stream, protocol) = tls.accept(stream, peer, handshakes::deadline()).await.ok_or(())?;
     let mut preface = Vec::new();
     if protocol == Protocol::Http2 {
         // Pings begin only after the preface.

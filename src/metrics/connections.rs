@@ -34,6 +34,8 @@ pub enum Reason {
     SlowHeaders,
     /// A required PROXY protocol header was missing or came from an untrusted address.
     ProxyProtocol,
+    /// Such a header came where none is accepted. It counts as [`Self::ProxyProtocol`].
+    UnexpectedProxyHeader,
     /// The client speaks HTTP/1.1 where only HTTP/2 is served.
     Http1,
     /// The client speaks TLS on a plaintext port.
@@ -49,7 +51,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// All reasons.
+    /// All reasons that have a counter.
     pub const ALL: [Self; 17] = [
         Self::Full,
         Self::AddressFull,
@@ -84,7 +86,7 @@ impl Reason {
             Self::TooManyFrames => "too_many_frames",
             Self::Http2Abuse => "http2_abuse",
             Self::SlowHeaders => "slow_headers",
-            Self::ProxyProtocol => "proxy_protocol",
+            Self::ProxyProtocol | Self::UnexpectedProxyHeader => "proxy_protocol",
             Self::Http1 => "HTTP/1.1",
             Self::Tls => "tls_on_plaintext_port",
             Self::Age => "max_connection_age",
@@ -99,6 +101,7 @@ impl Reason {
             // These have a kind of problem of their own.
             Self::Http1 | Self::Full | Self::AddressFull => Significance::Ignored,
             Self::Tls => Significance::Handshake,
+            Self::UnexpectedProxyHeader => Significance::ProxyHeader,
             _ => Significance::ByLevel,
         }
     }
@@ -143,15 +146,29 @@ impl Connections {
         if !reason.is_fault() {
             counter.count.fetch_add(1, Relaxed);
             event!(Debug, "connection_ended", frontend, reason = label, peer);
-        } else if let Some(since) = counter.count_and_log(self.started_at.elapsed()) {
-            let significance = reason.significance();
+            return;
+        }
+        let Some(suppressed) = counter.count_and_log(self.started_at.elapsed()) else { return };
+        let significance = reason.significance();
+        if matches!(reason, Reason::ProxyProtocol | Reason::UnexpectedProxyHeader) {
+            let keys = format!("{frontend}.proxy_protocol,proxies.trusted");
             event!(
                 Warn as significance,
                 "connection_ended",
                 frontend,
                 reason = label,
                 peer,
-                suppressed = since
+                suppressed,
+                keys
+            );
+        } else {
+            event!(
+                Warn as significance,
+                "connection_ended",
+                frontend,
+                reason = label,
+                peer,
+                suppressed
             );
         }
     }
@@ -160,7 +177,7 @@ impl Connections {
         Reason::ALL
             .iter()
             .zip(&self.counters)
-            .find_map(|(one, counter)| (*one == reason).then_some(counter))
+            .find_map(|(one, counter)| (one.label() == reason.label()).then_some(counter))
     }
 
     /// The count for this reason.

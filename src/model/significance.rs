@@ -15,6 +15,8 @@ pub enum Significance {
     Fault,
     /// A lasting condition that is logged only about once a minute.
     Reminder,
+    /// A proxy sends a PROXY protocol header that the port does not accept.
+    ProxyHeader,
 }
 
 impl Significance {
@@ -30,7 +32,14 @@ impl Significance {
     /// The reverse of [`Self::code`].
     #[must_use]
     pub fn from_code(code: u64) -> Option<Self> {
-        let all = [Self::ByLevel, Self::Ignored, Self::Handshake, Self::Fault, Self::Reminder];
+        let all = [
+            Self::ByLevel,
+            Self::Ignored,
+            Self::Handshake,
+            Self::Fault,
+            Self::Reminder,
+            Self::ProxyHeader,
+        ];
         all.into_iter().find(|one| one.code() == code)
     }
 }

@@ -38,6 +38,8 @@ pub enum Cause {
     IdentityProvider,
     /// A client spoke HTTP/1.1 on the gRPC port.
     Http1,
+    /// A proxy sent a PROXY protocol header that the port does not accept.
+    ProxyHeader,
     /// A client's TLS handshake failed.
     Handshake,
     /// A request was too large. The subject of this and the next four is the method and status.

@@ -266,6 +266,25 @@ async fn rest_serves_http2_to_a_client_that_sends_its_preface_in_pieces() {
     }
 }
 
+#[tokio::test]
+async fn an_unexpected_proxy_header_is_not_taken_for_a_failed_handshake() {
+    let fixture = secured(|_| {}).await;
+    let client = Client::new(&fixture.authority, None, &[]);
+    for (frontend, at) in [("grpc", fixture.grpc), ("rest", fixture.rest)] {
+        assert_eq!(send_plaintext(at, b"PROXY UNKNOWN\r\n").await, b"");
+        let line =
+            format!("beegate_{frontend}_connections_ended_total{{reason=\"proxy_protocol\"}} 1");
+        let mut retry = Retry::default();
+        loop {
+            let metrics = client.get(fixture.monitoring, "/actuator/prometheus").await;
+            if String::from_utf8_lossy(&metrics.expect("a response").body).contains(&line) {
+                break;
+            }
+            retry.pause(&line).await;
+        }
+    }
+}
+
 /// The principals of all sessions, from the admin port.
 async fn principals(fixture: &Secured, admin: &Client) -> Vec<String> {
     let response = admin.get(fixture.admin, "/actors").await.expect("a response");

@@ -64,6 +64,7 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
             (Kind::CallerRefused, format!("{subject} was accepted, and is now refused"))
         }
         Cause::Http1 => (Kind::Http1, "A client or proxy speaks HTTP/1.1 on the gRPC port".into()),
+        Cause::ProxyHeader => (Kind::ProxyHeader, "A PROXY protocol header is refused".into()),
         Cause::TooLarge => (Kind::TooLarge, format!("Requests are too large for {subject}")),
         _ if !is_persistent => return None,
         Cause::Refused => (Kind::CallerRefused, format!("{subject} is refused")),

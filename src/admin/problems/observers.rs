@@ -98,6 +98,7 @@ pub(super) fn warning(failures: &Failures, warning: &Warning<'_>, now: Millis) {
     let (cause, subject) = match significance {
         Significance::Ignored => return,
         Significance::Handshake => (Cause::Handshake, ""),
+        Significance::ProxyHeader => (Cause::ProxyHeader, ""),
         Significance::Reminder => (Cause::LoggedReminder, event),
         Significance::Fault => (Cause::LoggedError, event),
         Significance::ByLevel if is_error => (Cause::LoggedError, event),

@@ -279,6 +279,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         (0..50).for_each(|_| stage.expire("shop"));
     }),
     ("http1_on_grpc_port", "HTTP/1.1", |stage| stage.refuse(Cause::Http1, "")),
+    ("proxy_header_refused", "PROXY", |stage| stage.refuse(Cause::ProxyHeader, "")),
     ("tls_handshakes_failing", "the reason", |stage| stage.refuse(Cause::Handshake, "")),
     ("gateway_limit", "limits.in_flight", |stage| {
         stage.fail(GatewayError::Overloaded {

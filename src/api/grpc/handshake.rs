@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rustls::ServerConfig;
+use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
 
 use super::transport::{ClientIo, ClientSocket, SocketIo};
@@ -14,7 +15,7 @@ use beegate_config::Config;
 use beegate_metrics::Registry;
 use beegate_metrics::tls::Surface;
 use beegate_model::Principal;
-use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, ServerTls, TlsError};
+use beegate_tls::{self as tls, ServerTls, TlsError};
 
 /// The ALPN id of HTTP/2 (RFC 9113, section 3.1), which gRPC requires.
 const ALPN: &[&[u8]] = &[b"h2"];
@@ -54,6 +55,7 @@ impl Handshake {
         socket: &Rc<ClientSocket>,
         early: Bytes,
         peer: SocketAddr,
+        deadline: Instant,
     ) -> Option<(ClientIo, Option<Principal>)> {
         let io = SocketIo::new(Rc::clone(socket), early);
         let Some((acceptor, surface)) = &self.acceptor else {
@@ -61,7 +63,7 @@ impl Handshake {
         };
         let accepting =
             acceptor.accept_with(io, |connection| connection.set_buffer_limit(Some(SEND_BUFFER)));
-        let error = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accepting).await {
+        let error = match timeout_at(deadline, accepting).await {
             Ok(Ok(stream)) => {
                 let certificates = stream.get_ref().1.peer_certificates();
                 let principal = certificates.and_then(<[_]>::first).map(tls::principal);

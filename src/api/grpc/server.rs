@@ -27,6 +27,7 @@ use crate::addresses::{Addresses, Counted};
 use crate::call::{Caller, Guard, NameLimit};
 use crate::descriptors::{self, Peer};
 use crate::fleet::Fleet;
+use crate::handshakes;
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::listeners;
 use crate::proxies::{self, Opening, Proxies};
@@ -324,8 +325,15 @@ impl Acceptor {
             self.ended.ended(Reason::AddressFull, peer);
             return None;
         };
+        let deadline = handshakes::deadline();
+        if self.handshake.is_secure()
+            && let Err(refused) = proxies::expect_no_header(&stream, &early, deadline).await
+        {
+            refused.count(&self.ended, peer);
+            return None;
+        }
         let socket = ClientSocket::new(stream);
-        let (io, principal) = self.handshake.establish(&socket, early, peer).await?;
+        let (io, principal) = self.handshake.establish(&socket, early, peer, deadline).await?;
         Some(Established { socket, io, peer, principal, counted })
     }
 

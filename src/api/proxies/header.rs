@@ -13,7 +13,7 @@ const PREFIX: &[u8] = b"PROXY ";
 /// The longest version 1 line, including CRLF.
 const LINE_MAX: usize = 107;
 /// Bytes of version 2 before the addresses.
-const FIXED: usize = 16;
+pub(super) const FIXED: usize = 16;
 /// The longest accepted version 2 header: the addresses and the usual TLVs.
 pub(super) const LENGTH_MAX: usize = 2048;
 
@@ -33,6 +33,11 @@ pub(super) enum Read {
         /// The client; `None` for the proxy's own connections and unknown clients.
         client: Option<SocketAddr>,
     },
+}
+
+/// Whether a connection's first bytes are those of a header.
+pub(crate) fn is_header(bytes: &[u8]) -> bool {
+    bytes.starts_with(&SIGNATURE) || bytes.starts_with(PREFIX)
 }
 
 /// Reads a header from the first bytes of a connection.

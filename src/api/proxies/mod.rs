@@ -9,5 +9,6 @@ mod header;
 mod opening;
 mod trusted;
 
-pub(crate) use opening::{Early, Opening, Refused, open, read_more};
+pub(crate) use header::is_header;
+pub(crate) use opening::{Early, Opening, Refused, expect_no_header, open, read_more};
 pub use trusted::Proxies;

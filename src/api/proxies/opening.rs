@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout_at};
 
 use super::header::{self, LENGTH_MAX, Read};
 use super::trusted::Proxies;
@@ -31,6 +32,8 @@ pub(crate) enum Refused {
     TimedOut,
     /// The header is invalid, missing, or from an untrusted peer.
     Header,
+    /// A header came where none is accepted.
+    Unexpected,
     /// The connection closed, or its TLS handshake failed.
     Closed,
 }
@@ -41,6 +44,7 @@ impl Refused {
         match self {
             Self::TimedOut => connections.ended(Reason::SlowHeaders, peer),
             Self::Header => connections.ended(Reason::ProxyProtocol, peer),
+            Self::Unexpected => connections.ended(Reason::UnexpectedProxyHeader, peer),
             Self::Closed => {}
         }
     }
@@ -93,6 +97,23 @@ async fn read(
         }
         read_more(stream, &mut bytes, LENGTH_MAX).await?;
     }
+}
+
+/// Looks for a header before a TLS handshake, which would only say that the client speaks no TLS.
+/// It consumes nothing, and leaves an error or a missed `deadline` for the handshake to report.
+pub(crate) async fn expect_no_header(
+    stream: &TcpStream,
+    early: &[u8],
+    deadline: Instant,
+) -> Result<(), Refused> {
+    let mut start = [0; header::FIXED];
+    if early.is_empty()
+        && let Ok(Ok(count)) = timeout_at(deadline, stream.peek(&mut start)).await
+        && header::is_header(&start[..count])
+    {
+        return Err(Refused::Unexpected);
+    }
+    Ok(())
 }
 
 /// Waits for data and appends it, up to a total of `max` bytes.

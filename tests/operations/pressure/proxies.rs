@@ -121,3 +121,28 @@ async fn an_incomplete_proxy_header_times_out() {
         assert_eq!(process.metric(&series(frontend, "slow_headers")).await, counted + 1);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unexpected_proxy_header_is_refused_and_named_with_its_keys() {
+    // REST accepts no header, and gRPC none from this address.
+    let settings = ["proxies.trusted=192.0.2.0/24", "grpc.proxy_protocol=accept"];
+    let process = Process::start(&settings).await;
+    let versions =
+        [b"PROXY TCP4 192.0.2.7 192.0.2.1 1 2\r\n".to_vec(), v2_header([192, 0, 2, 7], 1)];
+    let (mut retry, mut sent) = (Retry::default(), 0);
+    while !process.admin_json("/problems").await.to_string().contains("proxy_header_refused") {
+        for header in &versions {
+            let response = exchange(&process, &[header, GET.as_bytes(), b"\r\n"].concat()).await;
+            assert!(response.starts_with("HTTP/1.1 400 "), "{response}");
+            let mut raw = Raw::connect(&process.grpc).await;
+            raw.send(&[&header[..], PREFACE].concat()).await;
+            raw.ended().await;
+            sent += 1;
+        }
+        retry.pause("no problem is reported").await;
+    }
+    for frontend in ["grpc", "rest"] {
+        process.logged(&format!("keys={frontend}.proxy_protocol,proxies.trusted")).await;
+        assert_eq!(process.metric(&series(frontend, "proxy_protocol")).await, sent);
+    }
+}
