@@ -28,6 +28,7 @@ mod renewal;
 mod server;
 mod tcp;
 mod trust;
+mod user_agent;
 mod watch;
 
 #[cfg(test)]
@@ -44,6 +45,7 @@ pub use proxy::{Egress, connect};
 pub use refused::{Refused, refused};
 pub use server::{HANDSHAKE_TIMEOUT, ServerTls};
 pub use tcp::{TcpConnector, tcp_connector};
+pub use user_agent::USER_AGENT;
 pub use watch::TlsError;
 
 use beegate_config::{AuthenticationMode, Config};

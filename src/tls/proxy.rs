@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use std::task::{Context, Poll};
 
 use http::Uri;
+use http::header::{self, HeaderMap, HeaderValue};
 use http::uri::Scheme;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::proxy::Tunnel;
@@ -20,6 +21,7 @@ use tokio::net::TcpStream;
 use tower::{BoxError, ServiceExt as _};
 
 use crate::tcp::{TcpConnector, tcp_connector};
+use crate::user_agent::USER_AGENT;
 use beegate_config::OutgoingProxies;
 
 static PROXIES: LazyLock<Result<Matcher, String>> = LazyLock::new(|| {
@@ -79,7 +81,9 @@ async fn tunnel(
     target: Uri,
 ) -> Result<TokioIo<TcpStream>, BoxError> {
     let Some(proxy) = proxy else { return Ok(tcp.oneshot(target).await?) };
-    let mut tunnel = Tunnel::new(proxy.uri().clone(), tcp);
+    let headers =
+        HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static(USER_AGENT))]);
+    let mut tunnel = Tunnel::new(proxy.uri().clone(), tcp).with_headers(headers);
     if let Some(credentials) = proxy.basic_auth() {
         tunnel = tunnel.with_auth(credentials.clone());
     }

@@ -45,6 +45,7 @@ async fn an_http_client_explains_a_refusal_and_sends_credentials_only_to_a_trust
         assert_outcome("GET", client.fetch(request, timeout, 0).await, expected);
     }
     let mut received = serving.join().unwrap();
+    assert!(received.contains(&format!("user-agent: beegate/{}", env!("CARGO_PKG_VERSION"))));
     received.retain(|line| line.starts_with("authorization"));
     // The example of RFC 7617.
     assert_eq!(received, ["authorization: Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="]);

@@ -7,6 +7,8 @@ use std::time::Duration;
 use rustls::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+
+use beegate_tls::USER_AGENT;
 use tokio_rustls::TlsConnector;
 
 use super::target::Endpoint;
@@ -24,7 +26,8 @@ const SETTINGS: u8 = 4;
 pub(super) async fn protocol(address: &str) -> Option<Protocol> {
     let probe = async {
         let mut stream = TcpStream::connect(address).await?;
-        stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await?;
+        let headers = format!("Host: localhost\r\nUser-Agent: {USER_AGENT}\r\nConnection: close");
+        stream.write_all(format!("GET / HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes()).await?;
         let mut start = [0; 5];
         stream.read_exact(&mut start).await?;
         Ok::<_, io::Error>(start)

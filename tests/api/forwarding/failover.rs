@@ -71,7 +71,9 @@ async fn an_upstream_is_probed_when_a_client_gives_up_on_it() {
     let probed = std::rc::Rc::new(std::cell::Cell::new(false));
     let seen = probed.clone();
     let hanging = Cluster::with(move |request| {
-        seen.set(seen.get() || request.starts_with("get /v2/topology "));
+        if request.starts_with("get /v2/topology ") && request.contains("user-agent: beegate/") {
+            seen.set(true);
+        }
         None
     })
     .await;
