@@ -9,7 +9,7 @@
 
 use super::announcement::Announcement;
 use super::view::FleetView;
-use beegate_model::{Frontend, Millis};
+use beegate_model::{Frontend, MemberId, Millis};
 
 /// Maximum share of its connections that a gateway sheds at once.
 const SHARE: f64 = 0.1;
@@ -23,8 +23,8 @@ pub struct Shedding {
     margin: f64,
     interval: Millis,
     next: Millis,
-    /// Shape of the fleet at the last decision.
-    shape: Option<u64>,
+    /// The gateways that were not draining at the last decision.
+    serving: Vec<MemberId>,
     active: bool,
 }
 
@@ -32,7 +32,7 @@ impl Shedding {
     /// Sheds when connections exceed the mean by more than the fraction `margin`.
     #[must_use]
     pub fn new(frontend: Frontend, margin: f64, interval: Millis) -> Self {
-        Self { frontend, margin, interval, next: Millis(0), shape: None, active: false }
+        Self { frontend, margin, interval, next: Millis(0), serving: Vec::new(), active: false }
     }
 
     /// How many of the local `connections` to close now, given the loads that others announced.
@@ -42,7 +42,11 @@ impl Shedding {
         }
         self.next = now + self.interval;
         // A member joining or leaving redistributes connections, so wait one interval after that.
-        let settled = self.shape.replace(view.shape) == Some(view.shape);
+        // A suspicion does not count, because a slow gateway raises one every few seconds.
+        let serving = view.members.iter().filter(|one| !one.announcement.draining);
+        let serving: Vec<_> = serving.map(|one| one.gossip_id.clone()).collect();
+        let settled = serving == self.serving;
+        self.serving = serving;
         let own = f64::from(connections);
         let Some((mean, lowest)) = others(self.frontend, now, view, own).filter(|_| settled) else {
             self.active = false;
@@ -99,7 +103,6 @@ mod tests {
     use super::super::pace::Pace;
     use super::super::view::FleetMember;
     use super::*;
-    use beegate_model::MemberId;
 
     fn member(name: usize, own: bool, connections: u32) -> FleetMember {
         let load = Load { connections, ..Load::default() };
@@ -123,7 +126,7 @@ mod tests {
         FleetView { shape: 1, members, ..FleetView::default() }
     }
 
-    /// Returns the second decision; the first only records the fleet's shape.
+    /// Returns the second decision; the first only records the fleet's members.
     fn decided(view: &FleetView, connections: u32) -> usize {
         let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
         assert_eq!(shedding.decide(Millis(0), view, connections), 0);
@@ -185,11 +188,25 @@ mod tests {
     #[test]
     fn a_fleet_that_changes_is_left_to_settle() {
         let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
-        let mut at = |seconds: i64, shape| {
-            let view = FleetView { shape, ..fleet(&[500, 0]) };
-            shedding.decide(Millis(seconds * 1_000), &view, 500)
-        };
-        assert_eq!([at(0, 1), at(10, 2), at(20, 2), at(30, 3), at(40, 3)], [0, 0, 50, 0, 50]);
+        let (two, three) = (fleet(&[500, 0]), fleet(&[500, 0, 0]));
+        let mut draining = fleet(&[500, 0, 0]);
+        draining.members[2].announcement.draining = true;
+        let rounds = [(&two, 0), (&three, 0), (&three, 50), (&draining, 0), (&two, 50)];
+        for (round, (view, expected)) in (0..).zip(rounds) {
+            assert_eq!(shedding.decide(Millis(round * 10_000), view, 500), expected, "{round}");
+        }
+    }
+
+    #[test]
+    fn suspicions_of_a_slow_gateway_do_not_stop_the_others() {
+        let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
+        let mut view = fleet(&[60, 0, 30]);
+        shedding.decide(Millis(0), &view, 60);
+        for round in 1..4 {
+            view.members[2].suspect = !view.members[2].suspect;
+            view.shape += 1;
+            assert_eq!(shedding.decide(Millis(round * 10_000), &view, 60), 6);
+        }
     }
 
     /// Simulates gateways that announce by [`Pace`], and clients that reconnect to a random gateway
