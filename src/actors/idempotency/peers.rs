@@ -20,6 +20,7 @@ use beegate_fleet::{FleetMember, owners};
 use beegate_model::{CommandKind, event};
 use beegate_net::{Messenger, RequestError};
 use beegate_routing::idempotency::IdempotencyKey;
+use beegate_runtime::clock::instant;
 use beegate_wire::Address;
 
 /// The subject of a creation relayed to its key's owner. Other partition groups than the default
@@ -32,6 +33,8 @@ const RECALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for a suspect. It is asked because a gateway that was stalled suspects healthy ones,
 /// but only briefly, because every new key waits for it.
 const SUSPECT_TIMEOUT: Duration = Duration::from_millis(100);
+/// Only a stall of this gateway can make a lookup take longer than this.
+const RECALL_LATE: Duration = RECALL_TIMEOUT.saturating_add(Duration::from_millis(100));
 /// Added to a relayed command's timeout, for the response to travel back.
 const RESPONSE_MARGIN: Duration = Duration::from_millis(500);
 
@@ -126,14 +129,15 @@ impl Peers {
         }
     }
 
-    /// The first of these gateways that reports having the key.
-    pub async fn recall(
-        &self,
-        others: Vec<(Address, Duration)>,
-        request: &RelayRequest,
-    ) -> Option<Address> {
+    /// The first other gateway that reports having the key.
+    pub async fn recall(&self, request: &RelayRequest) -> Option<Address> {
+        repeat_if_stalled(async || self.ask_others(request).await).await
+    }
+
+    async fn ask_others(&self, request: &RelayRequest) -> Option<Address> {
         let (request, subject) = (request.encode(Duration::ZERO), &self.subject(RECALL));
-        let mut responses: FuturesUnordered<_> = others
+        let mut responses: FuturesUnordered<_> = self
+            .others()
             .into_iter()
             .map(async |(there, timeout)| {
                 let bytes = self.auth.sign_request(subject, &there, request.clone());
@@ -154,5 +158,52 @@ impl Peers {
             }
         }
         None
+    }
+}
+
+/// Repeats a lookup during which this gateway stalled, because another one may have taken the key
+/// meanwhile. That makes every response stale, and not only those that have timed out.
+async fn repeat_if_stalled(look_up: impl AsyncFn() -> Option<Address>) -> Option<Address> {
+    loop {
+        let began = instant();
+        let found = look_up().await;
+        if found.is_some() || instant() - began <= RECALL_LATE {
+            return found;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::pin::pin;
+
+    use tokio::time::{advance, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_owner_that_stalls_during_lookups_finds_the_gateway_that_stood_in() {
+        let (stand_in, has_key) = (Address::new("stand-in", 1), RefCell::new(None));
+        let mut lookup = pin!(repeat_if_stalled(async || {
+            let response = has_key.borrow().clone();
+            sleep(Duration::from_millis(2)).await;
+            response
+        }));
+        for _ in 0..3 {
+            assert!(futures::poll!(&mut lookup).is_pending());
+            advance(Duration::from_millis(1_500)).await;
+        }
+        has_key.replace(Some(stand_in.clone()));
+        assert_eq!(lookup.await, Some(stand_in));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_frozen_neighbour_delays_a_new_key_only_once() {
+        let lookup = repeat_if_stalled(async || {
+            sleep(RECALL_TIMEOUT + Duration::from_millis(20)).await;
+            None
+        });
+        assert_eq!(tokio::time::timeout(2 * RECALL_TIMEOUT, lookup).await, Ok(None));
     }
 }
