@@ -72,3 +72,17 @@ async fn each_large_request_and_response_leaves_the_data_thread_once() {
     dev.stop().await;
     assert_eq!(dev.process.err.rest().matches(EVENT).count(), 0);
 }
+
+#[tokio::test]
+async fn as_many_translations_may_run_at_once_as_there_are_data_threads() {
+    for threads in [1, 5] {
+        let arguments = ["dev", "--ephemeral", &format!("--set=threads.data={threads}")];
+        let dev = Dev::of(beegate().args(arguments).env("RUST_LOG", format!("debug/{EVENT}")));
+        let address = format!("http://{}", dev.address("grpc"));
+        let mut grpc = GatewayClient::connect(address).await.expect("connects");
+        let large = creation("unknown", document(200_000));
+        grpc.create_process_instance(large).await.expect_err("no such process");
+        let log = dev.process.err.until(EVENT);
+        assert!(log.contains(&format!("free_slots={}\n", threads - 1)), "{log}");
+    }
+}

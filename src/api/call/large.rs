@@ -3,15 +3,13 @@
 //! A megabyte of JSON takes milliseconds to convert. On a data thread, the calls of all its other
 //! connections would wait that long.
 
-use std::num::NonZero;
 use std::panic::resume_unwind;
-use std::sync::LazyLock;
-use std::thread::available_parallelism;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, spawn_blocking};
 
-use beegate_actors::gateway::ActivatedJob;
+use beegate_actors::gateway::{ActivatedJob, Gateway};
 use beegate_error::GatewayError;
 use beegate_model::{Reply, ValueType, event};
 use beegate_request_log::{Detached, note};
@@ -19,10 +17,18 @@ use beegate_request_log::{Detached, note};
 /// The size in bytes above which a request or a response is large.
 const LARGE: usize = 128 * 1024;
 
-/// One translation per core. Others wait in turn, requests while their bytes still count against
-/// `limits.request_bytes`.
-static SLOTS: LazyLock<Semaphore> =
-    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZero::get)));
+/// The translations that may run at once. Others wait in turn, requests while their bytes still
+/// count against `limits.request_bytes`.
+static SLOTS: Semaphore = Semaphore::const_new(1);
+static SLOT_COUNT: AtomicUsize = AtomicUsize::new(1);
+
+/// Allows one translation for each of the gateway's data threads. The cores are no measure, because
+/// a container without a CPU limit sees all of its node's. Gateways in one process share the slots.
+pub(crate) fn allow_translations(gateway: &Gateway) {
+    let threads = gateway.data_threads();
+    let before = SLOT_COUNT.fetch_max(threads, Relaxed);
+    SLOTS.add_permits(threads.saturating_sub(before));
+}
 
 /// Whether a request of this many bytes belongs in [`offload`].
 pub(crate) fn is_large(bytes: usize) -> bool {
@@ -70,7 +76,7 @@ pub(crate) async fn offload<T: Send + 'static>(
     translate: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, GatewayError> {
     let slot = SLOTS.acquire().await.map_err(|_| GatewayError::ShuttingDown)?;
-    event!(Debug, "translation_offloaded");
+    event!(Debug, "translation_offloaded", free_slots = SLOTS.available_permits());
     let call = Detached::current();
     let task = spawn_blocking(move || {
         let _slot = slot;
@@ -113,7 +119,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_panic_reaches_the_call_and_frees_its_slot() {
-        for _ in 0..=available_parallelism().unwrap().get() {
+        for _ in 0..=SLOT_COUNT.load(Relaxed) {
             let call = AssertUnwindSafe(offload::<()>(|| panic!("in a translation")));
             let panic = call.catch_unwind().await.unwrap_err();
             assert_eq!(panic.downcast_ref(), Some(&"in a translation"));

@@ -41,7 +41,9 @@ pub(crate) use caller::{Caller, is_blank};
 pub(crate) use execute::{Context, IDEMPOTENCY_HEADERS, execute, poll, stream};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
-pub(crate) use large::{is_large, job_bytes, offload, offload_if_large, reply_bytes};
+pub(crate) use large::{
+    allow_translations, is_large, job_bytes, offload, offload_if_large, reply_bytes,
+};
 pub(crate) use name_limit::NameLimit;
 pub(crate) use user_task::UserTask;
 pub(crate) use versioned::{FieldError, VersionedFields, is_at_least};

@@ -24,7 +24,7 @@ use super::services::Services;
 use super::transport::{ClientIo, ClientSocket};
 use super::xds::Xds;
 use crate::addresses::{Addresses, Counted};
-use crate::call::{Caller, Guard, NameLimit};
+use crate::call::{Caller, Guard, NameLimit, allow_translations};
 use crate::descriptors::{self, Peer};
 use crate::fleet::Fleet;
 use crate::handshakes;
@@ -142,6 +142,7 @@ pub fn serve_guarded(
     let bound = listeners::bind(host, port).map_err(bind_error)?;
     let local = bound.first().map(std::net::TcpListener::local_addr).transpose();
     let local = local.map_err(bind_error)?.unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, port).into());
+    allow_translations(&gateway);
     let ended = Arc::new(Connections::new("grpc"));
     gateway.metrics().add(ended.clone());
     let (serving, health) = watch::channel(true);
