@@ -5,12 +5,15 @@ use beegate_model::Millis;
 /// How long a broker waits for the response to a push before it offers the job to another worker
 /// (cluster-protocol §8.5).
 pub const BROKER_PUSH_TIMEOUT: Millis = Millis(5_000);
-/// A push that was under way for longer is rejected on arrival.
+/// A push that a stall of this gateway has delayed for longer is rejected on arrival.
 pub const PUSH_DELAY_MAX: Millis = Millis(2_500);
 /// How long a job waits in the gateway for a client with room.
 pub const CLIENT_WAIT_MAX: Millis = Millis(1_500);
-/// An older push is not accepted, because the response might be too late.
+/// A push that arrived longer ago is not accepted, because the response might be too late.
 pub const PUSH_AGE_MAX: Millis = Millis(4_500);
+/// The longest that a broker's attempts at frozen gateways delay a push. By then gossip has removed
+/// those gateways.
+pub const DETOUR_MAX: Millis = Millis(30_000);
 const _: () = assert!(PUSH_DELAY_MAX.0 + CLIENT_WAIT_MAX.0 < PUSH_AGE_MAX.0);
 const _: () = assert!(PUSH_AGE_MAX.0 < BROKER_PUSH_TIMEOUT.0);
 

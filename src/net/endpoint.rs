@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::resolve::Resolver;
+use super::silence::Silence;
 use beegate_config::Compression;
 use beegate_metrics::messaging::Traffic;
 use beegate_model::event;
@@ -54,6 +55,7 @@ struct Inner {
     last_warning: Mutex<Option<Instant>>,
     /// The peers that close handshakes, and since when.
     closing: Mutex<BTreeMap<Address, Instant>>,
+    silence: Mutex<Silence>,
 }
 
 impl Endpoint {
@@ -75,6 +77,7 @@ impl Endpoint {
             traffic,
             last_warning,
             closing: Mutex::default(),
+            silence: Mutex::default(),
         };
         Self { inner: Arc::new(inner), tls: None, compression: Compression::None }
     }
@@ -150,6 +153,18 @@ impl Endpoint {
     /// Records that an attempt to reach a peer ended in another way.
     pub(super) fn stopped_closing(&self, peer: &Address) {
         self.inner.closing.lock().remove(peer);
+    }
+
+    /// Records that a member's request has been read.
+    pub(super) fn heard(&self) {
+        self.inner.silence.lock().heard(instant());
+    }
+
+    /// If no member could reach this endpoint until recently: how long ago that began.
+    #[must_use]
+    pub fn recent_stall(&self) -> Option<Duration> {
+        let now = instant();
+        Some(now - self.inner.silence.lock().recent_stall(now)?)
     }
 
     /// Returns the next message id, counted across all connections (cluster-protocol §1.4). Command

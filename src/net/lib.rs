@@ -25,6 +25,7 @@ pub mod messaging;
 mod peer;
 mod reply;
 mod resolve;
+mod silence;
 pub mod sockets;
 pub mod stream;
 pub mod transport;

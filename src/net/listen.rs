@@ -236,6 +236,7 @@ async fn serve_stream<S: Transport>(
     let units = (options.in_flight_bytes / BUDGET_UNIT).clamp(1, Semaphore::MAX_PERMITS);
     let inbound = Inbound {
         number: CONNECTIONS.fetch_add(1, Ordering::Relaxed),
+        endpoint,
         handlers,
         draining,
         replies,
@@ -246,7 +247,7 @@ async fn serve_stream<S: Transport>(
     };
     let ended = select! {
         ended = inbound.read(reader) => ended,
-        ended = inbound.write(writer, outgoing, endpoint, options.write_timeout) => ended,
+        ended = inbound.write(writer, outgoing, options.write_timeout) => ended,
     };
     match ended {
         Err(ConnectionError::Closed) | Ok(()) => Ok(()),
@@ -281,6 +282,7 @@ static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 struct Inbound<'a> {
     /// Identifies the connection in the log, because message ids are unique only per connection.
     number: u64,
+    endpoint: &'a Endpoint,
     handlers: &'a Handlers,
     draining: &'a AtomicBool,
     replies: mpsc::UnboundedSender<Outgoing>,
@@ -323,6 +325,7 @@ impl Inbound<'_> {
         let Ok(permit) = Arc::clone(&self.budget).acquire_many_owned(weight).await else {
             return;
         };
+        self.endpoint.heard();
         let responder = Responder::new(id, self.replies.clone(), permit);
         if let Some(reply) = heartbeat_reply {
             return responder.reply(reply.into());
@@ -344,7 +347,6 @@ impl Inbound<'_> {
         &self,
         mut writer: FramedWriter<W>,
         mut outgoing: mpsc::UnboundedReceiver<Outgoing>,
-        endpoint: &Endpoint,
         stall_timeout: Duration,
     ) -> Result<(), ConnectionError> {
         let mut burst = Vec::new();
@@ -352,7 +354,7 @@ impl Inbound<'_> {
             let due = match self.clock(|clock| clock.due(instant())) {
                 Due::Close => return Err(ConnectionError::Silent(HEARTBEAT_TIMEOUT)),
                 Due::Send => {
-                    let id = endpoint.next_message_id();
+                    let id = self.endpoint.next_message_id();
                     writer.request(id, HEARTBEAT_SUBJECT, &[])?;
                     self.clock(|clock| clock.sent(id, instant()));
                     None

@@ -3,8 +3,7 @@
 use beegate_jobs::job_timing::{DELIVERY_MIN, RETURN_TRANSIT};
 use beegate_model::Millis;
 
-/// A broker's lock on a job, on the gateway's monotonic clock. The job's own deadline is not used,
-/// because it refers to the broker's clock.
+/// A broker's lock on a job, on the gateway's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JobLock {
     /// The earliest time at which the broker can have activated the job.
@@ -14,10 +13,11 @@ pub struct JobLock {
 }
 
 impl JobLock {
-    /// The last moment at which a worker may get the job. It then has a quarter of its timeout.
+    /// The last moment at which a worker may get a job that `arrived` here at that time. The wait
+    /// for the broker does not count, because the lock may have begun only at its end.
     #[must_use]
-    pub fn deliver_by(self) -> Millis {
-        self.since + Millis(self.timeout.0 / 4 * 3).max(DELIVERY_MIN)
+    pub fn deliver_by(self, arrived: Millis) -> Millis {
+        arrived + Millis(self.timeout.0 / 4 * 3).max(DELIVERY_MIN)
     }
 
     /// For how long the gateway may try to return the job; `None` if the command could arrive when
@@ -64,8 +64,8 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_gets_at_least_a_quarter_of_its_timeout() {
-        assert_eq!(lock(60_000).deliver_by(), Millis(46_000));
-        assert_eq!(lock(1).deliver_by(), Millis(1_500));
+    fn a_job_may_spend_three_quarters_of_its_timeout_in_the_gateway() {
+        assert_eq!(lock(60_000).deliver_by(Millis(5_000)), Millis(50_000));
+        assert_eq!(lock(1).deliver_by(Millis(5_000)), Millis(5_500));
     }
 }

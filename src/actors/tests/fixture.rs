@@ -5,7 +5,7 @@ use super::*;
 use crate::gateway::{MemberOptions, Shutdown};
 use beegate_gossip::SwimConfig;
 use beegate_model::Millis;
-use beegate_net::Handlers;
+use beegate_net::{Endpoint, Handlers};
 use beegate_wire::events::{TOPICS_PROPERTY, topics_from_property};
 use harness::panics::PanicCheck;
 
@@ -50,7 +50,15 @@ fn fatal() -> Fatal {
 
 /// A gateway with this view and without gossip.
 pub(super) fn gateway(config: Config, view: ClusterView) -> (Gateway, StopOnDrop) {
-    let own = endpoint(Address::new("127.0.0.1", 1));
+    gateway_as(endpoint(Address::new("127.0.0.1", 1)), config, view)
+}
+
+/// The same with this endpoint.
+pub(super) fn gateway_as(
+    own: Endpoint,
+    config: Config,
+    view: ClusterView,
+) -> (Gateway, StopOnDrop) {
     let (gateway, shutdown) = Gateway::detached(config, own, view, fatal()).unwrap();
     (gateway, StopOnDrop::new(shutdown))
 }

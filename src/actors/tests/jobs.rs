@@ -2,7 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use super::broker::{FakeBroker, StreamChange, messenger, on_streams, push, serve, view};
+use super::broker::{FakeBroker, StreamChange, messenger, on_streams, push, serve_as, view};
+use super::fixture::gateway_as;
 use super::*;
 use crate::gateway::{EndReason, JobDeliveries};
 use crate::test_panic::Panic;
@@ -53,10 +54,11 @@ async fn fixture_with(config: Config) -> StreamFixture {
             commands.send(key).unwrap();
         }
     });
-    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let own = endpoint(Address::new("127.0.0.1", harness::ports::next()));
+    let (gateway, shutdown) = gateway_as(own.clone(), config, view(1, &[Some(&broker.address)]));
     let mut handlers = Handlers::new();
     shutdown.jobs().register(&mut handlers);
-    let (gateway_address, stop_gateway) = serve(harness::ports::next(), handlers).await;
+    let (gateway_address, stop_gateway) = serve_as(own, handlers).await;
     StreamFixture {
         added,
         removed,
@@ -76,11 +78,15 @@ impl StreamFixture {
     }
 
     fn open_type(&self, job_type: &str, worker: &str) -> JobDeliveries {
+        self.open_for(job_type, worker, 600_000)
+    }
+
+    fn open_for(&self, job_type: &str, worker: &str, timeout_ms: i64) -> JobDeliveries {
         self.session.stream_jobs(StreamJobs {
             extra_properties: Vec::new(),
             job_type: job_type.to_owned(),
             worker: worker.to_owned(),
-            timeout_ms: 600_000,
+            timeout_ms,
             fetch_variables: vec![],
             tenant_ids: vec!["<default>".to_owned()],
             authorization: Default::default(),
@@ -89,6 +95,13 @@ impl StreamFixture {
 
     async fn push(&self, id: uuid::Uuid, key: i64) -> Bytes {
         self.send(id, JobPush { key, record: JobRecord { retries: 3, ..Default::default() } }).await
+    }
+
+    /// Pushes a job whose deadline is this many milliseconds away.
+    async fn push_with_time_left(&self, id: uuid::Uuid, key: i64, left: i64) -> Bytes {
+        let deadline = beegate_runtime::clock::wall().0 + left;
+        let record = JobRecord { deadline, retries: 3, ..Default::default() };
+        self.send(id, JobPush { key, record }).await
     }
 
     async fn send(&self, id: uuid::Uuid, job: JobPush) -> Bytes {
@@ -191,15 +204,38 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
 }
 
 #[tokio::test]
-async fn a_push_that_its_broker_has_given_up_on_is_not_delivered() {
+async fn an_old_push_is_refused_only_if_a_stall_of_this_gateway_explains_its_age() {
     let fixture = fixture().await;
     let mut deliveries = fixture.open("w");
     let id = fixture.only_stream().await;
-    let deadline = fixture.gateway.now().0 + 600_000 - 6_000;
-    let late = JobPush { key: 7, record: JobRecord { deadline, ..Default::default() } };
-    let error = StreamError::decode(&fixture.send(id, late).await).unwrap();
-    assert_eq!(error.message, "the push arrived too late");
-    assert!(deliveries.try_next().is_none());
+    let mut delivers = async |age: i64| {
+        let reply = fixture.push_with_time_left(id, 7, 600_000 - age).await;
+        if let Ok(error) = StreamError::decode(&reply) {
+            assert_eq!(error.message, "the push arrived too late");
+            assert!(deliveries.try_next().is_none());
+            return false;
+        }
+        harness::soon(deliveries.next()).await.unwrap().unwrap().delivered();
+        true
+    };
+    assert!(delivers(5_000).await, "the broker has first tried a frozen gateway");
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert!(!delivers(5_000).await, "nobody has reached this gateway meanwhile");
+    assert!(delivers(3_600_000).await, "the broker's clock is behind");
+    assert!(delivers(-3_600_000).await, "the broker's clock is ahead");
+}
+
+#[tokio::test]
+async fn a_job_is_not_returned_if_a_detour_has_used_up_most_of_its_lock() {
+    let mut fixture = fixture().await;
+    let mut deliveries = fixture.open_for("t", "w", 35_000);
+    let id = fixture.only_stream().await;
+    let [late, punctual] = [7, 8].map(|n| Key::new(PartitionId(1), n).0);
+    for (key, left) in [(late, 9_000), (punctual, 35_000)] {
+        PushStreamResponse::decode(&fixture.push_with_time_left(id, key, left).await).unwrap();
+        drop(harness::soon(deliveries.next()).await.unwrap().unwrap());
+    }
+    assert_eq!(harness::soon(fixture.returned_keys.recv()).await, Some(punctual));
 }
 
 #[tokio::test]

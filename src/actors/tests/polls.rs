@@ -162,3 +162,15 @@ async fn jobs_that_a_former_leader_sends_late_go_back_to_the_new_one() {
         assert_eq!((returned.key, returned.intent), (key.0, CommandKind::FailJob.intent()));
     }
 }
+
+#[tokio::test]
+async fn a_job_is_delivered_although_its_broker_took_most_of_the_job_timeout() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut held = broker.hold();
+    let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    let mut poll = session(&gateway).activate_jobs(ActivateJobs { timeout_ms: 5_000, ..poll() });
+    let activation = soon(held.recv()).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    let key = activate_one(activation);
+    assert_eq!(soon(poll.next()).await.unwrap().unwrap().jobs[0].key, key);
+}

@@ -15,7 +15,6 @@ mod assignment;
 mod brokers;
 mod listing;
 mod polling;
-mod push_delay;
 mod state;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -24,7 +23,6 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 pub use listing::StreamInfo;
-pub use push_delay::PushDelays;
 pub use state::{Buffer, ClientId, Effect, JobStreams, Origin, PollLimits, Report};
 
 use crate::job_rules::Coverage;

@@ -99,9 +99,13 @@ impl FakeBroker {
 
 /// Serves `handlers` at the returned address, until the guard is dropped.
 pub async fn serve(port: u16, handlers: Handlers) -> (Address, DropGuard) {
-    let listener = Listener::bind("127.0.0.1", port).await.expect("the port is free");
-    let (address, stop) = (Address::new("127.0.0.1", port), CancellationToken::new());
-    let own = endpoint(address.clone());
+    serve_as(endpoint(Address::new("127.0.0.1", port)), handlers).await
+}
+
+/// Like [`serve`], at the address of an endpoint that also sends.
+pub async fn serve_as(own: Endpoint, handlers: Handlers) -> (Address, DropGuard) {
+    let (address, stop) = (own.advertised().clone(), CancellationToken::new());
+    let listener = Listener::bind("127.0.0.1", address.port).await.expect("the port is free");
     tokio::spawn(listener.serve(own, handlers.into(), Default::default(), stop.clone()));
     (address, stop.drop_guard())
 }

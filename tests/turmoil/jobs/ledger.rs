@@ -4,16 +4,21 @@
 //! - A job's retries change only when a worker fails it.
 //! - Pauses and limits hold.
 //!
+//! The first has the two exceptions of a plain gateway (ADR 0008). A job can be late by as much as a
+//! freeze has delayed it, and a gateway with a wrong clock cannot tell that a push was delayed.
+//!
 //! Times are those of the broker's clock.
 
 use std::collections::BTreeMap;
 
-use super::{GATEWAYS, HOLD_MAX, JobId, TIMEOUT};
+use super::{GATEWAYS, HOLD_MAX, JobId, TIMEOUT, WRONG_CLOCK};
 
 /// The retries of a new job. A worker fails a job at most once.
 pub const RETRIES: i32 = 3;
 /// A push that is accepted this close to the start of a fault may have its response held or lost.
 const RESPONSE_IN_FLIGHT: std::ops::Range<i64> = -2_100..4_500;
+/// The longest that a job takes to its gateway without a fault.
+const LATENCY: i64 = 100;
 
 /// A job as a worker received it.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +38,25 @@ pub struct Delivery {
 impl Delivery {
     pub fn activated(&self) -> i64 {
         self.deadline - TIMEOUT
+    }
+}
+
+/// A time in which the messages of a gateway were held, or else those of the broker.
+#[derive(Clone, Copy, Debug)]
+pub struct Freeze {
+    pub gateway: Option<usize>,
+    pub from: i64,
+    pub until: i64,
+}
+
+impl Freeze {
+    /// Whether the job was under way during this time.
+    fn overlaps(&self, delivery: &Delivery) -> bool {
+        (self.from - LATENCY..self.until).contains(&delivery.activated())
+    }
+
+    fn affects(&self, gateway: usize) -> bool {
+        self.gateway.is_none_or(|frozen| frozen == gateway)
     }
 }
 
@@ -62,6 +86,7 @@ pub struct Ledger {
     pub rule: Option<(Rule, i64)>,
     /// Each gateway that lost contact with the broker, and when.
     pub outages: Vec<(usize, i64)>,
+    pub freezes: Vec<Freeze>,
     pub deliveries: usize,
     /// Jobs that ran twice because the broker did not learn in time that their push was accepted.
     /// The protocol leaves no way to prevent that.
@@ -72,7 +97,7 @@ pub struct Ledger {
 impl Ledger {
     pub fn delivered(&mut self, delivery: Delivery) {
         self.deliveries += 1;
-        if delivery.at >= delivery.deadline {
+        if delivery.at >= delivery.deadline && !self.is_late_by_a_freeze(&delivery) {
             self.violations.push(format!("delivered after its deadline: {delivery:?}"));
         }
         self.check_lock(&delivery);
@@ -103,6 +128,21 @@ impl Ledger {
         self.jobs.get_mut(&job).expect("was delivered").is_completed = true;
     }
 
+    /// Whether a freeze delayed the job, which then spent no more than its time in the gateway. A
+    /// push may have been tried at the frozen gateway first.
+    fn is_late_by_a_freeze(&self, delivery: &Delivery) -> bool {
+        self.freezes.iter().any(|freeze| {
+            freeze.overlaps(delivery)
+                && (delivery.is_pushed || freeze.affects(delivery.gateway))
+                && delivery.at <= freeze.until + LATENCY + TIMEOUT / 4 * 3
+        })
+    }
+
+    fn is_unnoticed_late_push(&self, delivery: &Delivery) -> bool {
+        let delayed = |freeze: &Freeze| freeze.affects(WRONG_CLOCK) && freeze.overlaps(delivery);
+        delivery.is_pushed && delivery.gateway == WRONG_CLOCK && self.freezes.iter().any(delayed)
+    }
+
     fn check_lock(&mut self, new: &Delivery) {
         let Some(job) = self.jobs.get(&new.job) else { return };
         for (old, done) in &job.deliveries {
@@ -116,7 +156,7 @@ impl Ledger {
             };
             if old.is_streamed && self.outages.iter().any(is_in_doubt) {
                 self.unconfirmed_pushes += 1;
-            } else {
+            } else if !self.is_unnoticed_late_push(old) && !self.is_unnoticed_late_push(new) {
                 self.violations.push(format!("locked twice: {old:?} and {new:?}"));
             }
         }

@@ -12,6 +12,8 @@ mod world;
 pub use world::run;
 
 const GATEWAYS: usize = 3;
+/// This gateway's clock is off by up to a minute, and the others' by up to 600 ms.
+const WRONG_CLOCK: usize = 2;
 /// The process id and job type.
 const WORK: &str = "work";
 /// The job timeout, in milliseconds like all times here.

@@ -9,9 +9,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;
 
 use super::hosts::{self, JobResult, State};
-use super::ledger::{Delivery, RETRIES, Rule};
+use super::ledger::{Delivery, Freeze, RETRIES, Rule};
 use super::worker::Worker;
-use super::{EPOCH, GATEWAYS, HOLD_MAX, TIMEOUT, WORK};
+use super::{EPOCH, GATEWAYS, HOLD_MAX, TIMEOUT, WORK, WRONG_CLOCK};
 use crate::hosts::{BROKER, gateway_name};
 use crate::scenario::simulation;
 
@@ -78,7 +78,10 @@ impl World {
         sim.host(BROKER, move || hosts::broker(Rc::clone(&shared)));
         for number in 0..GATEWAYS {
             let shared = Rc::clone(&state);
-            let skew = Millis(rng.random_range(-60_000..60_000));
+            let mut skew = Millis(rng.random_range(-60_000..60_000));
+            if number != WRONG_CLOCK {
+                skew = Millis(skew.0 / 100);
+            }
             sim.host(gateway_name(number), move || {
                 hosts::gateway(Rc::clone(&shared), number, skew)
             });
@@ -204,6 +207,11 @@ impl World {
         let affected = (0..GATEWAYS).filter(|number| gateway.is_none_or(|own| own == *number));
         let now = self.now();
         self.state.ledger.borrow_mut().outages.extend(affected.map(|number| (number, now)));
+        self.state.ledger.borrow_mut().freezes.push(Freeze {
+            gateway,
+            from: now,
+            until: now + time,
+        });
         let hosts = (0..GATEWAYS).map(gateway_name).chain([BROKER.to_owned()]);
         let others: Vec<_> = hosts.filter(|other| *other != host).collect();
         others.iter().for_each(|other| self.sim.hold(host.as_str(), other.as_str()));

@@ -41,6 +41,7 @@ impl Activated {
         let taken = move |count| mailbox.send(Progress::Taken { poll, count, of });
         let mut delivery = JobDelivery::new(jobs, Box::new(settle));
         delivery.charge.clone_from(&self.memory);
-        delivery.with_on_taken(Box::new(taken)).until(self.lock.deliver_by(), parts.shared.clock())
+        let clock = parts.shared.clock();
+        delivery.with_on_taken(Box::new(taken)).until(self.lock.deliver_by(clock.now()), clock)
     }
 }

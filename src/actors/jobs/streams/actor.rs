@@ -25,9 +25,7 @@ use crate::shared::{BrokerEvent, Retire, Shared};
 use crate::workers::rules::GateChanged;
 use beegate_error::Limit;
 use beegate_jobs::job_rules::Gate;
-use beegate_jobs::job_streams::{
-    Buffer, ClientId, Effect, JobStreams, NewClient, PollLimits, PushDelays,
-};
+use beegate_jobs::job_streams::{Buffer, ClientId, Effect, JobStreams, NewClient, PollLimits};
 use beegate_jobs::workers::WorkerRef;
 use beegate_limits::budget::{Budget, Permit};
 use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
@@ -125,8 +123,8 @@ pub struct JobStreamActor {
     pub(super) clients: BTreeMap<ClientId, Box<Client>>,
     pub(super) gate: Arc<Gate>,
     feeds: BTreeMap<Uuid, Feed>,
-    /// `None` if the only broker is in this process. Tests set its clock at will.
-    pub(super) delays: Option<PushDelays>,
+    /// False if the only broker is in this process, and so stalls with it.
+    pub(super) has_remote_brokers: bool,
     pub(super) brokers: BTreeMap<MemberId, Peer>,
     pub(super) pushed: u64,
     pub(super) accepted: u64,
@@ -153,7 +151,7 @@ impl JobStreamActor {
         let has_remote_brokers = !parts.shared.config().embedded_broker()
             || parts.shared.config().broker.cluster_size > 1;
         let mut actor = Self {
-            delays: has_remote_brokers.then(PushDelays::default),
+            has_remote_brokers,
             gate: parts.shared.job_rules().gate(parts.shared.group()),
             parts,
             streams: JobStreams::new(incarnation << INCARNATION_SHIFT, waiting_bytes, pollers),

@@ -1,6 +1,7 @@
 //! The jobs of a stream, and the messages about them.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use uuid::Uuid;
@@ -12,6 +13,7 @@ use crate::jobs::polling::PolledJob;
 use beegate_jobs::job_rules::Slots;
 use beegate_jobs::job_streams::ClientId;
 use beegate_limits::response_bytes::Charge;
+use beegate_model::Millis;
 use beegate_net::Responder;
 use beegate_wire::record::JobPush;
 
@@ -28,6 +30,7 @@ pub(super) struct Pushed {
     pub job: JobPush,
     /// Its encoded size.
     pub bytes: usize,
+    pub arrived: Instant,
     pub responder: Responder,
 }
 
@@ -36,6 +39,8 @@ pub(super) struct Pushed {
 pub(super) struct StreamJob {
     pub job: ActivatedJob,
     pub lock: JobLock,
+    /// When it reached this gateway.
+    pub arrived: Millis,
     pub bytes: usize,
     pub slots: Slots,
     pub charge: Option<Arc<Charge>>,

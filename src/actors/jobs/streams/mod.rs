@@ -5,7 +5,8 @@
 //! [`JobStreams`](beegate_jobs::job_streams::JobStreams) makes the decisions. The actor sends
 //! its requests, holds the clients' queues, and learns from the ledger of workers when jobs end.
 //!
-//! Invariant: a pushed job reaches a client only after the push was accepted in time.
+//! Invariant: a pushed job reaches a client only after its push was accepted, and a push that a
+//! stall of this gateway has delayed is refused (ADR 0008).
 
 mod actor;
 mod brokers;

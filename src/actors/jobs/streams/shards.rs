@@ -24,6 +24,7 @@ use beegate_error::Limit;
 use beegate_limits::budget::Budget;
 use beegate_model::StreamErrorCode;
 use beegate_net::{Messenger, Responder};
+use beegate_runtime::clock::instant;
 use beegate_wire::record::{JobPush, Record as _};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::PushStreamRequest;
@@ -99,7 +100,8 @@ impl Shards {
         match JobPush::from_bytes(&payload) {
             Ok(job) => {
                 let shard = shard_of(stream) % self.actors.len();
-                self.actors[shard].send(Pushed { stream, job, bytes: payload.len(), responder });
+                let (bytes, arrived) = (payload.len(), instant());
+                self.actors[shard].send(Pushed { stream, job, bytes, arrived, responder });
             }
             Err(error) => {
                 let text = format!("unreadable job: {error}");
