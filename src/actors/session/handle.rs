@@ -288,7 +288,7 @@ impl SessionHandle {
     /// Polls for jobs. The deliveries end when the poll is complete.
     #[must_use]
     pub fn activate_jobs(&self, mut poll: ActivateJobs) -> JobDeliveries {
-        let held = self.quota(QuotaUse::Work(Use::Call), self.tenants.iter().map(String::as_str));
+        let held = self.quota(QuotaUse::Work(Use::Poll), self.tenants.iter().map(String::as_str));
         let presence =
             self.record(Some(PollSize::of(&poll)), &poll.job_type, &poll.worker, &poll.tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut poll.fetch_variables);

@@ -174,3 +174,22 @@ async fn a_job_is_delivered_although_its_broker_took_most_of_the_job_timeout() {
     let key = activate_one(activation);
     assert_eq!(soon(poll.next()).await.unwrap().unwrap().jobs[0].key, key);
 }
+
+#[tokio::test]
+async fn only_other_polls_count_against_the_quota_of_a_poll() {
+    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    with_endless_jobs(&broker);
+    config.quotas.client.concurrency = 1;
+    let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let session = session(&gateway).with_caller(Some("shop".into()), false);
+    let waiting_call = session.enter(None).unwrap();
+    let mut first = session.activate_jobs(poll());
+    soon(first.next()).await.unwrap().unwrap().delivered();
+
+    let second = soon(session.activate_jobs(poll()).next()).await;
+    assert!(matches!(second, Some(Err(GatewayError::QuotaExceeded { .. }))), "{second:?}");
+    drop(waiting_call);
+    assert!(session.enter(None).is_err(), "the poll counts against other calls");
+    drop(first);
+    assert!(session.enter(None).is_ok());
+}

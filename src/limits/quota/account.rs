@@ -10,8 +10,10 @@ use beegate_model::token_bucket::TokenBucket;
 /// The kind of usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
-    /// A call that starts work or polls for it.
+    /// A call that starts work.
     Call,
+    /// A poll. Only other polls count against it, because open calls may be waiting for its jobs.
+    Poll,
     /// A job stream.
     Stream,
 }
@@ -39,6 +41,7 @@ pub struct Account {
     streams: AtomicU32,
     bucket: TokenBucket,
     open_calls: AtomicU32,
+    open_polls: AtomicU32,
     open_streams: AtomicU32,
     admitted: AtomicU64,
     exempt: AtomicU64,
@@ -50,7 +53,7 @@ pub struct Account {
 pub struct AccountStats {
     /// The limits.
     pub limits: QuotaLimits,
-    /// Open calls.
+    /// Open calls, including polls.
     pub open_calls: u32,
     /// Open job streams.
     pub open_streams: u32,
@@ -73,6 +76,7 @@ impl Account {
             streams: AtomicU32::new(0),
             bucket: TokenBucket::default(),
             open_calls: AtomicU32::new(0),
+            open_polls: AtomicU32::new(0),
             open_streams: AtomicU32::new(0),
             admitted: AtomicU64::new(0),
             exempt: AtomicU64::new(0),
@@ -126,10 +130,14 @@ impl Account {
     pub fn enter(self: &Arc<Self>, usage: Use, now: Duration) -> Result<Entered, Exceeded> {
         let limits = self.limits();
         let (limit, measure) = match usage {
-            Use::Call => (limits.concurrency, Measure::Concurrency),
+            Use::Call | Use::Poll => (limits.concurrency, Measure::Concurrency),
             Use::Stream => (limits.streams, Measure::Streams),
         };
-        let fits = |open: u32| (limit == 0 || open < limit).then(|| open.saturating_add(1));
+        let mut room = limit;
+        if usage == Use::Call {
+            room = limit.saturating_sub(self.open_polls.load(Relaxed));
+        }
+        let fits = |open: u32| (limit == 0 || open < room).then(|| open.saturating_add(1));
         if self.open(usage).fetch_update(Relaxed, Relaxed, fits).is_err() {
             return Err(self.over(Exceeded { measure, limit, wait: None }));
         }
@@ -162,7 +170,7 @@ impl Account {
     pub fn stats(&self) -> AccountStats {
         AccountStats {
             limits: self.limits(),
-            open_calls: self.open_calls.load(Relaxed),
+            open_calls: self.open_calls.load(Relaxed) + self.open_polls.load(Relaxed),
             open_streams: self.open_streams.load(Relaxed),
             admitted: self.admitted.load(Relaxed),
             exempt: self.exempt.load(Relaxed),
@@ -181,6 +189,7 @@ impl Account {
     fn open(&self, usage: Use) -> &AtomicU32 {
         match usage {
             Use::Call => &self.open_calls,
+            Use::Poll => &self.open_polls,
             Use::Stream => &self.open_streams,
         }
     }
