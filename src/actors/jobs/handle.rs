@@ -8,6 +8,7 @@ use crate::jobs::queue::{DeliveryQueue, JobCaller};
 use crate::jobs::streams::{self, Open, Recreate};
 use crate::shared::{Retire, Shared};
 use crate::submitter::Submitter;
+use beegate_limits::budget::Permit;
 use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
@@ -91,6 +92,11 @@ impl Jobs {
     #[must_use]
     pub fn open_streams(&self) -> usize {
         self.streams.open()
+    }
+
+    /// Counts a stream that was admitted, but that no actor serves now.
+    pub(crate) fn count_paused_stream(&self) -> Permit {
+        self.streams.open.take_always(1)
     }
 
     /// Ends all polls at once and all streams in batches, and unregisters the streams at the

@@ -29,7 +29,7 @@ use crate::workers::recorder::intended_outcome;
 use crate::workers::trace;
 use beegate_error::{ErrorClass, GatewayError, Limit};
 use beegate_jobs::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
-use beegate_limits::budget::Purpose;
+use beegate_limits::budget::{Permit, Purpose};
 use beegate_limits::client::SessionInfo;
 use beegate_limits::permits::{Permits, RequestBytes};
 use beegate_limits::quota::{Source, Use};
@@ -309,6 +309,12 @@ impl SessionHandle {
         let presence = self.record(None, job_type, worker, tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut stream.fetch_variables);
         self.open_job_call(JobRequest::Stream { stream, library_polls }, held, presence)
+    }
+
+    /// Counts a stream that waits for new credentials against `limits.job_streams`.
+    #[must_use]
+    pub fn count_paused_stream(&self) -> Permit {
+        self.path().jobs.count_paused_stream()
     }
 
     /// Lists the worker of a poll or stream.

@@ -104,9 +104,9 @@ impl Jobs {
             if let (Some(EndReason::Unauthenticated(_)), Some(renewal)) =
                 (&reason, &mut self.renewal)
             {
-                self.deliveries.release();
-                let mut reopening = Box::pin(renewal.reopen().err_into());
-                if let Some(deliveries) = response.wait(reopening.as_mut()).await? {
+                let reopening = renewal.reopen(&mut self.deliveries).err_into();
+                let reopened = response.wait(Box::pin(reopening).as_mut()).await?;
+                if let Some(deliveries) = reopened {
                     self.deliveries = deliveries;
                     continue;
                 }

@@ -7,7 +7,6 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -20,9 +19,6 @@ use crate::call::{self, Caller, Guard};
 use beegate_actors::gateway::{Gateway, JobDeliveries, SessionHandle};
 use beegate_config::Compatibility;
 use beegate_model::{DEFAULT_GROUP, event};
-
-/// How long a stream waits for a token. An idle worker of the Node SDK calls every 30 s.
-const TOKEN_WAIT: Duration = Duration::from_secs(120);
 
 /// Whose tokens may continue a stream.
 #[derive(PartialEq, Eq, Hash)]
@@ -73,13 +69,16 @@ pub struct Renewal {
 }
 
 impl Renewal {
-    /// Opens the stream with its owner's next valid token; `None` if none comes in time.
-    pub async fn reopen(&mut self) -> Result<Option<JobDeliveries>, Status> {
-        let shutdown = self.shutdown.clone();
-        let next = tokio::time::timeout(TOKEN_WAIT, self.next_caller());
-        let Some(Ok(Some(caller))) = shutdown.run_until_cancelled(next).await else {
-            return Ok(None);
-        };
+    /// Replaces the `expired` stream when its owner sends a valid token; `None` at shutdown. Until
+    /// then, that stream counts against its quotas and `limits.job_streams`.
+    pub async fn reopen(
+        &mut self,
+        expired: &mut JobDeliveries,
+    ) -> Result<Option<JobDeliveries>, Status> {
+        let permit = self.session.count_paused_stream();
+        let Some(caller) = self.next_caller().await else { return Ok(None) };
+        drop(permit);
+        expired.release();
         let Self { rpc, compatibility, .. } = *self;
         let input = Input {
             rpc,
@@ -95,16 +94,44 @@ impl Renewal {
     async fn next_caller(&mut self) -> Option<Arc<Caller>> {
         let tenant = Some(&self.gateway).filter(|gateway| &**gateway.group() != DEFAULT_GROUP);
         loop {
-            self.tokens.changed().await.ok()?;
-            let header = self.tokens.borrow_and_update().clone();
+            let header = next_token(&mut self.tokens, &self.shutdown).await?;
             let caller =
                 self.guard.caller(Some(&header), None, self.session.client(), tenant, true);
-            match caller.await {
+            match self.shutdown.run_until_cancelled(caller).await? {
                 Ok(caller) => return Some(caller),
                 Err(refusal) => {
                     event!(Debug, "stream_not_renewed", cause = escaped(refusal.grpc_message()))
                 }
             }
         }
+    }
+}
+
+/// Waits without a time limit, because a load balancer may send the owner's calls elsewhere.
+async fn next_token(tokens: &mut Tokens, shutdown: &CancellationToken) -> Option<Vec<u8>> {
+    shutdown.run_until_cancelled(tokens.changed()).await?.ok()?;
+    Some(tokens.borrow_and_update().clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_token_or_a_shutdown_ends_the_wait() {
+        let owner = || Owner { caller: "worker".to_owned(), address: None };
+        let (renewals, shutdown) = (Renewals::default(), CancellationToken::new());
+        let mut tokens = renewals.subscribe(owner());
+        {
+            let mut next = pin!(next_token(&mut tokens, &shutdown));
+            assert!(tokio::time::timeout(Duration::from_hours(24), &mut next).await.is_err());
+            renewals.offer(&owner(), b"Bearer new");
+            assert_eq!(next.await.unwrap(), b"Bearer new");
+        }
+        shutdown.cancel();
+        assert_eq!(next_token(&mut tokens, &shutdown).await, None);
     }
 }

@@ -84,12 +84,49 @@ async fn with_exact_compatibility_a_stream_outlives_its_token() {
     assert!(end.is_none(), "{end:?}");
 }
 
+async fn with_node_sdk(fixture: Guarded) -> Guarded {
+    let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("a URL");
+    let endpoint = endpoint.user_agent("grpc-node-js/1.14.0").expect("a header");
+    Guarded { channel: endpoint.connect().await.expect("connects"), ..fixture }
+}
+
+#[tokio::test]
+async fn a_stream_that_waits_for_a_token_keeps_its_place_in_the_limits() {
+    let check = async |key: &str, limit: fn(&mut Config)| {
+        let (fixture, provider) = guarded(|config: &mut Config, provider: &Provider| {
+            oidc(config, provider);
+            limit(config);
+        })
+        .await;
+        let fixture = with_node_sdk(fixture).await;
+        let token = short(&provider, 5);
+        let mut other = claims("other-user");
+        other["iss"] = json!(format!("{}/realm", provider.url));
+        other["tenants"] = json!(["t1"]);
+        let meanwhile = async {
+            while fixture.topology(&token).await.is_ok() {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            let second = fixture.stream(&signer().token(&other), TEST_TIMEOUT).await;
+            let refused = second.expect("an end").expect_err("an error");
+            assert!(refused.message().contains(key), "{refused}");
+            fixture.topology(&short(&provider, 3600)).await.expect("valid");
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        };
+        tokio::select! {
+            end = fixture.stream(&token, TEST_TIMEOUT) => panic!("{key}: it has ended: {end:?}"),
+            () = meanwhile => {}
+        }
+    };
+    check("limits.job_streams", |config| config.limits.job_streams = 1).await;
+    check("quotas.tenant.streams", |config| config.quotas.tenant.streams = 1).await;
+}
+
 #[tokio::test]
 async fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
     let (fixture, provider) = guarded(oidc).await;
-    let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("a URL");
-    let endpoint = endpoint.user_agent("grpc-node-js/1.14.0").expect("a header");
-    let fixture = Guarded { channel: endpoint.connect().await.expect("connects"), ..fixture };
+    let fixture = with_node_sdk(fixture).await;
     let token = short(&provider, 5);
     let without_the_tenant = |name| {
         let mut claims = claims(name);

@@ -33,7 +33,7 @@ use beegate_wire::sbe::stream::PushStreamRequest;
 #[derive(Clone, Debug)]
 pub struct Shards {
     actors: Arc<[Mailbox<JobStreamActor>]>,
-    open: Budget,
+    pub(in crate::jobs) open: Budget,
 }
 
 impl Shards {
