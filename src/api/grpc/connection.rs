@@ -224,7 +224,12 @@ impl Connection {
                 let agent = call.head.request_log.user_agent;
                 let deliveries =
                     call::stream(input.stream()?, workers_poll(agent), caller, session.clone());
-                let form = Form::Stream(Library::of(agent));
+                let library = Library::of(agent);
+                if library == Library::Node {
+                    // A handler can block its only thread, and it would never reopen the stream.
+                    self.socket.may_be_busy.set(true);
+                }
+                let form = Form::Stream(library);
                 let renewal = self.renewal(call, input, session).map(Box::new);
                 if renewal.is_some() {
                     session.pin_caller();

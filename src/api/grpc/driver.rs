@@ -6,6 +6,7 @@
 
 use std::future::{pending, poll_fn};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Poll, ready};
@@ -151,7 +152,8 @@ async fn serve_http2(
     .await
 }
 
-/// Pings a silent client. Resolves if it stays silent.
+/// Pings a silent client. Resolves if it stays silent, unless it may only be busy. Then TCP watches
+/// its host instead, until it replies.
 async fn ping_timeout(pings: oneshot::Receiver<Option<PingPong>>, socket: &ClientSocket) {
     let silence = async |since: Instant, length: Duration| {
         while socket.last_read().max(since).elapsed() < length {
@@ -167,9 +169,16 @@ async fn ping_timeout(pings: oneshot::Receiver<Option<PingPong>>, socket: &Clien
                 tokio::time::sleep(PING_TIMEOUT).await;
                 silence(last_pong, PING_INTERVAL + PING_TIMEOUT).await;
             };
+            let mut pong = pin!(pings.ping(Ping::opaque()));
             tokio::select! {
-                pong = pings.ping(Ping::opaque()) => if pong.is_err() { break },
-                () = timeout => return,
+                pong = &mut pong => if pong.is_ok() { continue } else { break },
+                () = timeout => {}
+            }
+            if !socket.may_be_busy.get() || socket.set_host_timeout(Some(PING_TIMEOUT)).is_err() {
+                return;
+            }
+            if pong.await.is_err() || socket.set_host_timeout(None).is_err() {
+                break;
             }
         }
     }
@@ -184,8 +193,6 @@ fn is_abuse(error: &h2::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::pin::pin;
-
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -238,5 +245,31 @@ mod tests {
             tokio::time::pause();
         }
         tokio::time::timeout(Duration::from_secs(60), dead).await.unwrap();
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn a_busy_client_stays_and_tcp_watches_its_host_until_it_replies() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let tcp = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let options = socket2::SockRef::from(&tcp).try_clone().unwrap();
+        let watch = || (options.tcp_user_timeout().unwrap(), options.keepalive().unwrap());
+        let socket = ClientSocket::new(tcp);
+        socket.may_be_busy.set(true);
+        tokio::time::pause();
+        let (near, far) = tokio::io::duplex(4096);
+        let (_requests, client) = h2::client::handshake(far).await.unwrap();
+        let mut server = h2::server::handshake(near).await.unwrap();
+        let (handshake_done, pings) = oneshot::channel();
+        handshake_done.send(server.ping_pong()).unwrap();
+        tokio::spawn(async move { server.accept().await.is_none() });
+        let mut dead = pin!(ping_timeout(pings, &socket));
+        for seconds in [51, 3_600] {
+            assert!(tokio::time::timeout(Duration::from_secs(seconds), &mut dead).await.is_err());
+            assert_eq!(watch(), (Some(Duration::from_secs(20)), true));
+        }
+        tokio::spawn(client);
+        assert!(tokio::time::timeout(Duration::from_secs(100), &mut dead).await.is_err());
+        assert_eq!(watch(), (None, false));
     }
 }

@@ -8,6 +8,7 @@ use std::io;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
@@ -30,6 +31,8 @@ pub struct ClientSocket {
     tcp: TcpStream,
     /// When something was last read.
     last_read: Cell<Instant>,
+    /// Whether its client may be too busy to reply to a ping.
+    pub may_be_busy: Cell<bool>,
     corked: Cell<bool>,
     /// Bytes that the OS has not accepted yet.
     unsent: RefCell<BytesMut>,
@@ -55,6 +58,7 @@ impl ClientSocket {
         Rc::new(Self {
             tcp,
             last_read: Cell::new(Instant::now()),
+            may_be_busy: Cell::new(false),
             corked: Cell::new(false),
             unsent: RefCell::default(),
             blocked: Cell::new(false),
@@ -65,6 +69,24 @@ impl ClientSocket {
     /// When data last arrived from the client.
     pub fn last_read(&self) -> Instant {
         self.last_read.get()
+    }
+
+    /// Lets TCP close the connection if the client's host acknowledges nothing for this long.
+    /// `None` ends that.
+    #[cfg(target_os = "linux")]
+    pub fn set_host_timeout(&self, timeout: Option<Duration>) -> io::Result<()> {
+        let socket = socket2::SockRef::from(&self.tcp);
+        socket.set_tcp_user_timeout(timeout)?;
+        let Some(timeout) = timeout else { return socket.set_keepalive(false) };
+        // Without probes, an idle host has nothing to acknowledge.
+        let probes = socket2::TcpKeepalive::new().with_time(timeout / 4).with_interval(timeout / 4);
+        socket.set_tcp_keepalive(&probes)
+    }
+
+    /// Only Linux has this option.
+    #[cfg(not(target_os = "linux"))]
+    pub fn set_host_timeout(&self, _timeout: Option<Duration>) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Buffers everything that `http` writes and sends it together. HTTP/2 alone would make one
