@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use beegate::api::grpc::proto as pb;
-use harness::process::{Broker, Process, address, beegate, complete, run, stream};
+use harness::process::{Broker, Process, address, beegate, complete, run, stream, take};
 use serde_json::json;
 
 use super::fleet::{SECRET, fleet};
@@ -188,4 +188,26 @@ async fn verify_passes_only_if_the_breaker_holds_jobs() {
     // Now the rule is set at a gateway that the jobs do not pass.
     let report = printed(&unrelated, &verify);
     assert!(report.contains("response.retries is 2, expected 3"), "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_that_a_full_java_worker_hands_back_has_not_failed() {
+    let gateway = Process::embedded("[workers]\nprotected = [\"pay grace=1h after=1\"]\n").await;
+    gateway.deploy("pay").await;
+    // From `JobWorkerImpl` of Camunda's Java client.
+    let message =
+        "The worker had no capacity to handle this job, so it was returned to the broker.";
+    let mut client = gateway.client().await;
+    for key in take(&mut client, "pay", 3).await {
+        let failure = json!({"retries": 3, "errorMessage": message});
+        assert_eq!(post(&gateway, &format!("jobs/{key}/failure"), failure).await.0, 204);
+    }
+    let poll = json!({"type": "pay", "worker": "w", "timeout": 600_000,
+        "maxJobsToActivate": 100, "requestTimeout": -1});
+    let (_, body) = post(&gateway, "jobs/activation", poll).await;
+    let jobs = body["jobs"].as_array().expect("jobs");
+    assert!(jobs.len() == DEPLOYED && jobs.iter().all(|job| job["retries"] == 3), "{body}");
+    let report = gateway.admin_json("/workers").await.to_string();
+    assert!(report.contains(r#""failed":0"#) && !report.contains(r#""failed":3"#), "{report}");
+    assert!(!report.contains(message), "{report}");
 }
