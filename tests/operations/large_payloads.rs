@@ -6,7 +6,7 @@ use serde_json::json;
 use tonic::codec::CompressionEncoding;
 
 use crate::dev_process::{Dev, Folder, script, service};
-use crate::process::{beegate, creation};
+use crate::process::{beegate, creation, document};
 
 const EVENT: &str = "event=translation_offloaded";
 
