@@ -10,6 +10,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tokio::sync::SetOnce;
+use tokio::time::Interval;
 
 use super::resolve::Resolver;
 use super::silence::Silence;
@@ -56,6 +58,8 @@ struct Inner {
     /// The peers that close handshakes, and since when.
     closing: Mutex<BTreeMap<Address, Instant>>,
     silence: Mutex<Silence>,
+    /// Set once stalls must be noticed.
+    watching: SetOnce<()>,
 }
 
 impl Endpoint {
@@ -78,6 +82,7 @@ impl Endpoint {
             last_warning,
             closing: Mutex::default(),
             silence: Mutex::default(),
+            watching: SetOnce::new(),
         };
         Self { inner: Arc::new(inner), tls: None, compression: Compression::None }
     }
@@ -155,9 +160,29 @@ impl Endpoint {
         self.inner.closing.lock().remove(peer);
     }
 
+    /// Notices stalls from now on. While members are quiet, that costs a probe every two seconds.
+    pub fn watch_for_stalls(&self) {
+        if self.inner.watching.set(()).is_ok() {
+            self.heard();
+        }
+    }
+
     /// Records that a member's request has been read.
     pub(super) fn heard(&self) {
-        self.inner.silence.lock().heard(instant());
+        if self.inner.watching.initialized() {
+            self.inner.silence.lock().heard(instant());
+        }
+    }
+
+    /// Resolves at the first of these `checks` at which a broker should be asked to call.
+    pub(super) async fn needs_call(&self, checks: &mut Interval) {
+        self.inner.watching.wait().await;
+        loop {
+            checks.tick().await;
+            if self.inner.silence.lock().needs_call(instant()) {
+                return;
+            }
+        }
     }
 
     /// If no member could reach this endpoint until recently: how long ago that began.

@@ -1,9 +1,14 @@
 //! Notices when no member has reached this one, because it was frozen or its network had stalled.
-//! It does no I/O, and takes the time as an argument.
+//!
+//! Left alone, members may not call a healthy gateway for 10 s. So a silence is evidence only because
+//! the membership's driver asks brokers for a probe during it. This module does no I/O.
 
 use std::time::{Duration, Instant};
 
-/// Members call about once a second, and a broker waits 5 s for the response to a push.
+/// Brokers are asked to call after this much silence, one at each check.
+const QUIET: Duration = Duration::from_millis(1_500);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// This much silence is a stall. A broker waits 5 s for the response to a push.
 const SILENCE_MIN: Duration = Duration::from_secs(4);
 /// TCP doubles its pauses, so old requests still arrive this long after a stall.
 const RECOVERY: Duration = Duration::from_secs(15);
@@ -31,6 +36,11 @@ impl Silence {
             let began = self.recent_stall(last).unwrap_or(last);
             self.stall = Some(Stall { began, ended: now });
         }
+    }
+
+    /// Whether a member must call soon, or else this silence counts as a stall.
+    pub(crate) fn needs_call(&self, now: Instant) -> bool {
+        self.last_request.is_some_and(|last| (QUIET..SILENCE_MIN).contains(&(now - last)))
     }
 
     /// When a stall began, if requests that it has delayed may still arrive.
@@ -71,5 +81,13 @@ mod tests {
     fn silences_in_close_succession_are_one_stall() {
         assert_eq!(stall([1, 8, 9, 14]), Some(1));
         assert_eq!(stall([1].into_iter().chain(8..=30).chain([40])), Some(30));
+    }
+
+    #[test]
+    fn brokers_are_asked_to_call_only_until_the_silence_is_a_stall() {
+        let (start, mut silence) = (Instant::now(), Silence::default());
+        silence.heard(start);
+        let after = |seconds| silence.needs_call(start + Duration::from_secs(seconds));
+        assert_eq!([1, 2, 3, 4].map(after), [false, true, true, false]);
     }
 }

@@ -19,6 +19,7 @@ mod comparison;
 mod hosts;
 mod jobs;
 mod ledger;
+mod quiet;
 mod scenario;
 mod slots;
 mod stage;

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, MissedTickBehavior};
 
 use super::members::{Contact, Members};
 use crate::endpoint::Endpoint;
 use crate::handlers::Responder;
 use crate::messaging::Messenger;
 use crate::reply::RequestError;
+use crate::silence::CHECK_INTERVAL;
 use crate::sockets::UdpSocket;
 use beegate_gossip::SwimIdentity;
 use beegate_gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
@@ -71,6 +72,8 @@ pub(super) struct Driver {
     /// When to ask a broker to probe this gateway, unless a member calls before.
     invite_at: Millis,
     unanswered_invitations: u32,
+    /// Selects the next broker to ask, because one may be frozen.
+    invitations: usize,
     contacts: Vec<Contact>,
     /// The last probe response and its encoding, cached until the local member changes.
     probed: Option<(Response, Bytes)>,
@@ -104,6 +107,7 @@ impl Driver {
             next_reply: 1,
             invite_at: clock.now() + SILENCE_MAX,
             unanswered_invitations: 0,
+            invitations: 0,
             contacts,
             probed: None,
         }
@@ -129,6 +133,8 @@ impl Driver {
         let preamble = outbound.messenger.endpoint().preamble();
         let mut datagram = vec![0; DATAGRAM_BYTES];
         let mut stale_at = Instant::now() + SNAPSHOT_INTERVAL;
+        let mut checks = tokio::time::interval(CHECK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         members.send_replace(Arc::new(self.snapshot()));
         loop {
             let due = self.clock.until(self.swim.poll_timeout());
@@ -171,10 +177,14 @@ impl Driver {
                         continue;
                     }
                 },
+                () = messenger.endpoint().needs_call(&mut checks) => {
+                    self.invite_probe(&outbound);
+                    continue;
+                }
                 () = tokio::time::sleep(due) => Input::Tick,
             };
             self.swim.handle(self.clock.now(), input);
-            self.invite_probe(&outbound);
+            self.test_address(&outbound);
             let new_events = self.emit(&outbound);
             let has_synced = members.borrow().counters.syncs < self.swim.counters().syncs;
             if !new_events.is_empty() || has_synced || Instant::now() >= stale_at {
@@ -193,17 +203,26 @@ impl Driver {
 
     /// Tests the advertised address. Silence alone proves nothing, because a member that hears from
     /// us need not probe us.
-    fn invite_probe(&mut self, outbound: &Outbound) {
-        if self.is_embedded_broker || self.clock.now() < self.invite_at {
-            return;
+    fn test_address(&mut self, outbound: &Outbound) {
+        let is_due = !self.is_embedded_broker && self.clock.now() >= self.invite_at;
+        if is_due && self.invite_probe(outbound) {
+            self.invite_at = self.clock.now() + INVITE_INTERVAL.into();
+            self.unanswered_invitations = self.unanswered_invitations.saturating_add(1);
         }
-        let mut alive =
+    }
+
+    /// Asks the next broker to probe this gateway. Returns false if none is alive.
+    fn invite_probe(&mut self, outbound: &Outbound) -> bool {
+        let alive =
             self.swim.members().filter(|known| known.member.state == Some(MemberState::Alive));
-        let Some(broker) = alive.find(|known| known.member.id.is_of_broker()) else { return };
+        let brokers: Vec<_> = alive.filter(|known| known.member.id.is_of_broker()).collect();
+        if brokers.is_empty() {
+            return false;
+        }
+        let broker = brokers[self.invitations % brokers.len()];
+        self.invitations += 1;
         let (to, messenger) = (broker.member.address.clone(), outbound.messenger.clone());
         let request = Request::ProbeFor(Box::new(self.swim.own().clone()));
-        self.invite_at = self.clock.now() + INVITE_INTERVAL.into();
-        self.unanswered_invitations = self.unanswered_invitations.saturating_add(1);
         task::spawn(async move {
             let (subject, payload) = (request.kind().subject(), request.encode().into());
             if let Err(error) =
@@ -212,6 +231,7 @@ impl Driver {
                 event!(Debug, "membership_request_failed", to, error = quoted(error));
             }
         });
+        true
     }
 
     /// Announces that we leave. Unlike other gossip this is awaited, because the process exits

@@ -195,6 +195,9 @@ impl JobStreamActor {
                 return Vec::new();
             }
         };
+        if self.has_remote_brokers {
+            self.parts.messenger.endpoint().watch_for_stalls();
+        }
         let Open { stream: params, library_polls, caller } = open;
         let JobStreamParts { shared, shard, .. } = &self.parts;
         let job_type = params.job_type.clone();
