@@ -1,7 +1,8 @@
 //! Two gateways behind HAProxy and then nginx, with the shipped configurations. One gateway is
 //! stopped under load from real clients, and both must see the clients' source addresses.
-//! HAProxy must also close the connections of a gateway that freezes.
+//! nginx must reuse its connections, and HAProxy must close those of a gateway that freezes.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -33,6 +34,8 @@ const SETTINGS: [&str; 8] = [
 /// Load before and after a gateway is stopped.
 const PAUSE: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(20);
+/// Low enough for a slow machine, where connections reach their maximum age after few calls.
+const MIN_CALLS_PER_CONNECTION: usize = 2;
 /// HAProxy needs about six seconds to notice a frozen gateway.
 const FREEZE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -69,6 +72,10 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
         for frontend in ["grpc", "rest"] {
             seen(name, frontend, &format!(" forwarded_for={SOURCE} "))?;
         }
+    }
+    // Only the gateway that stayed counts: one that drains closes REST connections after each call.
+    for frontend in ["grpc", "rest"] {
+        check_reuse("3", frontend)?;
     }
     freeze(third, stopped)?;
     println!("behind HAProxy and nginx: {:.1} s", began.elapsed().as_secs_f64());
@@ -140,6 +147,20 @@ fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
     }
 }
 
+/// Counts the connections that nginx opened to a gateway. Each blocks a port for a minute after it
+/// closes, except on loopback, so no call would fail here if there were too many.
+fn check_reuse(name: &str, frontend: &str) -> Result<()> {
+    let text = std::fs::read_to_string(access_log(name)?)?;
+    let entries = text.lines().filter(|line| line.contains(&format!("frontend={frontend} ")));
+    let fields = entries.flat_map(str::split_whitespace);
+    let peers: Vec<&str> = fields.filter(|field| field.starts_with("peer=")).collect();
+    let (calls, connections) = (peers.len(), BTreeSet::from_iter(peers).len());
+    let summary = format!("nginx opened {connections} connections for {calls} {frontend} calls");
+    ensure!(calls > connections * MIN_CALLS_PER_CONNECTION, "{summary}");
+    println!("{summary}");
+    Ok(())
+}
+
 /// A running proxy, stopped on drop.
 pub(crate) struct Proxy(Child);
 
@@ -198,10 +219,9 @@ impl Proxy {
         command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
         let mut proxy = Self(command.spawn().with_context(|| format!("cannot start {name}"))?);
         let began = Instant::now();
-        let asked = || gateway::get(ports[1], "/v2/topology").is_ok_and(|status| status == 200);
-        while !asked() {
+        while ports.iter().any(|port| TcpStream::connect(("127.0.0.1", *port)).is_err()) {
             if proxy.0.try_wait()?.is_some() || began.elapsed() > TIMEOUT {
-                bail!("{name} does not serve:\n{}", std::fs::read_to_string(&log)?);
+                bail!("{name} does not listen:\n{}", std::fs::read_to_string(&log)?);
             }
             std::thread::sleep(Duration::from_millis(50));
         }
