@@ -2,7 +2,7 @@
 
 /*
  * Load for `cargo xtask interop --restarts`, from Camunda's TypeScript SDK with its retries off. It runs until
- * standard input closes, and appends a line for each call to the file BEEGATE_TOUR_CALLS.
+ * standard input closes, and logs the start and end of each call to the file BEEGATE_TOUR_CALLS.
  */
 
 const { appendFileSync } = require('node:fs');
@@ -11,32 +11,44 @@ const { createCamundaClient } = require('@camunda8/orchestration-cluster-api');
 
 const CLIENT = 'typescript-rest';
 const CREATORS = 2;
-const WORKERS = 2;
+const POLLERS = 2;
 const PAUSE_MS = 100;
+const UPLOAD_PAUSE_MS = 2000;
+// Above the limit that the suite sets.
+const OVERSIZED = 'x'.repeat(600_000);
 // Longer than the suite runs, so a lost job never reappears.
 const LOCK_MS = 1_800_000;
 
 const camunda = createCamundaClient({
   config: {
     CAMUNDA_REST_ADDRESS: process.env.BEEGATE_TOUR_REST,
-    CAMUNDA_AUTH_STRATEGY: 'NONE',
+    CAMUNDA_AUTH_STRATEGY: 'OAUTH',
+    CAMUNDA_OAUTH_URL: process.env.BEEGATE_TOUR_TOKEN_URL,
+    CAMUNDA_CLIENT_ID: CLIENT,
+    CAMUNDA_CLIENT_SECRET: 'test',
     CAMUNDA_SDK_HTTP_RETRY_MAX_ATTEMPTS: 1,
     CAMUNDA_SDK_BACKPRESSURE_PROFILE: 'LEGACY',
     CAMUNDA_SDK_LOG_LEVEL: 'silent',
   },
 });
 let orders = 0;
+let calls = 0;
+
+function log(line) {
+  appendFileSync(process.env.BEEGATE_TOUR_CALLS, `${JSON.stringify(line)}\n`);
+}
 
 /** Makes a call and records it. Returns its result, or undefined if it failed. */
 async function call(operation, details, send) {
-  const line = { client: CLIENT, operation, ...details, began: Date.now() };
+  const line = { client: CLIENT, id: calls++, operation, ...details, began: Date.now() };
+  log(line);
   try {
     return await send();
   } catch (error) {
     line.error = `${error} ${error.cause ?? ''}`;
     return undefined;
   } finally {
-    appendFileSync(process.env.BEEGATE_TOUR_CALLS, `${JSON.stringify({ ...line, ended: Date.now() })}\n`);
+    log({ ...line, ended: Date.now() });
   }
 }
 
@@ -52,10 +64,32 @@ async function create() {
   }
 }
 
-async function work() {
-  const poll = { type: CLIENT, timeout: LOCK_MS, maxJobsToActivate: 5, requestTimeout: 1000 };
+async function expectRefusal() {
+  try {
+    await camunda.publishMessage({ name: 'unheard', correlationKey: CLIENT, variables: { text: OVERSIZED } });
+  } catch (error) {
+    if (error.status === 413) return;
+    throw error;
+  }
+  throw new Error('the message was accepted');
+}
+
+async function upload() {
   for (;;) {
-    const activated = await call('activate', {}, () => camunda.activateJobs(poll));
+    await call('publish oversized', {}, expectRefusal);
+    await sleep(UPLOAD_PAUSE_MS);
+  }
+}
+
+function handle(job) {
+  return call('complete', { order: job.variables.order, task: job.elementId }, () => job.complete());
+}
+
+/** Polls beside the library's worker, which hides its failed polls. */
+async function poll() {
+  const request = { type: CLIENT, timeout: LOCK_MS, maxJobsToActivate: 5, requestTimeout: 1000 };
+  for (;;) {
+    const activated = await call('activate', {}, () => camunda.activateJobs(request));
     if (!activated) await sleep(PAUSE_MS);
     for (const { jobKey, elementId, variables } of activated?.jobs ?? []) {
       await call('complete', { order: variables.order, task: elementId }, () => camunda.completeJob({ jobKey }));
@@ -65,5 +99,7 @@ async function work() {
 
 process.stdin.on('end', () => process.exit(0)).resume();
 for (let index = 0; index < CREATORS; index++) create();
-for (let index = 0; index < WORKERS; index++) work();
+for (let index = 0; index < POLLERS; index++) poll();
+camunda.createJobWorker({ jobType: CLIENT, jobTimeoutMs: LOCK_MS, jobHandler: handle });
+upload();
 console.log('load begins');

@@ -75,7 +75,7 @@ pub enum Mode {
     /// It is installed with micromamba, unless BEEGATE_OPENSEARCH names its folder.
     #[command(long_flag = "opensearch")]
     Opensearch,
-    /// Restart brokers and gateways under the Java and TypeScript clients.
+    /// Grow and restart a fleet and its brokers under Java and TypeScript, with TLS and tokens.
     #[command(long_flag = "restarts", mut_arg("ports", |ports| ports.default_value("28600")))]
     Restarts(Shape),
     /// Run only the rolling restart.

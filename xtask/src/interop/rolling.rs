@@ -21,7 +21,7 @@ const SETTINGS: &[&str] = &["drain.delay=1s", "drain.timeout=20s"];
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The load balancer's backends.
-pub(super) type Backends = Arc<Mutex<Vec<Ports>>>;
+type Backends = Arc<Mutex<Vec<Ports>>>;
 
 /// Restarts two gateways in front of the brokers with these internal addresses, twice each.
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
@@ -32,7 +32,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     let mut gateways = vec![start("0".to_owned())?, start("1".to_owned())?];
     let known = |gateways: &[Gateway]| gateways.iter().map(Gateway::ports).collect();
     let backends: Backends = Arc::new(Mutex::new(known(&gateways)));
-    let port = balance(Arc::clone(&backends), |ports| ports.grpc)?;
+    let port = balance(Arc::clone(&backends))?;
     let load = Load::start(&mut tours.script("rolling.py"), port)?;
     std::thread::sleep(PAUSE);
     for round in 2..6 {
@@ -47,13 +47,12 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     gateways.into_iter().try_for_each(|gateway| gateway.stop().map(drop))
 }
 
-pub(super) fn lock(backends: &Backends) -> std::sync::MutexGuard<'_, Vec<Ports>> {
+fn lock(backends: &Backends) -> std::sync::MutexGuard<'_, Vec<Ports>> {
     backends.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Forwards new connections round robin to a port of the ready gateways, and returns the listening
-/// port.
-pub(super) fn balance(backends: Backends, port_of: fn(&Ports) -> u16) -> Result<u16> {
+/// Forwards new connections round robin to the ready gateways, and returns the listening port.
+fn balance(backends: Backends) -> Result<u16> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).context("a port for the balancer")?;
     let port = listener.local_addr()?.port();
     let ready = Arc::new(Mutex::new(lock(&backends).clone()));
@@ -73,7 +72,7 @@ pub(super) fn balance(backends: Backends, port_of: fn(&Ports) -> u16) -> Result<
             // Like nginx and HAProxy, it tries the next gateway if one refuses the connection.
             let candidates = ready.iter().cycle().skip(turn % ready.len().max(1)).take(ready.len());
             let mut servers =
-                candidates.flat_map(|ports| TcpStream::connect(("127.0.0.1", port_of(ports))));
+                candidates.flat_map(|ports| TcpStream::connect(("127.0.0.1", ports.grpc)));
             let Some(server) = servers.next() else { continue };
             if let Err(error) = join(client, server) {
                 eprintln!("balancer: {error}");

@@ -1,5 +1,6 @@
-//! An HTTP/1.1 server with one response, which stands in for an identity provider or for the
-//! cluster's REST API.
+//! An HTTP/1.1 server that stands in for an identity provider or for the cluster's REST API.
+
+use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
@@ -14,7 +15,10 @@ use tokio::runtime::Runtime;
 
 use super::clients::thread;
 
-/// Responds to every request with the same document, until it is dropped.
+/// Computes a response's body from the request's.
+type Handler = Arc<dyn Fn(&[u8]) -> Result<Bytes> + Send + Sync>;
+
+/// Responds to every request with a JSON document, until it is dropped.
 pub struct JsonServer {
     /// Its port on loopback.
     pub port: u16,
@@ -22,12 +26,17 @@ pub struct JsonServer {
 }
 
 impl JsonServer {
-    /// Starts the server on a free port.
+    /// Starts a server that always responds with this document.
     pub fn start(json: String) -> Result<Self> {
+        let json = Bytes::from(json);
+        Self::with_handler(Arc::new(move |_| Ok(json.clone())))
+    }
+
+    pub(super) fn with_handler(handler: Handler) -> Result<Self> {
         let runtime = thread()?;
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0"))?;
         let port = listener.local_addr()?.port();
-        runtime.spawn(serve(listener, json.into()));
+        runtime.spawn(serve(listener, handler));
         Ok(Self { port, _thread: runtime })
     }
 
@@ -38,19 +47,19 @@ impl JsonServer {
 }
 
 /// If this or a connection fails, its clients' calls fail too.
-async fn serve(listener: TcpListener, json: Bytes) -> Result<()> {
+async fn serve(listener: TcpListener, handler: Handler) -> Result<()> {
     loop {
-        let ((socket, _), json) = (listener.accept().await?, json.clone());
+        let ((socket, _), handler) = (listener.accept().await?, Arc::clone(&handler));
         socket.set_nodelay(true)?;
-        let service = service_fn(move |request| respond(request, json.clone()));
+        let service = service_fn(move |request| respond(request, Arc::clone(&handler)));
         tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(socket), service));
     }
 }
 
 async fn respond(
     request: http::Request<Incoming>,
-    json: Bytes,
+    handler: Handler,
 ) -> Result<http::Response<Full<Bytes>>> {
-    request.into_body().collect().await?;
+    let json = handler(&request.into_body().collect().await?.to_bytes())?;
     Ok(http::Response::builder().header(CONTENT_TYPE, "application/json").body(Full::new(json))?)
 }

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use harness::certificates::Authority;
 use harness::tokens::{self, Signer};
 use http::HeaderValue;
@@ -24,10 +24,12 @@ pub struct Security {
     pub certificate: PathBuf,
     /// The PEM file with the server's key.
     pub key: PathBuf,
+    /// The PEM file with the certificate that clients must trust.
+    pub ca_file: PathBuf,
     /// What clients need to be accepted.
     pub credentials: Credentials,
     issuer: String,
-    signer: Signer,
+    signer: Arc<Signer>,
     _keys: JsonServer,
     _folder: TempDir,
 }
@@ -47,22 +49,54 @@ impl Security {
         let (certificate, key) = (folder.path().join("cert.pem"), folder.path().join("key.pem"));
         std::fs::write(&certificate, issued.chain)?;
         std::fs::write(&key, issued.key)?;
+        let ca_file = folder.path().join("ca.pem");
+        std::fs::write(&ca_file, &authority.certificate)?;
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(authority.certificate.as_bytes())?)?;
         #[allow(deprecated, reason = "the gateway uses ring too")]
         let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
 
-        let signer = Signer::rsa("k", tokens::RSA_1, "RS256");
+        let signer = Arc::new(Signer::rsa("k", tokens::RSA_1, "RS256"));
         let keys = JsonServer::start(tokens::jwks(&[&signer]))?;
         let issuer = format!("http://127.0.0.1:{}", keys.port);
         let authorization = bearer(&signer, &issuer, "worker")?.try_into()?;
         let credentials = Credentials { tls: tls.into(), authorization };
-        Ok(Self { certificate, key, credentials, issuer, signer, _keys: keys, _folder: folder })
+        Ok(Self {
+            certificate,
+            key,
+            ca_file,
+            credentials,
+            issuer,
+            signer,
+            _keys: keys,
+            _folder: folder,
+        })
     }
 
     /// The `authorization` header of another client.
     pub fn authorization_of(&self, client: &str) -> Result<String> {
         bearer(&self.signer, &self.issuer, client)
+    }
+
+    /// Starts an OAuth token endpoint for any client id. Its tokens expire after `lifetime`, but it
+    /// tells the clients `expires_in`.
+    pub fn token_endpoint(&self, lifetime: Duration, expires_in: Duration) -> Result<JsonServer> {
+        let (signer, issuer) = (Arc::clone(&self.signer), self.issuer.clone());
+        JsonServer::with_handler(Arc::new(move |form| {
+            let mut fields = str::from_utf8(form)?.split('&');
+            let client = fields.find_map(|field| field.strip_prefix("client_id="));
+            let client = client.context("no client id")?;
+            let now = SystemTime::UNIX_EPOCH.elapsed()?;
+            // Java's client repeats a refused call only if the new token differs, hence `jti`.
+            let token = signer.token(&serde_json::json!({
+                "iss": issuer, "aud": "zeebe-api", "sub": client, "azp": client,
+                "exp": (now + lifetime).as_secs(), "jti": now.as_nanos().to_string(),
+            }));
+            let grant = serde_json::json!({
+                "access_token": token, "token_type": "Bearer", "expires_in": expires_in.as_secs(),
+            });
+            Ok(grant.to_string().into())
+        }))
     }
 
     /// The settings with which a gateway requires a token.
@@ -75,7 +109,7 @@ impl Security {
     }
 
     /// The settings with which a gateway requires TLS and the token.
-    pub(super) fn settings(&self) -> Vec<String> {
+    pub fn settings(&self) -> Vec<String> {
         let Self { certificate, key, .. } = self;
         let tls = ["grpc", "rest"].into_iter().flat_map(|port| {
             [

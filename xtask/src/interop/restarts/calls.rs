@@ -13,28 +13,47 @@ use serde::Deserialize;
 /// The last task of the process.
 const LAST_TASK: &str = "second";
 
-/// One line of the clients' log.
+/// One line of the clients' log. A call has one when it begins, and another when it ends.
 #[derive(Debug, Deserialize)]
 pub struct Call {
     client: String,
+    id: u64,
     operation: String,
     order: Option<String>,
     task: Option<String>,
     began: u64,
-    ended: u64,
+    ended: Option<u64>,
     error: Option<String>,
 }
 
-/// The calls that have ended so far.
-pub struct Calls(Vec<Call>);
+impl Call {
+    fn ended_in(&self, period: &Range<u64>) -> bool {
+        self.ended.is_some_and(|ended| period.contains(&ended))
+    }
+}
+
+/// The calls so far.
+pub struct Calls {
+    ended: Vec<Call>,
+    open: Vec<Call>,
+}
 
 impl Calls {
     /// Reads the log, whose last line may still be incomplete.
     pub fn read(path: &Path) -> Result<Self> {
         let text = std::fs::read_to_string(path)?;
-        let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-        let call = |line| serde_json::from_str(line).with_context(|| format!("in {line}"));
-        Ok(Self(lines.map(call).collect::<Result<_>>()?))
+        let mut calls = BTreeMap::new();
+        for line in text.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
+            let call: Call = serde_json::from_str(line).with_context(|| format!("in {line}"))?;
+            calls.insert((call.client.clone(), call.id), call);
+        }
+        let (ended, open) = calls.into_values().partition(|call| call.ended.is_some());
+        Ok(Self { ended, open })
+    }
+
+    /// The calls that began before this time and have not ended.
+    pub fn open_since(&self, time: u64) -> Vec<&Call> {
+        self.open.iter().filter(|call| call.began < time).collect()
     }
 
     /// The number of clients that have finished an order which they created since then.
@@ -60,15 +79,15 @@ impl Calls {
         period: Range<u64>,
         kills: &[Range<u64>],
     ) -> Result<()> {
-        let calls: Vec<&Call> = self.0.iter().filter(|call| period.contains(&call.ended)).collect();
+        let calls: Vec<&Call> = self.ended.iter().filter(|call| call.ended_in(&period)).collect();
         let failed: Vec<&Call> =
             calls.iter().copied().filter(|call| call.error.is_some()).collect();
         let commands = calls.iter().filter(|call| call.operation != "activate");
-        let slowest = commands.map(|call| call.ended.saturating_sub(call.began)).max();
+        let slowest = commands.filter_map(|call| call.ended?.checked_sub(call.began)).max();
         let slowest = slowest.context("no command was sent")?;
         println!("{name}: {} of {} calls failed, slowest {slowest} ms", failed.len(), calls.len());
         let was_in_flight = |call: &&Call| {
-            kills.iter().any(|kill| call.began < kill.end && kill.start <= call.ended)
+            kills.iter().any(|kill| call.began < kill.end && !call.ended_in(&(0..kill.start)))
         };
         let unexcused: Vec<&Call> = failed.into_iter().filter(|c| !was_in_flight(c)).collect();
         let examples = &unexcused[..unexcused.len().min(10)];
@@ -80,7 +99,7 @@ impl Calls {
     /// been doubled.
     pub fn check_nothing_doubled(&self) -> Result<()> {
         let mut seen = BTreeMap::new();
-        for call in self.0.iter().filter(|call| call.operation == "complete") {
+        for call in self.ended.iter().filter(|call| call.operation == "complete") {
             let earlier = seen.insert((&call.order, &call.task), call);
             ensure!(earlier.is_none(), "a task ran twice: {earlier:?} and {call:?}");
         }
@@ -91,13 +110,13 @@ impl Calls {
     /// The successful creations that ended in this period, by order.
     fn creations(&self, period: Range<u64>) -> impl Iterator<Item = (&str, &Call)> {
         let created = move |call: &&Call| {
-            call.operation == "create" && call.error.is_none() && period.contains(&call.ended)
+            call.operation == "create" && call.error.is_none() && call.ended_in(&period)
         };
-        self.0.iter().filter(created).filter_map(|call| Some((call.order.as_deref()?, call)))
+        self.ended.iter().filter(created).filter_map(|call| Some((call.order.as_deref()?, call)))
     }
 
     fn finished(&self) -> BTreeSet<&str> {
         let last = |call: &&Call| call.task.as_deref() == Some(LAST_TASK) && call.error.is_none();
-        self.0.iter().filter(last).filter_map(|call| call.order.as_deref()).collect()
+        self.ended.iter().filter(last).filter_map(|call| call.order.as_deref()).collect()
     }
 }

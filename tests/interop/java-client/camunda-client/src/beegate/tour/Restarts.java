@@ -2,7 +2,12 @@ package beegate.tour;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 import io.camunda.client.CamundaClient;
+import io.camunda.client.CredentialsProvider;
+import io.camunda.client.api.command.ClientHttpException;
+import io.camunda.client.api.command.ClientStatusException;
 import io.camunda.client.api.response.ActivateJobsResponse;
+import io.camunda.client.api.response.ActivatedJob;
+import io.grpc.Status;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -20,12 +25,17 @@ import org.apache.hc.client5.http.async.AsyncExecChainHandler;
 
 /**
  * Load for `cargo xtask interop --restarts`, over gRPC and REST with the retries off. It runs until
- * standard input closes, and appends a line for each call to the file BEEGATE_TOUR_CALLS.
+ * standard input closes, and logs the start and end of each call to the file BEEGATE_TOUR_CALLS.
  */
 public final class Restarts {
   private static final int CREATORS = 2;
-  private static final int WORKERS = 2;
+  private static final int POLLERS = 2;
   private static final long PAUSE_MS = 100;
+  private static final long UPLOAD_PAUSE_MS = 2_000;
+  /** So large that a refusal arrives during the upload. */
+  private static final String LARGE = "x".repeat(200_000);
+  /** Above the limit that the suite sets. */
+  private static final String OVERSIZED = "x".repeat(600_000);
   /** Longer than the suite runs, so a lost job never reappears. */
   private static final Duration LOCK = Duration.ofMinutes(30);
 
@@ -43,20 +53,37 @@ public final class Restarts {
 
   private final String name;
   private final CamundaClient client;
+  /** It has its own token, so that the call that finds it expired is a large one. */
+  private final CamundaClient uploader;
+
   private final AtomicInteger orders = new AtomicInteger();
+  private final AtomicInteger calls = new AtomicInteger();
 
   private Restarts(boolean rest) {
     name = rest ? "java-rest" : "java-grpc";
-    client =
-        CamundaClient.newClientBuilder()
-            .grpcAddress(URI.create("http://" + System.getenv("BEEGATE_TOUR_GRPC")))
-            .restAddress(URI.create(System.getenv("BEEGATE_TOUR_REST")))
-            .preferRestOverGrpc(rest)
-            .useDefaultRetryPolicy(false)
-            .withChainHandlers(NO_RETRY)
-            .defaultRequestTimeout(Duration.ofSeconds(60))
-            .defaultRequestTimeoutOffset(Duration.ofSeconds(60))
+    client = connect(rest, name);
+    uploader = connect(rest, name + "-uploader");
+  }
+
+  private CamundaClient connect(boolean rest, String cacheFile) {
+    var credentials =
+        CredentialsProvider.newCredentialsProviderBuilder()
+            .authorizationServerUrl(System.getenv("BEEGATE_TOUR_TOKEN_URL"))
+            .credentialsCachePath(System.getenv("BEEGATE_TOUR_TOKEN_CACHE") + "/" + cacheFile)
+            .audience("zeebe-api")
+            .clientId(name)
+            .clientSecret("test")
             .build();
+    return CamundaClient.newClientBuilder()
+        .grpcAddress(URI.create("https://" + System.getenv("BEEGATE_TOUR_GRPC")))
+        .restAddress(URI.create(System.getenv("BEEGATE_TOUR_REST")))
+        .credentialsProvider(credentials)
+        .preferRestOverGrpc(rest)
+        .useDefaultRetryPolicy(false)
+        .withChainHandlers(NO_RETRY)
+        .defaultRequestTimeout(Duration.ofMinutes(5))
+        .defaultRequestTimeoutOffset(Duration.ofMinutes(5))
+        .build();
   }
 
   public static void main(String[] arguments) throws IOException {
@@ -64,7 +91,10 @@ public final class Restarts {
       // A cold JVM can take longer to connect than a poll may last.
       load.client.newTopologyRequest().send().join();
       repeat(CREATORS, load::create);
-      repeat(WORKERS, load::work);
+      repeat(1, load::upload);
+      repeat(POLLERS, load::poll);
+      var worker = load.client.newWorker().jobType(load.name);
+      worker.handler((jobs, job) -> load.complete(job)).timeout(LOCK).open();
     }
     System.out.println("load begins");
     System.in.readAllBytes();
@@ -103,7 +133,36 @@ public final class Restarts {
     return null;
   }
 
-  private Void work() throws IOException, InterruptedException {
+  private Void upload() throws IOException, InterruptedException {
+    call("publish large", Map.of(), () -> publish(LARGE));
+    call("publish oversized", Map.of(), this::expectRefusal);
+    Thread.sleep(UPLOAD_PAUSE_MS);
+    return null;
+  }
+
+  private Object publish(String text) {
+    var message = uploader.newPublishMessageCommand().messageName("unheard").correlationKey(name);
+    return message.variable("text", text).timeToLive(Duration.ZERO).send().join();
+  }
+
+  private Void expectRefusal() {
+    try {
+      publish(OVERSIZED);
+      throw new IllegalStateException("the message was accepted");
+    } catch (ClientHttpException error) {
+      if (error.code() != 413) {
+        throw error;
+      }
+    } catch (ClientStatusException error) {
+      if (error.getStatusCode() != Status.Code.RESOURCE_EXHAUSTED) {
+        throw error;
+      }
+    }
+    return null;
+  }
+
+  /** Polls beside the library's worker, which hides its failed polls. */
+  private Void poll() throws IOException, InterruptedException {
     var poll =
         client
             .newActivateJobsCommand()
@@ -116,17 +175,23 @@ public final class Restarts {
       Thread.sleep(PAUSE_MS);
     }
     for (var job : activated.map(ActivateJobsResponse::getJobs).orElse(List.of())) {
-      var details = Map.of("order", job.getVariable("order"), "task", job.getElementId());
-      call("complete", details, () -> client.newCompleteCommand(job).send().join());
+      complete(job);
     }
     return null;
+  }
+
+  private void complete(ActivatedJob job) throws IOException {
+    var details = Map.of("order", job.getVariable("order"), "task", job.getElementId());
+    call("complete", details, () -> client.newCompleteCommand(job).send().join());
   }
 
   /** Makes a call and records it. Returns its result, if it succeeded and has one. */
   private <T> Optional<T> call(String operation, Map<String, Object> details, Supplier<T> send)
       throws IOException {
     var line = new HashMap<>(details);
-    line.putAll(Map.of("client", name, "operation", operation, "began", System.currentTimeMillis()));
+    line.putAll(Map.of("client", name, "id", calls.getAndIncrement(), "operation", operation));
+    line.put("began", System.currentTimeMillis());
+    log(line);
     try {
       return Optional.ofNullable(send.get());
     } catch (RuntimeException error) {
@@ -134,7 +199,11 @@ public final class Restarts {
       return Optional.empty();
     } finally {
       line.put("ended", System.currentTimeMillis());
-      Files.writeString(CALLS, JSON.writeValueAsString(line) + "\n", StandardOpenOption.APPEND);
+      log(line);
     }
+  }
+
+  private static void log(Map<String, Object> line) throws IOException {
+    Files.writeString(CALLS, JSON.writeValueAsString(line) + "\n", StandardOpenOption.APPEND);
   }
 }
