@@ -268,7 +268,9 @@ fn serves(gateway: &Gateway, client: &str) -> Result<bool> {
     ensure!(status == 200, "/sessions returned {status}: {body}");
     let listed: Value = serde_json::from_str(&body)?;
     let sessions = listed["sessions"].as_array().with_context(|| format!("no list in {body}"))?;
-    Ok(sessions.iter().any(|session| session["caller"] == client))
+    let mut own = sessions.iter().filter(|session| session["caller"] == client);
+    // A refused upload closes its REST connection, so one that never polls would move anyway.
+    Ok(own.any(|session| session["frontend"] == "grpc" || session["polls"].as_u64() > Some(0)))
 }
 
 /// The time by the clients' clock.
