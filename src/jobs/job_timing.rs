@@ -17,9 +17,10 @@ pub const DETOUR_MAX: Millis = Millis(30_000);
 const _: () = assert!(PUSH_DELAY_MAX.0 + CLIENT_WAIT_MAX.0 < PUSH_AGE_MAX.0);
 const _: () = assert!(PUSH_AGE_MAX.0 < BROKER_PUSH_TIMEOUT.0);
 
-/// How long a poll waits for a partition that has been quick so far.
+/// A poll that has jobs waits at least this long for the other partitions. A request is late after
+/// half of it.
 pub const PARTITION_WAIT: Millis = Millis(5_000);
-/// The same for one that has not responded since it exceeded that. Also the interval of both checks.
+/// How long a poll waits for a partition whose last request timed out, and how often that is checked.
 pub const STUCK_PARTITION_WAIT: Millis = Millis(300);
 /// A poll waits at least this long for memory, however short its timeout is.
 pub const MEMORY_WAIT_MIN: Millis = Millis(5_000);

@@ -486,16 +486,28 @@ fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
         let poll = NewPoll { queue, params: 0, max_jobs: 1, wait, connection: None };
         polls.arrive(poll, Millis(0), &mut out).unwrap();
     }
-    for now in (0..6_000).step_by(250).map(Millis) {
-        rules.requests(now);
-        polls.handle_timeout(now, &mut out);
-    }
-    let [Output::Activate { activation: stuck, .. }] = out[..] else { panic!("{out:?}") };
-    polls.notified("t", &[PartitionId(2)], Millis(6_000), &mut out);
-    polls.handle_timeout(Millis(6_500), &mut out);
-    assert!(matches!(out[1..], [Output::Activate { partition: PartitionId(2), .. }]), "{out:?}");
+    let mut run = |polls: &mut LongPolls, out: &mut Vec<Output>, times: std::ops::Range<i64>| {
+        for now in times.step_by(250).map(Millis) {
+            rules.requests(now);
+            polls.handle_timeout(now, out);
+        }
+    };
+    let only_request = |out: &mut Vec<Output>, to| match std::mem::take(out)[..] {
+        [Output::Activate { activation, partition, .. }] if partition.0 == to => activation,
+        ref other => panic!("{other:?} is not one request to partition {to}"),
+    };
+    run(&mut polls, &mut out, 0..15_000);
+    let timeout = PartitionResponse::Failed { exhausted: false };
+    polls.responded(only_request(&mut out, 1), timeout, Millis(15_000), &mut out);
+    let empty = PartitionResponse::Jobs { count: 0, truncated: false };
+    polls.responded(only_request(&mut out, 2), empty, Millis(15_000), &mut out);
+    run(&mut polls, &mut out, 15_000..18_000);
+    let stuck = only_request(&mut out, 1);
+    polls.notified("t", &[PartitionId(2)], Millis(18_000), &mut out);
+    run(&mut polls, &mut out, 18_000..19_000);
+    only_request(&mut out, 2);
     let job = PartitionResponse::Jobs { count: 1, truncated: false };
-    assert_eq!(polls.responded(stuck, job, Millis(7_000), &mut out), []);
+    assert_eq!(polls.responded(stuck, job, Millis(19_000), &mut out), []);
 }
 
 #[test]

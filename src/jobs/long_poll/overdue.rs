@@ -1,10 +1,11 @@
 //! When a poll stops waiting for a partition.
 //!
 //! Many workers have only one poll, and start its jobs only when it ends. But a poll that leaves
-//! early has jobs activated in vain. So it leaves a stuck partition, and waits for a slow one. The
-//! jobs of a response that nobody awaits go to a waiting poll, or back to the broker.
+//! early has jobs activated in vain. So it waits for a slow partition, and leaves only one whose
+//! last request has timed out. The jobs of a response that nobody awaits go to a waiting poll, or
+//! back to the broker.
 
-use super::poll::{Pace, Request};
+use super::poll::Request;
 use super::scheduler::LongPolls;
 use super::types::Output;
 use crate::job_timing::{PARTITION_WAIT, STUCK_PARTITION_WAIT};
@@ -17,11 +18,8 @@ impl LongPolls {
         let overdue = self.requests.iter().filter(|(_, request)| self.is_overdue(request, now));
         for activation in overdue.map(|(id, _)| *id).collect::<Vec<_>>() {
             let Some(request) = self.requests.get_mut(&activation) else { continue };
-            if now - request.at >= PARTITION_WAIT {
-                self.paces.entry(request.partition).or_insert(Pace::Stuck);
-            }
             // Otherwise it would keep the slots of a limit from the other partitions.
-            let is_stuck = self.paces.get(&request.partition) == Some(&Pace::Stuck);
+            let is_stuck = self.stuck.contains(&request.partition);
             request.is_void = is_stuck && request.permit.take().is_some();
             if let Some(queue) = self.queues.get_mut(&request.queue).filter(|_| request.is_void) {
                 queue.held_until = Millis(0);
@@ -37,15 +35,11 @@ impl LongPolls {
 
     fn is_overdue(&self, request: &Request, now: Millis) -> bool {
         let Some(poll) = request.poll.and_then(|id| self.polls.get(&id)) else { return false };
-        let (age, has_jobs) = (now - request.at, poll.delivered > 0);
-        // While the whole cluster is silent, asking elsewhere would only activate too many jobs.
-        let others_work = has_jobs || self.last_heard > request.at + STUCK_PARTITION_WAIT;
-        match self.paces.get(&request.partition) {
-            Some(Pace::Stuck) => age >= STUCK_PARTITION_WAIT,
-            // The client's deadline is near, and would make it drop the jobs.
-            _ if has_jobs && now >= poll.ends_by => age.0 >= PARTITION_WAIT.0 / 2,
-            Some(Pace::Slow) => false,
-            None => age >= PARTITION_WAIT && others_work,
+        let age = now - request.at;
+        if self.stuck.contains(&request.partition) {
+            return age >= STUCK_PARTITION_WAIT;
         }
+        // The client's deadline is near, and would make it drop the jobs.
+        poll.delivered > 0 && now >= poll.ends_by && age.0 >= PARTITION_WAIT.0 / 2
     }
 }

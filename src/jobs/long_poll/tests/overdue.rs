@@ -20,42 +20,30 @@ fn a_poll_with_jobs_ends_at_its_timeout_although_a_partition_is_silent() {
 fn a_stuck_partition_does_not_occupy_the_only_poll() {
     let mut polls = scheduler(2);
     let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    let (stuck, _) = only_request(&out);
-    assert_eq!(advance(&mut polls, 6_000), [], "the whole cluster may be pausing");
-    assert_eq!(outputs(|out| polls.notified("t", &[PartitionId(2)], Millis(6_000), out)), []);
-    let healthy = advance(&mut polls, 6_300);
-    assert_eq!(respond(&mut polls, &healthy, jobs(1), 6_310), [Output::Complete { poll: first }]);
+    let healthy = respond(&mut polls, &out, FAILED, 15_000);
+    assert_eq!(respond(&mut polls, &healthy, jobs(1), 15_010), [Output::Complete { poll: first }]);
 
-    polls.responded(stuck, FAILED, Millis(15_000), &mut Vec::new());
     assert_eq!(only_request(&arrive(&mut polls, 1, Wait::For(NEVER), 16_000).1).1, 1);
     assert_eq!(only_request(&advance(&mut polls, 16_300)).1, 2);
 }
 
 #[test]
-fn a_partition_that_has_responded_late_is_awaited() {
+fn a_poll_gets_the_jobs_of_a_slow_partition_although_another_has_responded() {
     let mut polls = scheduler(2);
-    let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    polls.notified("other", &[], Millis(1_000), &mut Vec::new());
-    let others = advance(&mut polls, 5_000);
-    assert_eq!(respond_all_empty(&mut polls, others, 5_010), 1);
-    let end = respond(&mut polls, &out, jobs(1), 8_000);
-    assert_eq!(end, [Output::Complete { poll: first }]);
-
-    let (second, out) = arrive(&mut polls, 1, Wait::For(NEVER), 8_000);
-    polls.notified("t", &[PartitionId(2)], Millis(9_000), &mut Vec::new());
-    assert_eq!(advance(&mut polls, 15_900), []);
-    let end = respond(&mut polls, &out, jobs(1), 16_000);
-    assert_eq!(end, [Output::Complete { poll: second }]);
+    let (poll, quick) = arrive(&mut polls, 32, Wait::For(Millis(10_000)), 0);
+    let slow = respond(&mut polls, &quick, jobs(1), 10);
+    assert_eq!(advance(&mut polls, 9_000), []);
+    let shares = polls.responded(only_request(&slow).0, jobs(5), Millis(9_000), &mut Vec::new());
+    assert_eq!(shares, [Share { poll, count: 5 }]);
 }
 
 #[test]
-fn a_poll_gives_up_its_request_only_once_another_has_had_a_response() {
-    let mut polls = scheduler(1);
-    let (poll, _unanswered) = arrive(&mut polls, 1, Wait::Never, 0);
-    assert_eq!(advance(&mut polls, 6_000), []);
-    let (_, sent) = arrive(&mut polls, 1, Wait::Never, 6_000);
-    respond(&mut polls, &sent, NO_JOBS, 6_001);
-    assert_eq!(advance(&mut polls, 7_000), [Output::Complete { poll }]);
+fn a_poll_without_jobs_waits_for_a_slow_partition_beyond_its_own_timeout() {
+    let mut polls = scheduler(2);
+    let (poll, slow) = arrive(&mut polls, 1, Wait::For(Millis(10_000)), 0);
+    assert_eq!(notify(&mut polls, 2, 1_000), []);
+    assert_eq!(advance(&mut polls, 14_000), []);
+    assert_eq!(respond(&mut polls, &slow, jobs(1), 14_000), [Output::Complete { poll }]);
 }
 
 #[test]
@@ -72,9 +60,9 @@ fn further_requests_do_not_postpone_the_search_for_overdue_ones() {
 #[test]
 fn a_poll_that_has_left_a_stuck_partition_probes_the_others() {
     let mut polls = scheduler(2);
+    polls.stuck.insert(PartitionId(2));
     let (_, first) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
     assert_eq!(only_request(&respond(&mut polls, &first, NO_JOBS, 0)).1, 2);
-    notify(&mut polls, 2, 1_000);
     assert_eq!(advance(&mut polls, 6_000), []);
     assert_eq!(only_request(&advance(&mut polls, 16_000)).1, 1);
 }

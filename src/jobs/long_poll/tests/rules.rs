@@ -41,6 +41,7 @@ fn a_waiting_poll_asks_as_soon_as_its_type_or_one_of_its_tenants_is_resumed() {
 #[test]
 fn the_only_token_passes_at_once_from_an_empty_or_stuck_partition_to_the_next() {
     let mut polls = restricted(3, None, Some(0.1));
+    polls.stuck.insert(PartitionId(2));
     let (_, first) = arrive(&mut polls, 2, Wait::For(NEVER), 10_000);
     assert_eq!(only_request(&respond(&mut polls, &first, NO_JOBS, 10_000)).1, 2);
     notify(&mut polls, 3, 14_900);
