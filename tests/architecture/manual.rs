@@ -1,4 +1,4 @@
-//! The links of the manual, and the keys and source files that it names.
+//! The links of the manual, and the keys, source files and tests that it names.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,15 @@ fn is_page(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension == "md")
 }
 
+/// The files in and below a folder.
+fn files(folder: &Path) -> Vec<PathBuf> {
+    let below = |path: PathBuf| if path.is_dir() { files(&path) } else { vec![path] };
+    entries(folder).flat_map(below).collect()
+}
+
 /// The pages in and below a folder.
 fn pages(folder: &Path) -> Vec<PathBuf> {
-    let below = |path: PathBuf| if path.is_dir() { pages(&path) } else { vec![path] };
-    entries(folder).flat_map(below).filter(|file| is_page(file)).collect()
+    files(folder).into_iter().filter(|file| is_page(file)).collect()
 }
 
 /// The file and the anchor of each link of a page, except links to other sites.
@@ -100,6 +105,29 @@ fn the_architecture_names_only_source_files_that_exist() {
     for file in files {
         let exists = |root: &&str| Path::new(root).join(file).exists();
         assert!([".", "src", "src/broker"].iter().any(exists), "{file} does not exist");
+    }
+}
+
+#[test]
+fn each_intervention_names_tests_that_exist() {
+    let mut sources = String::new();
+    for folder in ["src", "tests/api", "tests/operations"] {
+        for file in files(Path::new(folder)) {
+            if file.extension().is_some_and(|extension| extension == "rs") {
+                sources += &fs::read_to_string(file).expect("readable");
+            }
+        }
+    }
+    let page = fs::read_to_string("docs/development/interventions.md").expect("the page");
+    let is_row = |line: &&str| line.starts_with("| ") && !line.ends_with("| test |");
+    let rows: Vec<_> = page.lines().filter(is_row).collect();
+    assert!(!rows.is_empty());
+    for row in rows {
+        let (_, last_cell) = row.rsplit_once(" | ").expect("several cells");
+        assert!(last_cell.contains('`'), "this row names no test: {row}");
+        for test in last_cell.split('`').skip(1).step_by(2) {
+            assert!(sources.contains(&format!("fn {test}(")), "{test} does not exist");
+        }
     }
 }
 

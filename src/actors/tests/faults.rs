@@ -206,3 +206,24 @@ async fn a_suspected_leader_that_replies_to_a_ping_is_restored() {
     assert_eq!(observed(&gateway, 1)["sent"], 0, "no client's call was needed");
     shutdown.stop(TEST_TIMEOUT).await;
 }
+
+#[tokio::test]
+async fn a_slow_command_outlasts_a_doubt_about_its_leader_and_a_change_of_its_health() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut held = broker.hold();
+    let healthy = view(1, &[Some(&broker.address)]);
+    let (mut doubted, mut unhealthy) = (healthy.clone(), healthy.clone());
+    let leader = doubted.partitions[0].leader.take().unwrap();
+    doubted.doubted_leaders.insert(PartitionId(1), leader);
+    unhealthy.brokers[0].replicas[0].health = beegate_model::PartitionHealth::Unhealthy;
+    let (gateway, _shutdown) = gateway(patient(), healthy);
+    let slow = call(&session(&gateway), unrepeatable(1, 1));
+    let arrived = harness::soon(held.recv()).await.unwrap();
+    for view in [doubted, unhealthy] {
+        gateway.publish(view);
+        // Longer than the requests to a former leader wait.
+        tokio::time::sleep(Duration::from_millis(1_500)).await;
+    }
+    arrived.complete();
+    slow.await.unwrap().unwrap();
+}

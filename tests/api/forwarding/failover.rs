@@ -119,3 +119,16 @@ async fn a_401_closes_the_gateway_whatever_its_body() {
     config.authentication.timeout = harness::TEST_TIMEOUT;
     assert_eq!(send(config, request("GET /v2/topology")).await.status, 401);
 }
+
+#[actix_rt::test]
+async fn the_only_upstream_stays_in_use_after_one_slow_search() {
+    let is_slow = std::rc::Rc::new(std::cell::Cell::new(true));
+    let state = is_slow.clone();
+    let cluster = Cluster::with(move |_| (!state.get()).then(|| FOUND.to_owned())).await;
+    let mut config = forwarding_to(&[cluster.base()]);
+    config.rest.reads_timeout = Duration::from_secs(5);
+    let fixture = gateway(config);
+    assert_eq!(search().send(fixture.rest).await.status, 504);
+    is_slow.set(false);
+    assert_eq!(search().send(fixture.rest).await.status, 200);
+}

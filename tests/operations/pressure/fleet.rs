@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::{Retry, TEST_TIMEOUT, web};
+use harness::process::{creation, stream};
+use harness::{Retry, TEST_TIMEOUT, soon, web};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
@@ -150,4 +151,34 @@ async fn rest_is_shed_only_over_http_1() {
     }
     let shed = crowded.metric(r#"beegate_rest_connections_ended_total{reason="fleet_balance"}"#);
     assert_eq!(shed.await, 1);
+}
+
+#[tokio::test]
+async fn workers_with_a_fixed_address_keep_their_streams_when_they_are_shed() {
+    let crowded = Process::with_broker(Broker::start(), SETTINGS).await;
+    let empty = Process::with_broker(crowded.broker(), SETTINGS).await;
+    let mut workers = Vec::new();
+    for job_type in ["a", "b", "c", "d"] {
+        empty.deploy(job_type).await;
+        let mut client = crowded.client().await;
+        let jobs = client.stream_activated_jobs(stream(job_type, "w")).await.expect("opens");
+        workers.push((job_type, client, jobs.into_inner()));
+    }
+    let shed = r#"beegate_grpc_connections_ended_total{reason="fleet_balance"}"#;
+    let mut retry = Retry::default();
+    while crowded.metric(shed).await == 0 {
+        retry.pause("no connection is shed").await;
+    }
+    let mut starter = empty.client().await;
+    for (job_type, _client, mut jobs) in workers {
+        let created = starter.create_process_instance(creation(job_type, String::new())).await;
+        let instance = created.expect("creates").into_inner().process_instance_key;
+        // Deploying has created instances too.
+        loop {
+            let job = soon(jobs.message()).await.expect("no error").expect("an open stream");
+            if job.process_instance_key == instance {
+                break;
+            }
+        }
+    }
 }

@@ -102,3 +102,10 @@ fn once_jobs_of_unknown_size_could_fill_a_share_polls_ask_for_one_and_then_wait(
     let asked: Vec<_> = sent.iter().map(requested).collect();
     assert_eq!(asked, [vec![32; 4], vec![1; 12]].concat());
 }
+
+#[test]
+fn earlier_large_jobs_shrink_no_batch_while_memory_is_free() {
+    let mut polls = with_backlog(3_000_000);
+    let (_, sent) = arrive(&mut polls, 32, Wait::Never, 0);
+    assert_eq!(requested(&sent[0]), 32);
+}

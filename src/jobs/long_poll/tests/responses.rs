@@ -91,3 +91,12 @@ fn a_poll_that_timed_out_during_a_request_does_not_wait_again() {
     assert_eq!(advance(&mut polls, 100), []);
     assert_eq!(respond(&mut polls, &second, NO_JOBS, 110), [Output::Complete { poll }]);
 }
+
+#[test]
+fn a_job_whose_notification_is_lost_is_found_by_the_next_probe() {
+    let mut polls = scheduler(1);
+    let (poll, sent) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
+    assert_eq!(respond(&mut polls, &sent, NO_JOBS, 0), []);
+    let probe = advance(&mut polls, 10_000);
+    assert_eq!(respond(&mut polls, &probe, jobs(1), 10_000), [Output::Complete { poll }]);
+}
