@@ -252,8 +252,8 @@ impl Shutdown {
         admission.stop();
         self.retire();
         let drained = async {
-            let streams = || self.jobs.open_streams() + self.paths.open_streams();
-            while admission.in_flight() > 0 || streams() > 0 {
+            // The commands come last, because the job actors add returns to them as they finish.
+            while self.jobs.is_busy() || self.paths.is_busy() || admission.in_flight() > 0 {
                 tokio::time::sleep(DRAIN_POLL).await;
             }
         };

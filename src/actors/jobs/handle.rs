@@ -94,6 +94,11 @@ impl Jobs {
         self.streams.open()
     }
 
+    /// Whether a stream is open or an activation under way, so that jobs may still be returned.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.activation.is_activating() || self.open_streams() > 0
+    }
+
     /// Counts a stream that was admitted, but that no actor serves now.
     pub(crate) fn count_paused_stream(&self) -> Permit {
         self.streams.open.take_always(1)

@@ -193,3 +193,33 @@ async fn only_other_polls_count_against_the_quota_of_a_poll() {
     drop(first);
     assert!(session.enter(None).is_ok());
 }
+
+#[tokio::test]
+async fn a_stop_waits_for_the_return_of_jobs_that_are_still_in_a_mailbox() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut held = broker.hold();
+    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    let shards = shutdown.jobs().activation();
+    let is_on_first = |name: &String| std::ptr::eq(shards.of(name), shards.all().next().unwrap());
+    let job_type = (0..100).map(|number| format!("type-{number}")).find(is_on_first).unwrap();
+    let client = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
+    let session = gateway.open_session_on(1, client).unwrap();
+    let poll = session.activate_jobs(ActivateJobs { job_type, timeout_ms: 600_000, ..poll() });
+    let activation = soon(held.recv()).await.unwrap();
+    drop(poll);
+
+    // The client's thread reads the response, while that of the job type's actor is busy.
+    let (began, is_busy) = tokio::sync::oneshot::channel();
+    gateway.first_thread().spawn(move || async move {
+        began.send(()).unwrap();
+        std::thread::sleep(Duration::from_secs(1));
+    });
+    soon(is_busy).await.unwrap();
+    let key = activate_one(activation);
+    let returned = async {
+        let failure = soon(held.recv()).await.unwrap();
+        assert_eq!(failure.request.key, key.0);
+        failure.respond(JobRecord::default().to_bytes());
+    };
+    assert_eq!(tokio::join!(shutdown.stop(TEST_TIMEOUT), returned).0, 0);
+}

@@ -3,6 +3,7 @@
 //! All polls of a job type go to the same actor, because they share activations and take turns.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Acquire;
 
 use super::actor::{Activate, ActivationParts, JobActivation, KIND, Poller, Reconfigured};
 use super::gauges::{Gauges, Totals};
@@ -23,6 +24,7 @@ use beegate_model::ActivateJobs;
 #[derive(Clone, Debug)]
 pub struct Shards {
     actors: Arc<[Mailbox<JobActivation>]>,
+    gauges: Arc<[Arc<Gauges>]>,
 }
 
 impl Shards {
@@ -63,7 +65,7 @@ impl Shards {
             })
         };
         let actors = totals.gauges.iter().cloned().enumerate().map(start).collect();
-        let shards = Self { actors };
+        let shards = Self { actors, gauges: totals.gauges.iter().cloned().collect() };
         let followers = shards.clone();
         shared.on_view(move |_| followers.all().for_each(|one| one.send(ViewChanged)));
         let followers = shards.clone();
@@ -86,6 +88,11 @@ impl Shards {
     #[must_use]
     pub fn of(&self, job_type: &str) -> &Mailbox<JobActivation> {
         by_name(&self.actors, job_type)
+    }
+
+    /// Whether an actor has yet to deliver or return the jobs of an activation.
+    pub(crate) fn is_activating(&self) -> bool {
+        self.gauges.iter().any(|gauges| gauges.in_flight.load(Acquire) > 0)
     }
 
     /// All actors.
