@@ -4,8 +4,9 @@
 //! - A job's retries change only when a worker fails it.
 //! - Pauses and limits hold.
 //!
-//! The first has the two exceptions of a plain gateway (ADR 0008). A job can be late by as much as a
-//! freeze has delayed it, and a gateway with a wrong clock cannot tell that a push was delayed.
+//! The first has the exceptions of a plain gateway (ADR 0008). A job can be late by as much as a
+//! freeze has delayed it. A gateway does not notice a late push if its clock is wrong, or if only the
+//! broker's link has stalled.
 //!
 //! Times are those of the broker's clock.
 
@@ -138,9 +139,15 @@ impl Ledger {
         })
     }
 
+    /// Whether a push was held on its way to a gateway that has a wrong clock, or that the other
+    /// gateways still reached.
     fn is_unnoticed_late_push(&self, delivery: &Delivery) -> bool {
-        let delayed = |freeze: &Freeze| freeze.affects(WRONG_CLOCK) && freeze.overlaps(delivery);
-        delivery.is_pushed && delivery.gateway == WRONG_CLOCK && self.freezes.iter().any(delayed)
+        let is_unnoticed = |freeze: &Freeze| match freeze.gateway {
+            Some(frozen) => frozen == WRONG_CLOCK && frozen == delivery.gateway,
+            None => true,
+        };
+        let mut freezes = self.freezes.iter().filter(|freeze| freeze.overlaps(delivery));
+        delivery.is_pushed && freezes.any(is_unnoticed)
     }
 
     fn check_lock(&mut self, new: &Delivery) {
