@@ -169,7 +169,7 @@ impl Proxy {
     pub(super) fn haproxy(suite: &str, gateways: &[Ports]) -> Result<(Self, [u16; 2])> {
         let ports = two_ports()?;
         let mut pairs = vec![
-            ("bind :26500\n".to_owned(), format!("bind 127.0.0.1:{}\n", ports[0])),
+            ("bind :26500 ".to_owned(), format!("bind 127.0.0.1:{} ", ports[0])),
             ("bind :8080\n".to_owned(), format!("bind 127.0.0.1:{}\n", ports[1])),
         ];
         for (port, own) in [(26500, (|at| at.grpc) as fn(&Ports) -> u16), (8080, |at| at.rest)] {
