@@ -20,36 +20,6 @@ enum Pair {
     P521(p521::ecdsa::SigningKey),
 }
 
-/// A deterministic RNG, which is sufficient for signing with a public test key.
-struct Counter(u8);
-
-impl p521::elliptic_curve::rand_core::CryptoRng for Counter {}
-
-impl p521::elliptic_curve::rand_core::RngCore for Counter {
-    fn next_u32(&mut self) -> u32 {
-        self.next_u64() as u32
-    }
-
-    fn next_u64(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(1);
-        u64::from(self.0)
-    }
-
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        for byte in bytes {
-            *byte = self.next_u64() as u8;
-        }
-    }
-
-    fn try_fill_bytes(
-        &mut self,
-        bytes: &mut [u8],
-    ) -> Result<(), p521::elliptic_curve::rand_core::Error> {
-        self.fill_bytes(bytes);
-        Ok(())
-    }
-}
-
 /// A key pair with an id.
 pub struct Signer {
     kid: String,
@@ -114,8 +84,8 @@ impl Signer {
                 pair.sign(&SystemRandom::new(), message).expect("signs").as_ref().to_vec()
             }
             Pair::P521(key) => {
-                use p521::ecdsa::signature::RandomizedSigner as _;
-                let signature: p521::ecdsa::Signature = key.sign_with_rng(&mut Counter(0), message);
+                use p521::ecdsa::signature::Signer as _;
+                let signature: p521::ecdsa::Signature = key.sign(message);
                 signature.to_bytes().to_vec()
             }
         }
@@ -137,7 +107,7 @@ impl Signer {
             }
             Pair::Ecdsa(pair, curve) => self.point(curve, pair.public_key().as_ref()),
             Pair::P521(key) => {
-                let point = p521::ecdsa::VerifyingKey::from(key).to_encoded_point(false);
+                let point = p521::ecdsa::VerifyingKey::from(key).to_sec1_point(false);
                 self.point("P-521", point.as_bytes())
             }
         }

@@ -161,7 +161,7 @@ impl Search {
         self.send(Task::Commit(done));
         committed.await.map_err(|_| Unavailable::ShuttingDown)?.map_err(Unavailable::Search)?;
         let reader = readers.acquire().await.ok_or(Unavailable::ShuttingDown)?;
-        reader.run(query).await.map_err(Unavailable::Search)
+        reader.run(|database| query(database)).await.map_err(Unavailable::Search)
     }
 
     fn write(&self, write: Write) {

@@ -92,8 +92,8 @@ impl Reader {
     /// # Errors
     /// The transaction failed, or the query panicked.
     pub async fn run<T: Send + 'static>(
-        self,
-        query: impl FnOnce(&Connection) -> T + Send + 'static,
+        mut self,
+        query: impl FnOnce(&mut Connection) -> T + Send + 'static,
     ) -> Result<T, String> {
         let abandoned = CancellationToken::new();
         let _abandon_on_drop = abandoned.clone().drop_guard();
@@ -104,11 +104,11 @@ impl Reader {
     }
 
     fn run_until<T>(
-        &self,
+        &mut self,
         abandoned: CancellationToken,
-        query: impl FnOnce(&Connection) -> T,
+        query: impl FnOnce(&mut Connection) -> T,
     ) -> Option<rusqlite::Result<T>> {
-        let database = self.database.as_ref()?;
+        let database = self.database.as_mut()?;
         ABANDONED.set(abandoned);
         let run = || {
             database.execute_batch("BEGIN")?;
@@ -122,7 +122,7 @@ impl Reader {
 impl Drop for Reader {
     /// The rollback also removes whatever temporary views a query has left.
     fn drop(&mut self) {
-        let Some(database) = self.database.take() else { return };
+        let Some(mut database) = self.database.take() else { return };
         let reset = database.progress_handler(0, None::<fn() -> bool>).and_then(|()| {
             if database.is_autocommit() { Ok(()) } else { database.execute_batch("ROLLBACK") }
         });

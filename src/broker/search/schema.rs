@@ -43,7 +43,7 @@ pub fn configure(database: &Connection) -> rusqlite::Result<()> {
     database.create_scalar_function("error_hash", 1, PURE, |arguments| {
         Ok(arguments.get_raw(0).as_str().map_or(0, error_hash))
     })?;
-    database.create_scalar_function("is_like", 2, PURE, like::is_like)?;
+    database.create_scalar_function("is_like", 2, PURE, |arguments| like::is_like(arguments))?;
     database.create_scalar_function("word_list", 1, PURE, |arguments| {
         Ok(phrases::word_list(arguments.get_raw(0).as_str().unwrap_or_default()))
     })?;

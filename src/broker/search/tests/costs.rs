@@ -62,18 +62,18 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
 
 #[tokio::test]
 async fn one_costly_match_of_a_pattern_is_interrupted_too() {
-    let search = Arc::new(Search::open(None, keep(10)).unwrap());
+    let search = Search::open(None, keep(10)).unwrap();
     let (report, mut reports) = tokio::sync::mpsc::unbounded_channel();
-    let query = move |database: &Connection| {
+    let query = move |database: &mut Connection| {
         let values = ["a".repeat(2 << 20), format!("*{}b*", "a?".repeat(4_000))];
-        let mut select = database.prepare("SELECT is_like(?, ?)").unwrap();
         // From here on, only the function can notice the interruption.
         database.progress_handler(0, None::<fn() -> bool>).unwrap();
+        let mut select = database.prepare("SELECT is_like(?, ?)").unwrap();
         report.send(None).unwrap();
         let error = select.query_row(values, |_| Ok(())).unwrap_err();
         report.send(error.sqlite_error_code()).unwrap();
     };
-    let costly = tokio::spawn(async move { search.read(&search.searches, query).await });
+    let costly = tokio::spawn(search.searches.acquire().await.unwrap().run(query));
     assert_eq!(reports.recv().await, Some(None));
     costly.abort();
     let ended = harness::soon(reports.recv()).await;
@@ -105,7 +105,7 @@ async fn in_memory_a_query_waits_for_the_writer_and_never_finds_the_database_loc
     }
     let metadata = crate::metadata::Metadata::new(None, &[]);
     fixture.search = Search::start(database, keep(10), metadata, Default::default()).unwrap();
-    let count = |database: &Connection| {
+    let count = |database: &mut Connection| {
         database.query_row("SELECT count(*) FROM jobs", [], |row| row.get::<_, i64>(0))
     };
     for created in 1..=20 {
@@ -264,7 +264,7 @@ fn queries() -> Vec<(String, Json)> {
 /// The tens of SQLite instructions that a request takes, which no other load affects.
 async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
     let request = fixture.request(path, body);
-    let count = move |database: &Connection| {
+    let count = move |database: &mut Connection| {
         let steps = Arc::new(AtomicU64::new(1));
         let counter = Arc::clone(&steps);
         database.flush_prepared_statement_cache();
@@ -275,7 +275,10 @@ async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
         assert!(!matches!(response, ApiResponse::Problem(..)), "{request:?}: {response:?}");
         steps.load(Ordering::Relaxed)
     };
-    fixture.search.read(&fixture.search.searches, count).await.unwrap()
+    let readers = &fixture.search.searches;
+    // A read waits for the pending writes.
+    fixture.search.read(readers, |_| ()).await.unwrap();
+    readers.acquire().await.unwrap().run(count).await.unwrap()
 }
 
 #[tokio::test]

@@ -26,7 +26,7 @@ struct Work {
 }
 
 /// Runs a writer to its end, with the records of these inputs in its queue.
-fn index(database: Connection, retained: usize, inputs: Vec<Vec<Record>>) -> Arc<Work> {
+fn index(mut database: Connection, retained: usize, inputs: Vec<Vec<Record>>) -> Arc<Work> {
     let work = Arc::new(Work::default());
     let (writes, steps) = (Arc::clone(&work), Arc::clone(&work));
     let count = move |action, _: &str, table: &str, _| {
