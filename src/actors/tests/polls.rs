@@ -91,6 +91,21 @@ async fn shedding_spares_the_connections_that_renew_a_stream() {
     assert_eq!(gateway.shed_all(Frontend::Rest), 1, "only polls over gRPC renew a stream");
 }
 
+#[tokio::test]
+async fn a_poll_reports_a_full_disk_while_the_broker_states_it() {
+    let broker = FakeBroker::start(&[1]).await;
+    let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    let session = session(&gateway);
+    for (message, reason) in [("out of disk space", "DISK_FULL"), ("busy", "BACKPRESSURE")] {
+        broker.on_command(move |arrived| arrived.fail(ErrorCode::ResourceExhausted, message));
+        let poll = ActivateJobs { request_timeout_ms: -1, ..poll() };
+        let error = soon(session.activate_jobs(poll).next()).await.unwrap().unwrap_err();
+        assert_eq!(error.exhausted_reason(), Some(reason));
+    }
+    let failures = gateway.failures().recent(gateway.now());
+    assert!(failures.iter().any(|it| it.detail.contains("out of disk space")), "{failures:?}");
+}
+
 /// Responds to an activation with one job, and returns its key.
 pub(super) fn activate_one(arrived: Arrived) -> Key {
     let key = Key::new(PartitionId(arrived.partition), 7);

@@ -235,7 +235,7 @@ mod tests {
             limit: beegate_error::Limit::InFlight,
             detail: "full".into(),
         };
-        let polled = GatewayError::JobsExhausted { job_type: "t".into() };
+        let polled = GatewayError::JobsExhausted { job_type: "t".into(), is_disk_full: false };
         let all = GatewayError::AllPartitionsFailed { attempts: vec![disk.clone(), exhausted(1)] };
         for (error, reason, retried, attempts) in [
             (&disk, "DISK_FULL", false, 0),
