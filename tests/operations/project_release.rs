@@ -164,8 +164,54 @@ fn models_follow_a_release_that_only_their_cases_name() {
     let folder = services(&[("a/tests", V8_8)]);
     expect(&folder, "test a", 0, "for Camunda 8.8");
     expect(&folder, "test", 2, "a/tests/config.toml:2 differs from the default release");
-    // A neighbour's models do not follow, even if they have no cases.
-    expect(&services(&[("a", V8_8)]), "test a b/models", 2, "differs from the default release");
+}
+
+#[test]
+fn files_without_a_release_join_a_test_run() {
+    let folder =
+        services(&[("a", "broker.camunda_version = 8.8\nrest.reject_unknown_fields = false")]);
+    folder.write("more/f.form", r#"{"id": "f", "components": []}"#);
+    folder.write("more/stub.bpmn", &script("stub", "1"));
+    expect(&folder, "test a more b/models", 0, "for Camunda 8.8");
+    expect(&folder, "test --camunda 8.9", 0, "for Camunda 8.9");
+    folder.write("b/config.toml", V8_8);
+    expect(&folder, "test", 2, "choose for all with --config");
+    // Cases also follow models outside the paths.
+    expect(&services(&[("a/models", V8_8)]), "test a/tests", 0, "for Camunda 8.8");
+}
+
+#[test]
+fn a_path_without_models_contributes_its_release() {
+    let folder = services(&[("deploy", V8_8), ("b", V8_9)]);
+    expect(&folder, "check deploy a", 0, "for Camunda 8.8");
+    expect(&folder, "test deploy a", 0, "for Camunda 8.8");
+    expect(&folder, "test deploy b", 2, "need different brokers");
+}
+
+#[test]
+fn a_submodule_follows_the_folder_around_it() {
+    let folder = services(&[("a", V8_8)]);
+    folder.write("a/models/.git", "gitdir: ../../.git/modules/models");
+    folder.write("a/models/p.json", &CASES.replace("\"p\"", "\"a\""));
+    for line in ["check a", "check .", "check a/models/p.bpmn", "check b/../a", "test a/models"] {
+        expect(&folder, line, 0, "for Camunda 8.8");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_linked_model_follows_each_folder_that_links_to_it() {
+    let folder = services(&[("x", V8_9), ("y", V8_8)]);
+    folder.write("a/newer.bpmn", &script("newer", "from json(x)"));
+    for link in ["x/shared", "y/shared"] {
+        std::os::unix::fs::symlink("../a", Path::new(folder.path()).join(link)).unwrap();
+    }
+    expect(&folder, "check --strict x", 0, "for Camunda 8.9");
+    for paths in ["y", "y/shared", "x y", "."] {
+        expect(&folder, &format!("check --strict {paths}"), 1, "for Camunda 8.8");
+    }
+    expect(&folder, "test y", 0, "for Camunda 8.8");
+    expect(&folder, "test x y", 2, "need different brokers");
 }
 
 #[test]

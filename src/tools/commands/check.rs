@@ -14,7 +14,8 @@ use crate::features::{DRY_RUN, DryRun, feel_error, needs_broker, unknown_functio
 use crate::output::hints::file_hint;
 use crate::output::{counted, print, print_json, printable, warn};
 use crate::project::models::{self, Model};
-use crate::project::{references, releases};
+use crate::project::references;
+use crate::project::releases::{Releases, print_source};
 use beegate_config::{CamundaVersion, ConfigError, Loaded, Loader, Source};
 use beegate_model::Release;
 use beegate_operations::outline::{ConnectorExpression, Outline};
@@ -200,14 +201,23 @@ fn by_version(
         return Ok(vec![(named, (0..models.len()).collect())]);
     }
     let files = Vec::from_iter(models.iter().map(|model| model.path.as_path()));
+    let mut releases = Releases::new(loader, &arguments.files, &files);
     let (mut groups, mut sources) = (BTreeMap::new(), Vec::new());
-    for (at, found) in releases::of_each(loader, &files)?.into_iter().enumerate() {
-        let (_, members) =
-            groups.entry(found.version.release()).or_insert((found.version, Vec::new()));
-        members.push(at);
-        if !sources.contains(&found.source) {
-            releases::print_source(&found, arguments.json);
-            sources.push(found.source);
+    for (at, file) in files.into_iter().enumerate() {
+        let mut own = releases.of(file)?;
+        if own.is_empty() {
+            own.push(releases.fallback()?);
+        }
+        for found in own {
+            let (_, members) =
+                groups.entry(found.version.release()).or_insert((found.version, Vec::new()));
+            if members.last() != Some(&at) {
+                members.push(at);
+            }
+            if !sources.contains(&found.source) {
+                print_source(&found, arguments.json);
+                sources.push(found.source);
+            }
         }
     }
     Ok(groups.into_values().collect())

@@ -199,7 +199,7 @@ impl DevArguments {
         // A test harness may take the first line of both outputs for the JSON.
         let is_quiet = self.is_member() || self.prints_json();
         if !is_quiet {
-            releases::warn_of_skipped([&release]);
+            releases::warn_of_skipped(&release.skipped);
         }
         let Source::File { name, .. } = &release.source else { return Ok(Vec::new()) };
         if loader.path() == Path::new(name) {

@@ -1,30 +1,111 @@
-//! The Camunda release of each of a project's files.
+//! The Camunda release of each of a project's files, for `check` and `test`. The rule is in
+//! `docs/reference/camunda-versions.md`.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
+use super::models::{resolved, walker};
 use crate::output::{print, printable, warn};
 use beegate_config::{ConfigError, Loader, ProjectRelease, Source};
 
-/// The release of each file, in their order. A file never takes that of a neighbouring folder.
-pub(crate) fn of_each(
-    loader: &Loader,
-    files: &[&Path],
-) -> Result<Vec<ProjectRelease>, ConfigError> {
-    let mut by_folder = BTreeMap::new();
-    for file in files {
-        if let Entry::Vacant(entry) = by_folder.entry(file.parent()) {
-            entry.insert(loader.project_release(&[file.to_path_buf()])?);
+/// The folders through which a command has reached a file, the nearest first.
+type Route = Vec<PathBuf>;
+
+/// Finds the releases of the files in the paths of a command line.
+pub(crate) struct Releases<'a> {
+    loader: &'a Loader,
+    /// By the real path of each file. Links can give it several.
+    routes: BTreeMap<PathBuf, Vec<Route>>,
+    /// The paths with none of the files, which can only contribute a release.
+    pub(crate) empty_paths: Vec<PathBuf>,
+    found: BTreeMap<Route, Option<ProjectRelease>>,
+    fallback: Option<ProjectRelease>,
+    /// The errors of the files that were skipped.
+    reported: BTreeSet<String>,
+}
+
+impl<'a> Releases<'a> {
+    pub(crate) fn new(loader: &'a Loader, paths: &[PathBuf], files: &[&Path]) -> Self {
+        let mut routes = BTreeMap::from_iter(files.iter().map(|file| (resolved(file), Vec::new())));
+        let endings = BTreeSet::from_iter(files.iter().map(|file| file.extension()));
+        let mut empty_paths = Vec::new();
+        for path in paths {
+            let mut is_empty = true;
+            // The search for the files has reported what cannot be read.
+            for entry in walker(path).build().flatten() {
+                if endings.contains(&entry.path().extension())
+                    && let Some(routes) = routes.get_mut(&resolved(entry.path()))
+                {
+                    routes.push(route(entry.path(), path));
+                    is_empty = false;
+                }
+            }
+            if is_empty {
+                empty_paths.push(path.clone());
+            }
         }
+        let (found, fallback, reported) = Default::default();
+        Self { loader, routes, empty_paths, found, fallback, reported }
     }
-    warn_of_skipped(by_folder.values());
-    Ok(files.iter().map(|file| by_folder[&file.parent()].clone()).collect())
+
+    /// The releases on the routes to a file or folder, or else that of its real place.
+    pub(crate) fn of(&mut self, path: &Path) -> Result<Vec<ProjectRelease>, ConfigError> {
+        let mut place = resolved(path);
+        let mut releases = Vec::new();
+        for route in self.routes.get(&place).cloned().unwrap_or_default() {
+            releases.extend(self.first_on(route)?);
+        }
+        if releases.is_empty() {
+            if !place.is_dir() {
+                place.pop();
+            }
+            releases.extend(self.first_on(vec![place])?);
+        }
+        Ok(releases)
+    }
+
+    /// For a file without a release: that of an empty path or the working directory, or the default.
+    pub(crate) fn fallback(&mut self) -> Result<ProjectRelease, ConfigError> {
+        if let Some(release) = &self.fallback {
+            return Ok(release.clone());
+        }
+        let release = self.loader.project_release(&self.empty_paths)?;
+        self.report(release.skipped.clone());
+        self.fallback = Some(release.clone());
+        Ok(release)
+    }
+
+    fn first_on(&mut self, route: Route) -> Result<Option<ProjectRelease>, ConfigError> {
+        if let Some(release) = self.found.get(&route) {
+            return Ok(release.clone());
+        }
+        let mut skipped = BTreeSet::new();
+        let release = self.loader.first_release(&route, &mut skipped)?;
+        self.report(skipped);
+        self.found.insert(route, release.clone());
+        Ok(release)
+    }
+
+    fn report(&mut self, skipped: BTreeSet<String>) {
+        warn_of_skipped(skipped.difference(&self.reported));
+        self.reported.extend(skipped);
+    }
+}
+
+/// The file's folder, and those above it within the named path or the working directory. A search
+/// from the first alone would end at the root of a submodule, or continue above a link's target.
+fn route(file: &Path, named: &Path) -> Route {
+    let here = std::env::current_dir().unwrap_or_default();
+    let leads_up = named.components().any(|part| part == Component::ParentDir);
+    let (file, named) = (here.join(file), here.join(named));
+    let top = if named.starts_with(&here) && !leads_up { here } else { named };
+    let above = file.ancestors().skip(2).take_while(|folder| folder.starts_with(&top));
+    file.parent().into_iter().chain(above).map(Path::to_owned).collect()
 }
 
 /// Names the files that the search for releases could not use.
-pub(crate) fn warn_of_skipped<'a>(releases: impl IntoIterator<Item = &'a ProjectRelease>) {
-    for error in BTreeSet::from_iter(releases.into_iter().flat_map(|release| &release.skipped)) {
+pub(crate) fn warn_of_skipped<'a>(errors: impl IntoIterator<Item = &'a String>) {
+    for error in errors {
         warn(format!("warning: ignoring a file that may be another program's: {error}"));
     }
 }

@@ -187,7 +187,7 @@ fn triggers(file: &ModelFile, event: Option<&str>) -> Vec<Trigger> {
 /// The strength of a file's claim to its ids, seen from a location.
 /// In this order, it counts that the file is not excluded, is in the named paths, shares more
 /// folders with the location, and is executable.
-fn claim(file: &ModelFile, from: &Path) -> (bool, bool, usize, bool) {
+pub(super) fn claim(file: &ModelFile, from: &Path) -> (bool, bool, usize, bool) {
     let shared = file.location.components().zip(from.components()).take_while(|(a, b)| a == b);
     (!file.is_excluded, file.is_named, shared.count(), !file.is_sketch())
 }

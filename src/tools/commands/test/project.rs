@@ -154,14 +154,6 @@ impl Project {
         self.definitions.get(id).into_iter().flatten().map(|index| &self.models[*index])
     }
 
-    /// Whether the named paths have models, among them those that these cases name.
-    pub(super) fn has_named_models_for(&self, file: &CaseFile) -> bool {
-        let is_elsewhere = |id: Id| {
-            self.definitions.contains_key(&id) && !self.defining(&id).any(|file| file.is_named)
-        };
-        self.models.iter().any(|file| file.is_named) && !tested(file).any(is_elsewhere)
-    }
-
     /// Whether a file beyond the named paths only repeats a model that was found before it.
     pub(super) fn is_repetition(&self, file: &ModelFile) -> bool {
         let Some(id) = file.outline.ids.first() else { return false };
@@ -264,7 +256,7 @@ pub(super) fn definition((field, name): (&'static str, String)) -> Option<Id> {
 }
 
 /// The definitions that the cases of a file name.
-fn tested(file: &CaseFile) -> impl Iterator<Item = Id> {
+pub(super) fn tested(file: &CaseFile) -> impl Iterator<Item = Id> {
     file.cases.iter().flatten().flat_map(|case| cases::names(&case.steps)).filter_map(definition)
 }
 

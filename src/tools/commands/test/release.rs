@@ -1,11 +1,18 @@
 //! Chooses the release of a test run. A run has one broker, so its files must agree.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
-use super::project::Project;
+use super::cases::CaseFile;
+use super::plan::claim;
+use super::project::{Project, tested};
 use crate::error::CallError;
-use crate::project::releases;
+use crate::project::models::resolved;
+use crate::project::releases::Releases;
 use beegate_config::{ConfigError, Loader, ProjectRelease, Source};
+
+/// A file or folder, and a release that it needs.
+type Need = (PathBuf, ProjectRelease);
 
 /// The release of the models and cases in `paths`.
 pub(super) fn choose(
@@ -14,39 +21,20 @@ pub(super) fn choose(
     loader: &Loader,
 ) -> Result<ProjectRelease, CallError> {
     let failed = |error: ConfigError| CallError::Failed(error.to_string());
-    // Each file, and whether it may take the release of the others if it names none.
-    let mut files = Vec::new();
-    for file in project.models.iter().filter(|file| file.is_named && !file.is_excluded) {
-        files.push((file.model.path.as_path(), false));
-    }
-    let models = files.len();
-    for file in &project.files {
-        files.push((file.path.as_path(), project.has_named_models_for(file)));
-    }
-    let names = Vec::from_iter(files.iter().map(|(path, _)| *path));
-    let found = releases::of_each(loader, &names).map_err(failed)?;
-    // A project may name its release only beside its cases. Its models then follow them.
-    let (of_models, of_cases) = found.split_at(models);
-    let cases_decide = !of_cases.is_empty()
-        && of_cases.iter().all(is_from_file)
-        && !of_models.iter().any(is_from_file);
-    let mut needed = Vec::new();
-    for ((path, may_follow), release) in files.into_iter().zip(found) {
-        if is_from_file(&release) || !(may_follow || cases_decide) {
-            needed.push((path, release));
-        }
-    }
+    let models = project.models.iter().map(|file| file.model.path.as_path());
+    let files = Vec::from_iter(models.chain(project.files.iter().map(|file| file.path.as_path())));
+    let mut releases = Releases::new(loader, paths, &files);
+    let mut needs = needs(project, &mut releases).map_err(failed)?;
     // The default comes first, because naming the same release would also refuse unknown fields.
-    needed.sort_by_key(|(_, release)| release.source != Source::Default);
-    let Some((first, chosen)) = needed.first() else {
-        let release = loader.project_release(paths).map_err(failed)?;
-        releases::warn_of_skipped([&release]);
-        return Ok(release);
-    };
-    if let Some((path, other)) = needed.iter().find(|(_, other)| !other.agrees_with(chosen)) {
+    needs.sort_by_key(|(_, release)| release.source != Source::Default);
+    let Some((first, chosen)) = needs.first() else { return releases.fallback().map_err(failed) };
+    if let Some((path, other)) = needs.iter().find(|(_, other)| !other.agrees_with(chosen)) {
+        // `--camunda` does not replace the exceptions to a release.
+        let options =
+            if other.version == chosen.version { "--config" } else { "--camunda or --config" };
         return Err(CallError::Failed(format!(
             "{} and {} need different brokers: {} differs from {}; test one folder at a time, or \
-             choose for all with --camunda or --config",
+             choose for all with {options}",
             path.display(),
             first.display(),
             origin(other),
@@ -56,8 +44,47 @@ pub(super) fn choose(
     Ok(chosen.clone())
 }
 
-const fn is_from_file(release: &ProjectRelease) -> bool {
-    matches!(release.source, Source::File { .. })
+/// A model without a release, such as a stub or a form, needs none.
+fn needs(project: &Project, releases: &mut Releases<'_>) -> Result<Vec<Need>, ConfigError> {
+    let mut needs = Vec::new();
+    let mut add = |path: &Path, found: Vec<ProjectRelease>| {
+        needs.extend(found.into_iter().map(|release| (path.to_owned(), release)));
+    };
+    for path in releases.empty_paths.clone() {
+        add(&path, releases.of(&path)?);
+    }
+    for file in project.models.iter().filter(|file| file.is_named && !file.is_excluded) {
+        add(&file.model.path, releases.of(&file.model.path)?);
+    }
+    for file in &project.files {
+        let own = releases.of(&file.path)?;
+        add(&file.path, if own.is_empty() { of_tested(project, file, releases)? } else { own });
+    }
+    Ok(needs)
+}
+
+/// The releases of the models that a file's cases name. If these have none either, they are a
+/// project of their own, which must not run on a neighbour's release.
+fn of_tested(
+    project: &Project,
+    file: &CaseFile,
+    releases: &mut Releases<'_>,
+) -> Result<Vec<ProjectRelease>, ConfigError> {
+    let location = resolved(&file.path);
+    let nearest = |id| project.defining(&id).max_by_key(|model| claim(model, &location));
+    let models = Vec::from_iter(BTreeSet::from_iter(tested(file)).into_iter().filter_map(nearest));
+    let mut found = Vec::new();
+    for model in models.iter().filter(|model| !model.is_excluded) {
+        found.extend(releases.of(&model.location)?);
+    }
+    if found.is_empty() && !models.is_empty() {
+        let fallback = releases.fallback()?;
+        // An option or a variable has chosen for all projects.
+        if !matches!(fallback.source, Source::CommandLine | Source::Environment(_)) {
+            found.push(fallback);
+        }
+    }
+    Ok(found)
 }
 
 fn origin(release: &ProjectRelease) -> String {
