@@ -2,6 +2,7 @@
 
 mod claims;
 mod ephemeral;
+mod hint;
 mod jvm;
 pub(crate) mod key_aliases;
 pub(crate) mod layers;
