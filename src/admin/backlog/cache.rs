@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use super::search::{Incident, Search};
 use super::survey::{self, Scope, Survey, TYPES_MAX};
+use super::zeros::Zeros;
 use beegate_actors::gateway::{JobTypeName, Report, Workers};
 use beegate_config::Config;
 use beegate_model::{Millis, event};
@@ -47,8 +48,12 @@ impl Surveys {
                 self.error.as_deref().unwrap_or("the first count is not finished"),
             );
         };
-        if survey.hidden.contains(job_type) {
+        if survey.zeros.hidden.contains(job_type) {
             return Count::unknown(&hidden_message(job_type));
+        }
+        if survey.zeros.unconfirmed.contains(job_type) {
+            let error = survey.zeros.error.as_deref();
+            return Count::unknown(error.unwrap_or("its count of zero is not confirmed yet"));
         }
         let Some(jobs) = survey.of(job_type) else {
             return Count::unknown(&format!("more than {TYPES_MAX} job types have open jobs"));
@@ -70,25 +75,31 @@ impl Surveys {
         self.latest.iter().flat_map(|(survey, _)| survey.types())
     }
 
-    /// The types of which brokers or workers have stated that they have had jobs. To save searches,
-    /// it omits those that the last survey has already found without jobs, unless they had more.
-    fn active(&self, report: Report, scope: &Scope, now: Millis) -> Vec<String> {
-        let mut active = Vec::new();
+    /// What the next survey must confirm: the types of which brokers or workers have stated that
+    /// they have had jobs. A confirmed zero lasts until a type has more, even if its history is deleted.
+    fn to_confirm(&self, report: Report, scope: &Scope, now: Millis) -> Zeros {
+        let mut zeros = Zeros::default();
         for one in report.job_types {
             let running = (one.jobs.in_progress > 0).then_some(0);
             let ages = [one.announced_ms_ago, one.finished_ms_ago, running];
             let Some(age) = ages.into_iter().flatten().min().map(Millis) else { continue };
             let is_in_scope = one.name.physical_tenant == scope.physical_tenant;
-            let job_type = &one.name.job_type;
-            let is_settled = self.latest.as_ref().is_some_and(|(survey, at)| {
-                let was_zero = survey.of(job_type).is_some_and(|jobs| jobs.total == 0);
-                was_zero && !survey.hidden.contains(job_type) && age > now - *at + STALE_AFTER
-            });
-            if is_in_scope && age < KEPT && !is_settled && !one.name.is_of_verify() {
-                active.push(one.name.job_type);
+            if !is_in_scope || age >= KEPT || one.name.is_of_verify() {
+                continue;
             }
+            let job_type = one.name.job_type;
+            if let Some((survey, at)) = &self.latest {
+                if let Some(key) = survey.zeros.samples.get(&job_type) {
+                    zeros.samples.insert(job_type.clone(), *key);
+                }
+                let was_zero = survey.of(&job_type).is_some_and(|jobs| jobs.total == 0);
+                if was_zero && age > now - *at + STALE_AFTER {
+                    continue;
+                }
+            }
+            zeros.unconfirmed.insert(job_type);
         }
-        active
+        zeros
     }
 }
 
@@ -106,6 +117,8 @@ type Cache = Mutex<BTreeMap<Scope, Surveys>>;
 pub(crate) struct Backlog {
     /// Or the reason why nothing is counted.
     search: Result<Arc<Search>, &'static str>,
+    /// Whether clients can search, even if the gateway counts nothing.
+    pub(crate) has_searches: bool,
     workers: Workers,
     interval: Millis,
     cache: Arc<Cache>,
@@ -116,6 +129,7 @@ impl Backlog {
     pub(crate) fn new(config: &Config, workers: Workers) -> Self {
         Self {
             search: Search::new(config).map(Arc::new),
+            has_searches: !config.rest.reads_from.is_empty(),
             workers,
             interval: config.workers.backlog.interval.into(),
             cache: Arc::default(),
@@ -147,12 +161,12 @@ impl Backlog {
             let workers = self.workers.clone();
             actix_web::rt::spawn(async move {
                 let (report, _) = workers.report(false).await;
-                let active = cache.lock().entry(scope.clone()).or_default().active(
+                let zeros = cache.lock().entry(scope.clone()).or_default().to_confirm(
                     report,
                     &scope,
                     clock.now(),
                 );
-                let result = survey::run(&search, &scope, expected, &active).await;
+                let result = survey::run(&search, &scope, expected, &zeros).await;
                 record(&cache, scope, result, clock.now());
                 drop(running);
             });
@@ -165,7 +179,7 @@ impl Backlog {
         self.cached(&all_types(&name.physical_tenant), &name.job_type)
     }
 
-    /// Whether that survey has left the type out, because there are too many.
+    /// Whether that survey has no count of the type, as when there are too many.
     pub(crate) fn omits(&self, name: &JobTypeName) -> bool {
         let cache = self.cache.lock();
         let latest =
@@ -173,7 +187,7 @@ impl Backlog {
         latest.is_some_and(|(survey, _)| survey.of(&name.job_type).is_none())
     }
 
-    /// Counts only this type, with two searches.
+    /// Counts only this type, with two searches and those that confirm a zero.
     pub(crate) async fn count_alone(&self, name: &JobTypeName) -> Count {
         let job_type = Some(name.job_type.clone());
         let mut scope = Scope { job_type, ..all_types(&name.physical_tenant) };
@@ -222,7 +236,8 @@ impl Backlog {
         let cache = self.cache.lock();
         let mut whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
         whole.find_map(|(_, surveys)| {
-            surveys.error.clone().or(surveys.hidden.as_deref().map(hidden_message))
+            let unconfirmed = surveys.latest.as_ref().and_then(|(it, _)| it.zeros.error.clone());
+            surveys.error.clone().or(unconfirmed).or(surveys.hidden.as_deref().map(hidden_message))
         })
     }
 
@@ -257,8 +272,9 @@ fn record(cache: &Cache, scope: Scope, result: Result<Survey, String>, now: Mill
     surveys.attempted_at = Some(now);
     match result {
         Ok(survey) => {
-            let before = surveys.latest.take().map_or(BTreeSet::new(), |(before, _)| before.hidden);
-            let hidden = before.intersection(&survey.hidden).next().cloned();
+            let before =
+                surveys.latest.take().map_or(BTreeSet::new(), |(before, _)| before.zeros.hidden);
+            let hidden = before.intersection(&survey.zeros.hidden).next().cloned();
             if let (None, Some(job_type)) = (&surveys.hidden, &hidden) {
                 event!(Warn, "backlog_not_counted", cause = escaped(hidden_message(job_type)));
             }

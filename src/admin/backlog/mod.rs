@@ -11,6 +11,7 @@ mod request;
 mod search;
 mod state;
 mod survey;
+mod zeros;
 
 pub(super) use beegate_rest_model::admin::{Count, State};
 pub(super) use cache::Backlog;

@@ -13,6 +13,7 @@ use super::credentials::Credentials;
 use super::request::{client, post};
 use beegate_config::Config;
 use beegate_model::{DEFAULT_GROUP, Millis, UtcTime};
+use beegate_rest_model::Key;
 use beegate_tls::{Egress, HttpClient};
 
 const PAGE_SIZE: usize = 50;
@@ -27,7 +28,7 @@ pub(super) enum Retries {
     Zero,
 }
 
-/// A page of open jobs.
+/// A page of jobs.
 #[derive(Deserialize)]
 pub(super) struct Page {
     pub(super) items: Vec<Job>,
@@ -47,6 +48,7 @@ pub(super) struct Total {
 pub(super) struct Job {
     #[serde(rename = "type")]
     pub(super) job_type: String,
+    pub(super) job_key: Option<Key>,
     creation_time: Option<String>,
 }
 
@@ -87,8 +89,8 @@ pub(super) struct Search {
     /// Created on first use, because it loads certificates.
     client: OnceLock<Result<HttpClient, String>>,
     credentials: Credentials,
-    /// The embedded broker's search has two fields more than a cluster's.
-    is_embedded: bool,
+    /// The embedded broker's search has more fields than a cluster's, and hides no job.
+    pub(super) is_embedded: bool,
 }
 
 /// One address, with the header that authenticates to it.
@@ -160,6 +162,7 @@ impl Connection<'_> {
         };
         if self.search.is_embedded {
             filter["isSuspended"] = false.into();
+            filter["hasIncident"] = false.into();
         }
         let (field, order) = match self.search.is_embedded {
             true if filter["type"].is_string() => ("creationTime", "ASC"),
@@ -172,14 +175,10 @@ impl Connection<'_> {
         self.jobs(&query).await
     }
 
-    /// Whether the search shows no job of a type, not even one that has ended. A cluster silently
-    /// leaves out what the caller may not read.
-    pub(super) async fn hides(&self, job_type: &str) -> Result<bool, String> {
-        if self.search.is_embedded {
-            return Ok(false);
-        }
-        let query = json!({ "filter": { "type": job_type }, "page": { "limit": 1 } });
-        Ok(self.jobs(&query).await?.items.is_empty())
+    /// Jobs in any state. It asks for new ones, which the cluster deletes last.
+    pub(super) async fn any_jobs(&self, filter: Value, limit: usize) -> Result<Page, String> {
+        let sort = json!([{ "field": "jobKey", "order": "DESC" }]);
+        self.jobs(&json!({ "filter": filter, "sort": sort, "page": { "limit": limit } })).await
     }
 
     async fn jobs(&self, query: &Value) -> Result<Page, String> {

@@ -9,6 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::json;
 
 use super::search::{Connection, Incident, Retries, Search};
+use super::zeros::Zeros;
 use beegate_model::{Millis, event};
 use beegate_runtime::clock::wall;
 
@@ -44,8 +45,7 @@ pub(super) struct Survey {
     complete: bool,
     /// The newest open incidents, in a survey of all types.
     pub(super) incidents: Vec<Incident>,
-    /// The types that certainly have had jobs, although the search shows none.
-    pub(super) hidden: BTreeSet<String>,
+    pub(super) zeros: Zeros,
 }
 
 impl Survey {
@@ -60,8 +60,11 @@ impl Survey {
         sum.oldest_age = sum.oldest_age.max(jobs.oldest_age);
     }
 
-    /// `None` if the type was left out.
+    /// `None` if the type was left out, or if its zero is not confirmed.
     pub(super) fn of(&self, job_type: &str) -> Option<OpenJobs> {
+        if self.zeros.unconfirmed.contains(job_type) {
+            return None;
+        }
         self.counted.get(job_type).copied().or(self.complete.then(OpenJobs::default))
     }
 
@@ -71,17 +74,16 @@ impl Survey {
     }
 }
 
-/// Counts at the first address that works. The `expected` types need not be discovered. A count
-/// of zero is checked for the `active` ones.
+/// Counts at the first address that works. The `expected` types need not be discovered.
 pub(super) async fn run(
     search: &Search,
     scope: &Scope,
     expected: BTreeSet<String>,
-    active: &[String],
+    zeros: &Zeros,
 ) -> Result<Survey, String> {
     let mut error = String::new();
     for _ in 0..search.addresses() {
-        let attempt = survey(search, scope, expected.clone(), active);
+        let attempt = survey(search, scope, expected.clone(), zeros.clone());
         match tokio::time::timeout(TIMEOUT, attempt).await {
             Ok(Ok(survey)) => return Ok(survey),
             Ok(Err(cause)) => error = cause,
@@ -96,7 +98,7 @@ async fn survey(
     search: &Search,
     scope: &Scope,
     expected: BTreeSet<String>,
-    active: &[String],
+    mut zeros: Zeros,
 ) -> Result<Survey, String> {
     let connection = search.connect(&scope.physical_tenant).await?;
     let mut survey = Survey { complete: scope.job_type.is_none(), ..Survey::default() };
@@ -115,11 +117,11 @@ async fn survey(
             survey.add(job_type, jobs);
         }
     }
-    for job_type in active {
-        let is_zero = survey.of(job_type).is_some_and(|jobs| jobs.total == 0);
-        if is_zero && connection.hides(job_type).await? {
-            survey.hidden.insert(job_type.clone());
-        }
+    if !search.is_embedded {
+        zeros.unconfirmed.retain(|it| survey.of(it).is_some_and(|jobs| jobs.total == 0));
+        // The other counts stay usable.
+        zeros.error = zeros.confirm(&connection).await.err();
+        survey.zeros = zeros;
     }
     if scope.job_type.is_none() {
         // The counts stay usable without them.

@@ -1,5 +1,10 @@
 //! SQL that relates incidents to the sub-processes, call activities and callers that they block.
 
+/// Whether the job `t` has an open incident.
+pub const BLOCKS_JOB: &str = "EXISTS (SELECT 1 FROM incidents i \
+    WHERE i.elementInstanceKey = t.elementInstanceKey AND i.jobKey = t.jobKey \
+    AND i.state <> 'RESOLVED')";
+
 /// The table `blocked (incident, scope)`, which pairs each active incident with all element and
 /// process instances around it, across call activities.
 ///

@@ -7,7 +7,7 @@ use harness::process::{Process, complete, creation, take};
 use serde_json::{Value, json};
 
 use super::support::{DEPLOYED, change, create, post, until};
-use crate::dev_process::model;
+use crate::dev_process::{Dev, model, service};
 use crate::requests::{request, response};
 
 const FAST: &str = "[workers.backlog]\ninterval = \"50ms\"";
@@ -97,6 +97,8 @@ async fn a_misspelled_type_gets_a_suggestion() {
 struct JobSearch {
     /// The type and the year of creation of each open job, in the order of their keys.
     jobs: Vec<(String, i32)>,
+    /// The type of each ended job, whose key is its index. Without them, their search fails.
+    ended: Option<Vec<String>>,
     authorization: &'static str,
     tokens: usize,
     searches: usize,
@@ -124,9 +126,14 @@ impl JobSearch {
         let query: Value = serde_json::from_slice(body).unwrap();
         let (filter, limit) = (&query["filter"], query["page"]["limit"].as_u64().unwrap());
         assert!(
-            filter["isSuspended"].is_null() && query["sort"][0]["field"] == "jobKey",
+            filter["isSuspended"].is_null()
+                && filter["hasIncident"].is_null()
+                && query["sort"][0]["field"] == "jobKey",
             "{query}"
         );
+        if filter["endTime"].is_null() {
+            return self.history(filter, limit as usize);
+        }
         let time = |year| format!("{year}-01-01T00:00:00.000Z");
         let excluded = filter["type"]["$notIn"].as_array().cloned().unwrap_or_default();
         let matching = self.jobs.iter().filter(|(job_type, year)| {
@@ -142,6 +149,17 @@ impl JobSearch {
         let items: Vec<_> = matching.take(limit as usize).map(item).collect();
         let page =
             json!({ "totalItems": total.min(Self::CAP), "hasMoreTotalItems": total > Self::CAP });
+        (200, json!({ "items": items, "page": page }))
+    }
+
+    fn history(&self, filter: &Value, limit: usize) -> (u16, Value) {
+        let Some(ended) = &self.ended else { return (503, json!({})) };
+        let (field, condition) = filter.as_object().unwrap().iter().next().unwrap();
+        let job = |(key, name): (usize, _)| json!({ "jobKey": key.to_string(), "type": name });
+        let mut items = Vec::from_iter(ended.iter().enumerate().map(job));
+        items.retain(|job| condition["$in"].as_array().unwrap().contains(&job[field]));
+        let page = json!({ "totalItems": items.len() });
+        items.truncate(limit);
         (200, json!({ "items": items, "page": page }))
     }
 
@@ -276,5 +294,55 @@ async fn jobs_without_retries_count_until_they_fail_or_are_suspended() {
         assert_eq!(post(&gateway, &path, json!({})).await.0, 204);
         reaches(&gateway, "once", open).await;
         until(&gateway, "/job-types/once", |body| body["open"] == open).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn zeros_need_a_visible_job_and_are_confirmed_together() {
+    let cluster = JobSearch { jobs: vec![("mail".to_owned(), 2020)], ..JobSearch::default() };
+    let (cluster, gateway) = cluster.start(&["anonymous=true", "interval=1ms"]).await;
+    let types = Vec::from_iter((0..12).map(|number| format!("idle{number}")));
+    let mut client = gateway.client().await;
+    for name in &types {
+        gateway.deploy(name).await;
+        let job = take(&mut client, name, 1).await[0];
+        complete(&mut client, job).await.unwrap();
+    }
+    let having = |body: &Value, open: usize| {
+        let listed = body["job_types"].as_array().unwrap();
+        listed.iter().filter(|one| one["backlog"]["open"] == open).count()
+    };
+    // A failed search of the history leaves the other counts.
+    until(&gateway, "/workers", |body| having(body, 1) == 1 && having(body, 0) == 0).await;
+
+    // Each type fills a page, so that one count cannot find them all.
+    let history = types.iter().flat_map(|name| vec![name.clone(); 200]).collect();
+    cluster.lock().unwrap().ended = Some(history);
+    until(&gateway, "/workers", |body| having(body, 0) == 12).await;
+
+    // The caller loses the permission for two types.
+    cluster.lock().unwrap().ended.as_mut().unwrap().truncate(10 * 200);
+    until(&gateway, "/workers", |body| having(body, 0) == 10).await;
+    assert_eq!(monitored(&gateway, "idle11").await.0, 503);
+    reaches(&gateway, "idle0", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_that_is_too_large_to_activate_is_not_counted() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let key = dev.instance("a", "{}");
+    for name in ["x", "y", "z"] {
+        let body = json!({ "variables": { name: "v".repeat(1_500_000) } });
+        let line = format!("PUT /v2/element-instances/{key}/variables");
+        assert_eq!(response(dev.request("rest", &line, body)).await.0, 204);
+    }
+    let poll =
+        json!({ "type": "a", "timeout": 1000, "maxJobsToActivate": 1, "requestTimeout": -1 });
+    response(dev.request("rest", "POST /v2/jobs/activation", poll)).await;
+    assert_eq!(dev.first("incidents", "errorType"), "MESSAGE_SIZE_EXCEEDED");
+    let mut retry = harness::Retry::default();
+    while response(dev.request("monitoring", "GET /job-types/a", Value::Null)).await.1["open"] != 0
+    {
+        retry.pause("the job is still counted").await;
     }
 }
