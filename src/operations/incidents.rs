@@ -7,7 +7,6 @@ use futures::{Stream, StreamExt as _, stream};
 use serde_json::{Value, json};
 
 use crate::Rest;
-use beegate_rest_model::Key;
 use beegate_rest_model::items::{Found, Incident, Item, Job};
 
 /// How many incidents are handled at once. It hides a cluster's latency without flooding it.
@@ -50,13 +49,33 @@ pub async fn resolve<R: Rest>(
     incident: &Incident,
     retries: Option<i32>,
 ) -> Result<(), R::Error> {
-    if let Some(key) = incident.job_key.filter(Key::is_set)
-        && incident.is_open()
-    {
-        let job = rest.first::<Job>(json!({"jobKey": key}));
-        if retries.is_some() || job.await?.is_none_or(|job| job.retries <= 0) {
-            rest.update_retries(key, retries.unwrap_or(1)).await?;
-        }
+    send_commands(rest, incident, new_retries(rest, incident, retries).await?).await
+}
+
+/// The part of [`resolve`] that only reads, and so can be repeated.
+pub async fn new_retries<R: Rest>(
+    rest: &R,
+    incident: &Incident,
+    wanted: Option<i32>,
+) -> Result<Option<i32>, R::Error> {
+    let Some(key) = incident.job_key.filter(|key| key.is_set() && incident.is_open()) else {
+        return Ok(None);
+    };
+    if wanted.is_some() {
+        return Ok(wanted);
+    }
+    let job = rest.first::<Job>(json!({"jobKey": key})).await?;
+    Ok(job.is_none_or(|job| job.retries <= 0).then_some(1))
+}
+
+/// Gives an incident's job its [`new_retries`], and resolves the incident.
+pub async fn send_commands<R: Rest>(
+    rest: &R,
+    incident: &Incident,
+    retries: Option<i32>,
+) -> Result<(), R::Error> {
+    if let Some((job, retries)) = incident.job_key.zip(retries) {
+        rest.update_retries(job, retries).await?;
     }
     rest.resolve_incident(incident.incident_key).await
 }

@@ -29,7 +29,7 @@ async fn definition<R: Rest>(
     let found = found.filter(|found| found.state.as_deref() != Some("DELETED"));
     let version = version.map(|number| format!("version {number} of ")).unwrap_or_default();
     let missing = format!("{version}{process} is not deployed, or you may not read it");
-    found.ok_or_else(|| Failure::refused(missing))
+    found.ok_or_else(|| Failure::not_exported(missing))
 }
 
 /// Plans the migration of an instance to another version of its process.
@@ -44,7 +44,9 @@ pub async fn migration<R: Rest>(
     if instance.end_date.is_some() {
         return Err(Failure::refused(format!("instance {key} has ended; rerun it instead")));
     } else if instance.process_definition_key == target.key {
-        return Err(Failure::refused(format!("instance {key} already runs version {version}")));
+        return Err(Failure::not_exported(format!(
+            "instance {key} already runs version {version}"
+        )));
     }
     let unreadable = || R::Error::unreadable(format!("cannot read the model of {id}"));
     let old = rest.process(instance.process_definition_key, id).await?.ok_or_else(unreadable)?;

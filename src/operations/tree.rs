@@ -203,8 +203,12 @@ impl<'a, R: Rest> Searcher<'a, R> {
 /// The open incidents of an instance and of those that it has called.
 pub async fn open_incidents<R: Rest>(rest: &R, key: Key) -> Result<Vec<Whole<Incident>>, R::Error> {
     let path = format!("process-instances/{key}/incidents/search");
-    // In 8.8, this search has no filter.
-    let found =
-        rest.search_at::<Whole<Incident>>(&path, json!({}), "creationTime", ITEMS_MAX).await?;
+    let search =
+        |filter| rest.search_at::<Whole<Incident>>(&path, filter, "creationTime", ITEMS_MAX);
+    let found = match search(json!({"state": {"$neq": "RESOLVED"}})).await {
+        // In 8.8, this search has no filter.
+        Err(error) if error.has_status(StatusCode::BAD_REQUEST) => search(json!({})).await?,
+        found => found?,
+    };
     Ok(found.items.into_iter().filter(|incident| incident.is_open()).collect())
 }

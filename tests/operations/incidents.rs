@@ -142,8 +142,12 @@ fn messages_that_differ_in_ids_are_one_group_but_need_consent() {
         dev.instance("a", "{}");
         dev.ok(&format!("jobs a --fail {message}"));
     }
-    let group = &dev.json("incidents --group")[0];
-    assert_eq!((&group["count"], &group["errorMessage"]), (&json!(3), &json!("503/O-1003")));
+    let table = dev.ok("incidents --group");
+    let largest = table.lines().nth(1).expect("a row");
+    assert!(
+        largest.starts_with("3 ") && largest.ends_with("3 messages like: 503/O-1003"),
+        "{table}"
+    );
     assert!(!dev.ok("incidents").contains("tenant"));
     let resolve =
         format!("resolve {} --group", dev.first("incidents --message o-1001", "incidentKey"));
@@ -161,4 +165,47 @@ fn messages_that_differ_in_ids_are_one_group_but_need_consent() {
     assert_eq!(dev.ok("resolve --message LAT --yes"), "1 resolved, 0 recurred, 0 failed\n");
     assert_eq!(dev.json("incidents").as_array().map(Vec::len), Some(1));
     assert_eq!(dev.first("incidents", "errorMessage"), "402/O-1000");
+}
+
+#[test]
+fn a_script_that_resolves_each_group_leaves_no_incident() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    for message in ["O-1001", "O-1001", "O-1002"] {
+        dev.instance("a", "{}");
+        dev.ok(&format!("jobs a --fail {message}"));
+    }
+    let rows = dev.json("incidents --group");
+    assert_eq!((&rows[0]["count"], &rows[1]["count"]), (&json!(2), &json!(1)));
+    for row in rows.as_array().expect("rows") {
+        dev.ok(&format!("resolve {} --group --yes", row["incidentKey"].as_str().expect("a key")));
+    }
+    assert_eq!(dev.json("incidents"), json!([]));
+}
+
+#[test]
+fn a_repair_repeats_reads_in_an_outage_unless_it_names_the_job() {
+    static READS: AtomicUsize = AtomicUsize::new(0);
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    dev.ok("jobs a --fail no");
+    let incident = dev.json("incidents")[0].take();
+    // The lookup, the search for the job and the check each fail once.
+    let rest = mock::serve(move |request| match READS.fetch_add(1, Relaxed) {
+        0 => Response::new(502),
+        1 => Response::new(200).set_body_json(&incident),
+        2 => Response::new(504),
+        3 | 5 => search(request, &[]),
+        _ => Response::new(503),
+    });
+    let resolve = || format!("resolve {} --json", dev.first("incidents", "incidentKey"));
+    let (code, out, err) = with_searches(&dev, &rest, &resolve());
+    assert!(code == 0 && !out.contains("isUnchecked"), "{out}{err}");
+
+    dev.ok("jobs a --fail no");
+    let with_job = format!("{} --job {}", resolve(), dev.first("incidents", "jobKey"));
+    assert_eq!((with_searches(&dev, &rest, &with_job).0, READS.load(Relaxed)), (0, 7));
+
+    // A command for an unknown partition gets UNAVAILABLE, which leaves its outcome open.
+    let errors = dev.fails(&format!("resolve {}", 99_i64 << 51), 2);
+    assert!(!errors.contains("continuing more slowly"), "{errors}");
 }

@@ -1,4 +1,5 @@
-//! Repeats calls that a quota or backpressure has refused, and that were therefore not executed.
+//! Repeats calls that a quota or backpressure has refused, and that were therefore not executed,
+//! and reads that have met an outage.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -14,6 +15,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Backoff {
     limit: Cell<Duration>,
+    /// Whether a read is also repeated while its server is away.
+    pub(crate) outlasts_outages: Cell<bool>,
     has_warned: Cell<bool>,
 }
 
@@ -27,7 +30,7 @@ impl Backoff {
     pub(super) async fn repeat<T>(
         &self,
         call: impl AsyncFn() -> T,
-        is_refused: fn(&T) -> bool,
+        is_refused: impl Fn(&T) -> bool,
     ) -> T {
         let (began, mut pause) = (Instant::now(), PAUSE_MIN);
         loop {
@@ -41,7 +44,7 @@ impl Backoff {
                 return result;
             }
             if !self.has_warned.replace(true) {
-                warn("a quota or overload refuses calls; continuing more slowly");
+                warn("calls meet a quota, overload or an outage; continuing more slowly");
             }
             tokio::time::sleep(pause).await;
             pause = PAUSE_MAX.min(pause * 2);

@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
 use clap::Args;
@@ -71,7 +71,7 @@ pub struct IncidentsArguments {
     #[arg(long)]
     all: bool,
 
-    /// Counts those with the same process, element and message, apart from ids in the message.
+    /// Counts those with the same process, element and message, apart from ids in the message (with --json: the exact message).
     #[arg(long)]
     group: bool,
 
@@ -85,6 +85,7 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     let IncidentsArguments { filter, all, group, list } = arguments;
     client.backoff.enable();
+    client.backoff.outlasts_outages.set(true);
     let search = filter.for_search(list.process.as_deref(), &list.tenant, client).await?;
     let reads_all = *group || filter.message.is_some();
     let limit = if reads_all { ITEMS_MAX } else { list.limit };
@@ -126,6 +127,8 @@ pub(crate) async fn run(
 #[derive(serde::Serialize)]
 struct Group {
     count: usize,
+    #[serde(skip)]
+    messages: BTreeSet<String>,
     #[serde(flatten)]
     newest: Whole<Incident>,
 }
@@ -141,19 +144,29 @@ fn cause(incident: &Incident) -> [String; 5] {
 fn print_groups(client: &Client, newest_first: Vec<Whole<Incident>>, limit: usize) -> ExitCode {
     let mut groups = BTreeMap::new();
     for newest in newest_first {
-        groups.entry(cause(&newest)).or_insert(Group { count: 0, newest }).count += 1;
+        let message = newest.error_message.clone();
+        // In a script, `resolve --group` covers only the exact message.
+        let key = (cause(&newest), client.json.then(|| message.clone()));
+        let group =
+            groups.entry(key).or_insert(Group { count: 0, messages: BTreeSet::new(), newest });
+        group.count += 1;
+        group.messages.insert(message);
     }
     let mut found = Found::complete(groups.into_values().collect());
     found.items.sort_by_key(|group| Reverse(group.count));
     found.items.truncate(limit);
-    print_list(client, &found, "incidents", |Group { count, newest }| {
+    print_list(client, &found, "incidents", |Group { count, messages, newest }| {
+        let message = match messages.len() {
+            1 => newest.error_message.clone(),
+            several => format!("{several} messages like: {}", newest.error_message),
+        };
         object! {
             "count": count,
             "newest incident": newest.incident_key,
             "process": newest.process_definition_id,
             "element": newest.element_id,
             "type": newest.error_type,
-            "message": newest.error_message,
+            "message": message,
         }
     })
 }

@@ -101,6 +101,8 @@ pub(crate) async fn run(
     client: &Client,
 ) -> Result<ExitCode, CallError> {
     client.backoff.enable();
+    // `--job` is the way to repair without searches.
+    client.backoff.outlasts_outages.set(arguments.job.is_none());
     let mut retries = arguments.retries;
     if let Some(job) = arguments.job {
         if arguments.keys.len() > 1 {

@@ -11,7 +11,7 @@ use super::super::problem::Problem;
 use super::super::request::media::PROBLEM;
 use beegate_operations::incidents::Check;
 use beegate_operations::tree::Searcher;
-use beegate_operations::{Rest as _, incidents, plans, stand_in};
+use beegate_operations::{Rest as _, incidents, is_outage, plans, stand_in};
 use beegate_rest_model::plans::{Resolution, TreeOptions};
 use beegate_rest_model::{Key, Object};
 use beegate_runtime::clock::wall;
@@ -55,8 +55,10 @@ async fn run(
             ok.json(stand_in::answer(api, &job, &answer).await?)
         }
         PageAction::Resolve => {
-            let incident = api.get(&format!("incidents/{key}")).await?;
-            incidents::resolve(api, &incident, None).await?;
+            let incident = api.get(&format!("incidents/{key}")).await.map_err(before_commands)?;
+            let retries =
+                incidents::new_retries(api, &incident, None).await.map_err(before_commands)?;
+            incidents::send_commands(api, &incident, retries).await?;
             ok.json(match incidents::check(api, &incident).await {
                 Ok(Check::Gone) => Resolution { recurrence: None, is_unchecked: false },
                 Ok(Check::Recurred(next)) => {
@@ -69,4 +71,13 @@ async fn run(
             })
         }
     })
+}
+
+/// Gives an outage the title by which the page knows that it may repeat the operation.
+fn before_commands(error: Outcome) -> Outcome {
+    if !is_outage(error.status.as_u16()) {
+        return error;
+    }
+    let detail = "The cluster's searches are unavailable, so nothing was changed";
+    Problem::new(error.status, "SEARCH_UNAVAILABLE", detail).into()
 }

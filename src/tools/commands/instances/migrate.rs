@@ -72,7 +72,7 @@ async fn migrate(
     let plan = async || plans::migration(client, key, &options).await;
     let may_be_outdated = |plan: &Result<_, _>| match plan {
         Ok(_) => arguments.version.is_none(),
-        Err(error) => matches!(error, CallError::Failed(_)),
+        Err(error) => matches!(error, CallError::NotExported(_)),
     };
     let plan = client.after_export(plan, may_be_outdated).await?;
     // The broker decides about unmapped elements, because a cluster's searches lag.

@@ -72,9 +72,10 @@ pub(crate) async fn move_token(
         client.find_instance(*key).await?;
         let find = async || {
             let active = client.all(json!({"processInstanceKey": key, "state": "ACTIVE"})).await?;
-            source(&active, from).map_err(CallError::Failed)
+            // One that is active several times may also have ended meanwhile.
+            source(&active, from).map_err(CallError::NotExported)
         };
-        let is_lacking = |found: &_| matches!(found, Err(CallError::Failed(_)));
+        let is_lacking = |found: &_| matches!(found, Err(CallError::NotExported(_)));
         let source = client.after_export(find, is_lacking).await?;
         request["terminateInstructions"] = json!([{"elementInstanceKey": source}]);
     }
