@@ -391,6 +391,8 @@ def sizes(page: Page) -> None:
             page.tab(label)
             wide = page.browser.run(OVERFLOW)
             check(not wide, f"nothing is wider than {width} px", wide)
+        cut_off = "const tabs = document.querySelector('nav'); return tabs.scrollWidth > tabs.clientWidth"
+        check(not page.browser.run(cut_off), "all tabs are visible")
         page.shoot(name)
     page.browser.size(1400, 900)
 

@@ -7,6 +7,9 @@ import { sum } from '../format.js';
 const OPEN_STATES = ['PENDING', 'ACTIVE'];
 const NEWEST_FIRST = [{ field: 'creationTime', order: 'DESC' }];
 
+/** In 8.8, the search for an instance's incidents refuses any filter. */
+let takesFilter = true;
+
 /** @type {<T>(find: (state: string) => Promise<T>) => Promise<T[]>} */
 async function inEachState(find) {
   const results = [];
@@ -30,9 +33,13 @@ const together = (pages) => ({
  * Counts the open incidents that match a filter, as `total` does.
  * @param {object} filter
  * @param {AbortSignal} signal
+ * @param {string[]} [states] The `states` that a wider count has found, to save the searches for the others.
  */
-export const countOpen = async (filter, signal) =>
-  together(await inEachState((state) => total('incidents', { ...filter, state }, signal)));
+export async function countOpen(filter, signal, states = OPEN_STATES) {
+  const pages = [];
+  for (const state of states) pages.push(await total('incidents', { ...filter, state }, signal));
+  return { ...together(pages), states: states.filter((_, index) => pages[index].totalItems > 0) };
+}
 
 /**
  * All open incidents that match a filter.
@@ -57,19 +64,35 @@ export async function newestOpen(signal) {
 }
 
 /**
- * The open ones among the newest incidents of an instance and of those that it called. In 8.8, this search has no filter.
+ * Runs a search for an instance's incidents, with a filter for the open ones if the cluster takes it.
+ * @param {(filter?: object) => Promise<any[]>} find
+ */
+async function onlyOpen(find) {
+  try {
+    if (takesFilter) return await find({ state: { $neq: 'RESOLVED' } });
+  } catch (error) {
+    if (error.status !== 400) throw error;
+    takesFilter = false;
+  }
+  return (await find()).filter(isOpen);
+}
+
+/**
+ * The newest open incident of an instance and of those that it called.
  * @param {string} key
  * @param {AbortSignal} signal
- * @returns {Promise<any[]>}
  */
 export async function newestOpenIn(key, signal) {
-  const { items } = await search(`process-instances/${key}/incidents`, { sort: NEWEST_FIRST }, signal);
-  return items.filter(isOpen);
+  const [newest] = await onlyOpen(async (filter) => {
+    const request = { filter, sort: NEWEST_FIRST, page: { limit: filter ? 1 : 100 } };
+    return (await search(`process-instances/${key}/incidents`, request, signal)).items;
+  });
+  return newest;
 }
 
 /**
  * All open incidents of an instance and of those that it called.
  * @param {string} key
  */
-export const allOpenIn = async (key) =>
-  (await searchAll(`process-instances/${key}/incidents`, undefined, 'incidentKey')).filter(isOpen);
+export const allOpenIn = (key) =>
+  onlyOpen((filter) => searchAll(`process-instances/${key}/incidents`, filter, 'incidentKey'));

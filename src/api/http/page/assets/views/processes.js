@@ -18,11 +18,11 @@ const counts = new Map();
 
 const keyOf = (one) => `${one.tenantId} ${one.processDefinitionId}`;
 
-async function recount(definition, anyIncident, signal) {
+async function recount(definition, incidentStates, signal) {
   const own = { processDefinitionId: definition.processDefinitionId, tenantId: definition.tenantId };
   const [running, incidents] = await Promise.all([
     total('process-instances', { ...own, state: 'ACTIVE' }, signal),
-    anyIncident ? countOpen(own, signal) : { totalItems: 0 },
+    countOpen(own, signal, incidentStates),
   ]);
   counts.set(keyOf(definition), { running: all(running), incidents: all(incidents) });
 }
@@ -57,7 +57,7 @@ async function refresh(signal) {
     ? 'No process has this name or id.'
     : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
   draw(items, empty);
-  await Promise.all(items.map((one) => recount(one, incidents.totalItems > 0, signal)));
+  await Promise.all(items.map((one) => recount(one, incidents.states, signal)));
   draw(items, empty);
 }
 
