@@ -29,7 +29,7 @@ impl Overview {
         let has_page = rest.enabled
             && rest.port != 0
             && !config.compatibility.exact
-            && !config.has_several_brokers();
+            && !rest.reads_from.is_empty();
         let page = json!({
             "tls": rest.tls.enabled,
             "port": rest.port,

@@ -35,7 +35,7 @@ impl JobType {
 
     /// Whether a pause or a limit makes jobs wait on purpose.
     pub fn is_restricted(&self) -> bool {
-        self.rules.iter().any(|rule| rule.kind != "breaker")
+        self.rules.iter().any(|rule| !rule.is_breaker())
     }
 
     /// Whether a worker or a job of this type is known.
@@ -119,6 +119,12 @@ pub struct RuleReport {
     pub gateway: Option<String>,
     pub set_by: Option<String>,
     pub reason: Option<String>,
+}
+
+impl RuleReport {
+    pub fn is_breaker(&self) -> bool {
+        self.kind == "breaker"
+    }
 }
 
 #[derive(Debug, Deserialize, Serialize)]

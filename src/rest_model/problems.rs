@@ -13,6 +13,9 @@ pub struct Problems {
     pub omitted: usize,
     /// Why this gateway is not set up to count open jobs, if it is not.
     pub without_job_counts: Option<String>,
+    /// Whether this gateway has no searches to forward to.
+    #[serde(default)]
+    pub without_searches: bool,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]

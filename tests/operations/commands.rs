@@ -16,6 +16,60 @@ fn file(text: &str) -> tempfile::NamedTempFile {
 const EMBEDDED: &str =
     "it runs the embedded broker, because it has no cluster.initial_contact_points";
 
+#[tokio::test]
+async fn a_misplaced_contact_point_or_a_url_causes_a_warning_but_starts() {
+    for (text, expected, part) in [
+        ("cluster.contact_points = ['b:1']", 78, "did you mean `cluster.initial_contact_points`?"),
+        ("[gateway]", 78, "`beegate --print-defaults` lists all keys"),
+        ("broker.contact_points = ['b:1']", 1, "set cluster.initial_contact_points instead"),
+        ("cluster.initial_contact_points = ['a:1', 'http://b:1']", 1, "has a URL"),
+        (
+            "broker = { cluster_size = 2, data = 'd', contact_points = ['tcp://b:1'] }",
+            1,
+            "has a URL",
+        ),
+        ("broker = { cluster_size = 2, data = 'd', contact_points = ['b:1'] }", 0, ""),
+        ("cluster.initial_contact_points = ['a:1', '[::1]:1']", 0, ""),
+    ] {
+        let (code, _, err) = run(beegate()
+            .args(["check", "--strict", "--config"])
+            .arg(file(&format!("authentication.mode = 'none'\n{text}")).path()));
+        assert!(code == expected && err.contains(part), "{text} gave {code}: {err}");
+    }
+    let gateway = Process::start(&["broker.contact_points=http://127.0.0.1:1"]).await;
+    gateway.logged("broker.cluster_size is 1").await;
+    gateway.logged("broker.contact_points has a URL").await;
+}
+
+#[tokio::test]
+async fn the_tools_offer_only_what_a_gateway_has() {
+    for (gateway, has_searches) in
+        [(Process::start(&[]).await, false), (Process::embedded("").await, true)]
+    {
+        assert_eq!(gateway.admin_json("/problems").await["without_searches"], !has_searches);
+        let call = |line: &str, url| {
+            run(beegate().args(line.split(' ')).args([
+                "--timeout",
+                "90s",
+                "--address",
+                address(url),
+            ]))
+            .1
+        };
+        let diagnosis = call("doctor", &gateway.admin);
+        let is_clean = diagnosis.contains("No problems");
+        assert_eq!(
+            diagnosis.contains("may have left incidents"),
+            has_searches && is_clean,
+            "{diagnosis}"
+        );
+        assert!(call("status --fleet", &gateway.grpc).contains("With external balancing"));
+    }
+    let (code, _, err) = run(beegate().arg("serve"));
+    assert!(code == 2 && err.contains("without a command") && !err.contains("resolve"), "{err}");
+    assert!(run(beegate().args(["health", "--help"])).1.contains("has started"));
+}
+
 #[test]
 fn check_reports_errors_and_has_exit_codes() {
     let good = file("[authentication]\nmode = 'none'\n");

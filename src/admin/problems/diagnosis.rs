@@ -131,7 +131,13 @@ impl Diagnosis {
         }
         problems.sort_by_key(|problem| problem.severity);
         let obstacle = self.backlog.obstacle().filter(|_| !self.components.is_dev);
-        Problems { problems, gateways, omitted, without_job_counts: obstacle.map(str::to_owned) }
+        Problems {
+            problems,
+            gateways,
+            omitted,
+            without_job_counts: obstacle.map(str::to_owned),
+            without_searches: !self.backlog.has_searches,
+        }
     }
 
     async fn run(&self, counts_jobs: bool) -> (Vec<Problem>, Facts) {

@@ -67,7 +67,7 @@ pub(crate) async fn run(
             "Without job counts, beegate cannot see a dead worker's backlog: {reason}."
         ));
     }
-    if body.problems.is_empty() {
+    if body.problems.is_empty() && !body.without_searches {
         paragraphs.push(OLD_INCIDENTS.to_owned());
     }
     let problems = match (body.problems.len(), body.omitted) {

@@ -13,6 +13,9 @@ use beegate_rest_model::{Object, object};
 
 /// The client name that the mapping is computed for. The admin page uses the same one.
 const OPERATOR: &str = "operator";
+/// The list is the one for clients, which does not say why it has a single entry.
+const MAY_BE_BALANCED: &str =
+    "With external balancing, only one is listed; `beegate doctor` counts all gateways.\n";
 
 /// The fleet as a gateway sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -108,7 +111,8 @@ impl Fleet {
         let tables =
             table(self.gateways.iter().map(Gateway::row)) + &table(mapping) + &table(peers);
         let size = counted(self.gateways.len(), "gateway");
-        format!("fleet  {size}, as seen by {}\n{tables}", self.address)
+        let note = if self.gateways.len() == 1 { MAY_BE_BALANCED } else { "" };
+        format!("fleet  {size}, as seen by {}\n{note}{tables}", self.address)
     }
 }
 

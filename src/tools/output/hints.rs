@@ -12,6 +12,8 @@ use beegate_config::{Config, lacks_unit, parse_duration};
 const ALTERNATIVES_MAX: usize = 4;
 /// The actions of `job-types` that people try as commands.
 const JOB_RULES: [&str; 4] = ["pause", "resume", "limit", "protect"];
+/// What people try in order to start a gateway.
+const SERVE: [&str; 3] = ["serve", "server", "gateway"];
 
 /// Parses a duration on the command line, and warns if it probably lacks its unit.
 pub(crate) fn duration_option(text: &str) -> Result<Duration, String> {
@@ -26,8 +28,15 @@ pub(crate) fn duration_option(text: &str) -> Result<Duration, String> {
 pub fn usage(error: &clap::Error) -> ExitCode {
     let arguments = std::env::args_os().map(|one| one.to_string_lossy().into_owned());
     let arguments: Vec<String> = arguments.collect();
-    // The error quotes arguments, which may be file names that a shell has expanded.
-    if error.use_stderr() && arguments.iter().any(|one| printable(one) != *one) {
+    if let Some(ContextValue::String(given)) = error.get(ContextKind::InvalidSubcommand)
+        && SERVE.contains(&given.as_str())
+    {
+        // The error would suggest commands that only look similar.
+        warn(format!(
+            "there is no command `{given}`; `beegate` without a command starts the gateway"
+        ));
+    } else if error.use_stderr() && arguments.iter().any(|one| printable(one) != *one) {
+        // The error quotes arguments, which may be file names that a shell has expanded.
         warn(error.render());
     } else {
         // There is nowhere to report a closed terminal.
