@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from checks import check
 from pages import tour
 
-from . import commands, page
+from . import commands, costs, page
 from .cluster import Cluster, cluster
 from .release import table
 from .visitor import Visitor
@@ -22,6 +22,7 @@ TOLERATED = {
     ("incidents/search", "filter.processInstanceKey"),
     ("jobs/search", "filter.creationTime"),
     ("jobs/search", "sort.creationTime"),
+    ("process-instances/*/incidents/search", "filter"),
     ("process-instances/search", "filter.businessId"),
     ("process-instances/search", "filter.state=SUSPENDED"),
     ("user-tasks/search", "filter.processInstanceKey"),
@@ -38,6 +39,8 @@ def run_commands(releases: list[str]) -> None:
         with cluster(release) as used:
             for step in commands.STEPS if used.release.has("8.8") else [commands.before_8_8]:
                 step(used)
+            if used.release.has("8.8"):
+                costs.leaves_none_out(used)
             check_refusals(used)
 
 
@@ -46,13 +49,17 @@ def run_page(releases: list[str]) -> None:
         for release in releases:
             with cluster(release) as used:
                 visitor = Visitor(tab, used)
-                for step in page.STEPS if used.release.has("8.8") else [page.before_8_8]:
+                for step in page.STEPS if used.release.has("8.8") else [page.before_8_8, page.without_reads_from]:
                     step(visitor)
                 if release == "8.8":
                     # It is slow, and needs nothing that differs between releases.
                     page.cuts_a_large_tree(visitor)
                 tab.browser.open("about:blank")
                 check_refusals(used)
+        if "8.10" in releases:
+            with cluster("8.10") as used:
+                costs.run(Visitor(tab, used))
+                tab.browser.open("about:blank")
 
 
 def main() -> None:

@@ -28,8 +28,12 @@ class Cluster:
     relay: Relay
     gateway: Gateway
     folder: Path
+    # The address at which another gateway joins the broker.
+    contact: str
     # The commands that have run, named as their man pages are.
     commands: set[str] = field(default_factory=set)
+    # The most reads that one run of each command has made.
+    most_reads: dict[str, int] = field(default_factory=dict)
 
     def run(self, line: str, *expected: str, code: int | None = 0) -> str:
         """Runs a command, checks what it prints and its exit code (None for any), and returns its standard output."""
@@ -40,7 +44,9 @@ class Cluster:
             addresses = ["--address", self.gateway.admin]
         # A busy machine must not end a call.
         command = [os.environ["BEEGATE_BINARY"], *words, *addresses, "--timeout", f"{TIMEOUT}s"]
+        name, before = name_of(line), len(self.relay.reads)
         done = subprocess.run(command, capture_output=True, text=True, cwd=self.folder, timeout=3 * TIMEOUT)
+        self.most_reads[name] = max(self.most_reads.get(name, 0), len(self.relay.reads) - before)
         output = done.stdout + done.stderr
         is_right = code in (None, done.returncode) and all(text in output for text in expected)
         what = f"{self.release.name}: {line}"
@@ -66,6 +72,14 @@ class Cluster:
     def write(self, name: str, text: str) -> Path:
         (self.folder / name).write_text(text)
         return self.folder / name
+
+
+def name_of(line: str) -> str:
+    """The command of a line, and for `instances` also its action."""
+    command, action, *_ = [*line.split(), "list"]
+    if command != "instances" or action == "list" or action.startswith("-"):
+        return command
+    return f"{command} {action}"
 
 
 def model(process: str, elements: str) -> str:
@@ -114,4 +128,4 @@ def cluster(name: str) -> Iterator[Cluster]:
         gateway(*member(broker, "front"), f"rest.reads_from={between.url}", *settings) as front,
         tempfile.TemporaryDirectory() as folder,
     ):
-        yield Cluster(release, between, front, Path(folder))
+        yield Cluster(release, between, front, Path(folder), broker.contact)

@@ -92,6 +92,9 @@ def changes_and_migrates(cluster: Cluster) -> None:
     cluster.run(f"deploy {MODELS / 'shipment.bpmn'}")
     cluster.run(f"instances migrate {key}", "is migrated to version 3")
     cluster.run(f"jobs --instance {key} --complete {{}}", "is completed")
+    before = len(cluster.relay.reads)
+    cluster.run(f"instances migrate {key} --process-version 1", "has ended", code=2)
+    check(len(cluster.relay.reads) - before <= 3, "which no lag explains, so it is not tried again")
 
 
 def ends_waits(cluster: Cluster) -> None:
@@ -149,7 +152,8 @@ def repairs(cluster: Cluster) -> None:
     described = cluster.run(f"instances describe {key}", "closed")
     check(incident not in described, "a resolved incident is not shown", described)
     cluster.run("incidents --group", "closed")
-    cluster.run("resolve --process loan --yes", "1 resolved")
+    relay.unavailable = {"incidents/search", "jobs/search"}
+    cluster.run("resolve --process loan --yes", "1 resolved", "an outage")
     cluster.run("resolve --process price --yes", "0 resolved, 1 recurred", code=1)
 
 

@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 from checks import check
+from launcher import gateway, until
 
 from .cluster import LETTER, MODELS, SIGNING, model, with_courier
 from .visitor import Visitor
@@ -17,6 +18,16 @@ FUNCTION = re.compile(r"^(?:export )?(?:async )?function (\w+)", re.MULTILINE)
 NOT_RUN = {"downloadTestCase", "client/feel.js"}
 # The functions that need a later release than 8.8.
 SINCE = {"byCondition": "8.9"}
+# Resolves an incident behind a proxy that responds with 503, and returns the number of attempts.
+BEHIND_FAILING_PROXY = """return import('/page/actions/resolution.js').then(async ({ resolveIncident }) => {
+  const send = fetch;
+  let attempts = 0;
+  window.fetch = async (url, options) =>
+    String(url).endsWith('/resolution') && ++attempts === 1 ? new Response('', { status: 503 }) : send(url, options);
+  await Promise.allSettled([resolveIncident({ incidentKey: '1' })]);
+  window.fetch = send;
+  return attempts;
+})"""
 
 
 def opens(visitor: Visitor) -> None:
@@ -178,8 +189,11 @@ def repairs(visitor: Visitor) -> None:
     visitor.presses("instance-list", "Select all matches")
     visitor.sees("selection-count", "1 instance selected")
     visitor.presses("instance-list", "Retry")
+    cluster.relay.unavailable = {"process-instances/*/incidents/search", "incidents/*", "jobs/search"}
     visitor.confirms("Retry 1 instance")
     visitor.waits("its job can run", lambda: not cluster.find("incidents", processInstanceKey=key, state="ACTIVE"))
+    check(not cluster.relay.unavailable, "although each of its reads has failed once")
+    check(visitor.run(BEHIND_FAILING_PROXY) == 1, "a command whose outcome is unknown is not repeated")
     cluster.relay.updates_incidents = True
     cluster.fail_job(key, "the line is busy")
     visitor.goes("incidents?q=busy")
@@ -302,6 +316,14 @@ def before_8_8(visitor: Visitor) -> None:
     visitor.page.browser.open(f"{visitor.cluster.gateway.rest}/")
     visitor.page.live("error")
     check("need Camunda 8.8 or later" in visitor.page.text("lost"), "the page names the release that it needs")
+
+
+def without_reads_from(visitor: Visitor) -> None:
+    with gateway(f"cluster.initial_contact_points={visitor.cluster.contact}") as plain:
+        visitor.page.browser.open(f"{plain.admin}/#overview")
+        until("a gateway without a broker of its own is standalone", lambda: "standalone" in visitor.page.text("facts"))
+        is_hidden = visitor.run("return document.getElementById('processes-page').hidden")
+        check(is_hidden, "without searches, it has no link to the processes page")
 
 
 STEPS = [

@@ -68,6 +68,14 @@ class Relay:
         self.updates_incidents = True
         # The searches that got a 400 or a 500, each with the reason.
         self.refused: set[tuple[str, str]] = set()
+        self.lags = True
+        # The next request to each of these patterns gets 503.
+        self.unavailable: set[str] = set()
+        # The paths that the gateway has forwarded for its clients, and those that it has read to count jobs.
+        self.reads: list[str] = []
+        self.own_reads: list[str] = []
+        # How many resolved incidents the searches for those of an instance have returned.
+        self.resolved_of_instances = 0
         # A response shows one moment, so requests take turns.
         self.lock = threading.Lock()
         self.updated = self.exported = Moment(0, frozenset())
@@ -101,6 +109,10 @@ class Relay:
                 self.updated = self.exported
 
     def advance(self) -> None:
+        if not self.lags:
+            self.updated = self.exported = self.now()
+            self.next = None
+            return
         if self.next and time.monotonic() >= self.next[1]:
             if self.updates_incidents:
                 self.updated = self.exported
@@ -108,13 +120,17 @@ class Relay:
         if not self.next:
             self.next = (self.now(), time.monotonic() + LAG)
 
-    def respond(self, method: str, target: str, request: Json | None) -> Any:
+    def respond(self, method: str, target: str, request: Json | None, is_forwarded: bool) -> Any:
         path = target.split("?")[0]
+        (self.reads if is_forwarded else self.own_reads).append(path)
         pattern = matching(self.release.paths, path)
         if pattern is None:
             raise Problem(404, f"No static resource v2/{path}.")
         if pattern in ("topology", "authentication/me", "license"):
             return self.call(method, target, request)
+        if is_forwarded and pattern in self.unavailable:
+            self.unavailable.remove(pattern)
+            raise Problem(503, "The search client could not connect")
         if not self.has_storage:
             raise Problem(403, "This endpoint requires a secondary storage, but none is set.")
         self.advance()
@@ -145,6 +161,8 @@ class Relay:
         else:
             found = self.call("POST", target, request | {"filter": conditions})
         found["items"] = [self.shown(collection, item) for item in found["items"]]
+        if pattern == "process-instances/*/incidents/search":
+            self.resolved_of_instances += sum(item["state"] == "RESOLVED" for item in found["items"])
         if found["page"]["totalItems"] > self.cap:
             found["page"].update(totalItems=self.cap, hasMoreTotalItems=True)
         return found
@@ -186,9 +204,10 @@ def relay(broker: str, release: Release) -> Iterator[Relay]:
         def serve(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             status, media = 200, "application/json"
+            target, is_forwarded = self.path.removeprefix("/v2/"), "X-Forwarded-For" in self.headers
             try:
                 with state.lock:
-                    response = state.respond(self.command, self.path.removeprefix("/v2/"), json.loads(body or "null"))
+                    response = state.respond(self.command, target, json.loads(body or "null"), is_forwarded)
             except Problem as problem:
                 status, media = problem.status, "application/problem+json"
                 response = {"type": "about:blank", "status": status, "detail": problem.detail}
