@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::process::{Process, address, beegate, run};
+use crate::process::{Process, Running, address, beegate, on_loopback, run};
 
 fn file(text: &str) -> tempfile::NamedTempFile {
     let mut file = tempfile::NamedTempFile::new().expect("a file");
@@ -16,8 +16,8 @@ fn file(text: &str) -> tempfile::NamedTempFile {
 const EMBEDDED: &str =
     "it runs the embedded broker, because it has no cluster.initial_contact_points";
 
-#[tokio::test]
-async fn a_misplaced_contact_point_or_a_url_causes_a_warning_but_starts() {
+#[test]
+fn a_misplaced_contact_point_or_a_url_causes_a_warning_but_starts() {
     for (text, expected, part) in [
         ("cluster.contact_points = ['b:1']", 78, "did you mean `cluster.initial_contact_points`?"),
         ("[gateway]", 78, "`beegate --print-defaults` lists all keys"),
@@ -36,9 +36,10 @@ async fn a_misplaced_contact_point_or_a_url_causes_a_warning_but_starts() {
             .arg(file(&format!("authentication.mode = 'none'\n{text}")).path()));
         assert!(code == expected && err.contains(part), "{text} gave {code}: {err}");
     }
-    let gateway = Process::start(&["broker.contact_points=http://127.0.0.1:1"]).await;
-    gateway.logged("broker.cluster_size is 1").await;
-    gateway.logged("broker.contact_points has a URL").await;
+    let gateway =
+        Running::start(on_loopback().args(["--set", "broker.contact_points=http://127.0.0.1:1"]));
+    let log = gateway.err.until("event=started");
+    assert!(log.contains("broker.cluster_size is 1") && log.contains("has a URL"), "{log}");
 }
 
 #[tokio::test]

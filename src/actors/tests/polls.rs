@@ -3,7 +3,7 @@
 use super::broker::{Arrived, FakeBroker, messenger, serve, view};
 use super::panics::{poll, with_endless_jobs};
 use super::*;
-use beegate_model::{ActivateJobs, BrokerId};
+use beegate_model::{ActivateJobs, BrokerId, ErrorCode};
 use beegate_net::Handlers;
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 use harness::soon;
