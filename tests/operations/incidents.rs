@@ -209,3 +209,20 @@ fn a_repair_repeats_reads_in_an_outage_unless_it_names_the_job() {
     let errors = dev.fails(&format!("resolve {}", 99_i64 << 51), 2);
     assert!(!errors.contains("continuing more slowly"), "{errors}");
 }
+
+#[test]
+fn a_script_gets_all_groups_unless_it_sets_a_limit() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    dev.ok("jobs a --fail no");
+    let mut incidents = vec![dev.json("incidents")[0].take(); 60];
+    for (number, incident) in (1_000..).zip(&mut incidents) {
+        incident["incidentKey"] = json!(number.to_string());
+        incident["errorMessage"] = json!(format!("order {number}"));
+    }
+    let rest = mock::serve(move |request| search(request, &incidents));
+    for (options, rows) in [("--json", 60), ("--json --limit 7", 7)] {
+        let (_, out, err) = with_searches(&dev, &rest, &format!("incidents --group {options}"));
+        assert_eq!(out.matches("\"count\"").count(), rows, "{err}");
+    }
+}

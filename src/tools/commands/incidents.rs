@@ -88,7 +88,7 @@ pub(crate) async fn run(
     client.backoff.outlasts_outages.set(true);
     let search = filter.for_search(list.process.as_deref(), &list.tenant, client).await?;
     let reads_all = *group || filter.message.is_some();
-    let limit = if reads_all { ITEMS_MAX } else { list.limit };
+    let limit = if reads_all { ITEMS_MAX } else { list.limit() };
     let mut found: Found<Whole<Incident>> = if *all {
         client.search(search, "-creationTime", limit).await?
     } else {
@@ -107,9 +107,11 @@ pub(crate) async fn run(
         found = Found::complete(found.items);
     }
     if *group {
-        return Ok(print_groups(client, found.items, list.limit));
+        // A script that resolves each row must get all of them.
+        let rows = if client.json { list.limit.unwrap_or(ITEMS_MAX) } else { list.limit() };
+        return Ok(print_groups(client, found.items, rows));
     }
-    found.items.truncate(list.limit);
+    found.items.truncate(list.limit());
     Ok(print_list(client, &found, "incidents", |incident: &Whole<Incident>| {
         object! {
             "incident": incident.incident_key,

@@ -50,15 +50,21 @@ pub(crate) struct ListOptions {
     #[arg(long, value_name = "ID")]
     pub(crate) process: Option<String>,
 
-    /// The maximum number to list.
-    #[arg(long, value_name = "NUMBER", default_value_t = 50, value_parser = at_least_one())]
-    pub(crate) limit: usize,
+    /// The maximum number to list [default: 50].
+    #[arg(long, value_name = "NUMBER", value_parser = at_least_one())]
+    pub(crate) limit: Option<usize>,
 
     #[command(flatten)]
     pub(crate) tenant: TenantOption,
 
     #[command(flatten)]
     pub(crate) gateway: GatewayOptions,
+}
+
+impl ListOptions {
+    pub(crate) fn limit(&self) -> usize {
+        self.limit.unwrap_or(50)
+    }
 }
 
 pub(crate) fn at_least_one() -> clap::builder::RangedU64ValueParser<usize> {

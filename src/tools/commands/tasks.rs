@@ -84,14 +84,14 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
         "processInstanceKey": instances,
         "tenantId": list.tenant.named(),
     });
-    let mut found = client.search::<Whole<UserTask>>(filter, "-creationDate", list.limit).await?;
+    let mut found = client.search::<Whole<UserTask>>(filter, "-creationDate", list.limit()).await?;
     let jobs = jobs(arguments, &instances, client).await;
     if let Some(jobs) = optional(jobs, "user tasks that run as jobs are not listed") {
         found.extend(jobs);
     }
     let created = |task: &UserTask| UtcTime::parse(task.creation_date.as_ref()?);
     found.items.sort_by_key(|task| Reverse(created(task)));
-    found.items.truncate(list.limit);
+    found.items.truncate(list.limit());
     PROCESSES.explain_empty(client, list, &found.items).await;
     Ok(print_list(client, &found, "user tasks", |task| {
         object! {
@@ -122,7 +122,7 @@ async fn jobs(
         "processInstanceKey": instances,
         "tenantId": list.tenant.named(),
     });
-    let limit = if assignee.is_some() { JOBS_MAX.max(list.limit) } else { list.limit };
+    let limit = if assignee.is_some() { JOBS_MAX.max(list.limit()) } else { list.limit() };
     let Found { mut items, mut total_items, mut is_capped } =
         client.search::<Whole<Job>>(filter, "-jobKey", limit).await?;
     if assignee.is_some() {
@@ -133,7 +133,7 @@ async fn jobs(
         (total_items, is_capped) = (items.len(), false);
     }
     let (mut elements, mut tasks) = (BTreeMap::<_, Element>::new(), Vec::new());
-    for Whole { known: job, mut json } in items.into_iter().take(list.limit) {
+    for Whole { known: job, mut json } in items.into_iter().take(list.limit()) {
         let id = (job.process_definition_key, job.element_id.clone());
         if !elements.contains_key(&id) {
             let path = format!("element-instances/{}", job.element_instance_key);

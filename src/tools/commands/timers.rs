@@ -62,7 +62,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
         "processInstanceKey": client.with_called(*instance).await?,
         "tenantId": list.tenant.named(),
     });
-    let found = embedded(client.search(filter, "dueDate", list.limit).await)?;
+    let found = embedded(client.search(filter, "dueDate", list.limit()).await)?;
     PROCESSES.explain_empty(client, list, &found.items).await;
     let clock = optional(client.get("clock/status").await, "cannot read the clock");
     if let Some(ClockStatus { stopped_clock: Some(notice) }) = clock {

@@ -100,7 +100,7 @@ pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<Ex
         "tags": (!tag.is_empty()).then_some(tag),
         "tenantId": list.tenant.named(),
     });
-    let found = match client.search(filter, "-startDate", list.limit).await {
+    let found = match client.search(filter, "-startDate", list.limit()).await {
         Err(error)
             if *state == Some(State::Suspended) && error.has_status(StatusCode::BAD_REQUEST) =>
         {
