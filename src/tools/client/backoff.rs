@@ -15,13 +15,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Backoff {
     limit: Cell<Duration>,
-    /// Whether a read is also repeated while its server is away.
-    pub(crate) outlasts_outages: Cell<bool>,
     has_warned: Cell<bool>,
 }
 
 impl Backoff {
-    /// For a command that makes so many calls that it can use up a quota by itself.
+    /// For a command that makes many calls, and should not stop halfway.
     pub(crate) fn enable(&self) {
         self.limit.set(WAIT_MAX);
     }

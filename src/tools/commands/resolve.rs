@@ -102,7 +102,9 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     client.backoff.enable();
     // `--job` is the way to repair without searches.
-    client.backoff.outlasts_outages.set(arguments.job.is_none());
+    if arguments.job.is_none() {
+        client.outage_backoff.enable();
+    }
     let mut retries = arguments.retries;
     if let Some(job) = arguments.job {
         if arguments.keys.len() > 1 {
