@@ -125,6 +125,7 @@ fn check_judges_each_model_by_its_own_release() {
     let folder = services(&[("a", V8_8)]);
     folder.write("b/newer.bpmn", &newer);
     expect(&folder, "check . --strict", 0, "extensions: 2 files\nchecked for Camunda 8.8: 1 file");
+    expect(&folder, "check a b", 0, "no config.toml names a release for 2 files, such as b/");
     folder.write("b/config.toml", V8_9);
     expect(&folder, "check . --strict", 0, "checked for Camunda 8.9: 2 files");
     expect(&folder, "check . --json", 0, r#""camundaVersion": "8.8""#);
@@ -186,6 +187,8 @@ fn a_path_without_models_contributes_its_release() {
     expect(&folder, "check deploy a", 0, "for Camunda 8.8");
     expect(&folder, "test deploy a", 0, "for Camunda 8.8");
     expect(&folder, "test deploy b", 2, "need different brokers");
+    folder.write("deploy/docs/notes.md", "");
+    expect(&folder, "test deploy/docs b", 0, "for Camunda 8.9");
 }
 
 #[test]
@@ -193,6 +196,8 @@ fn a_submodule_follows_the_folder_around_it() {
     let folder = services(&[("a", V8_8)]);
     folder.write("a/models/.git", "gitdir: ../../.git/modules/models");
     folder.write("a/models/p.json", &CASES.replace("\"p\"", "\"a\""));
+    folder.write("e2e/p.json", &CASES.replace("\"p\"", "\"a\""));
+    expect(&folder, "test e2e", 0, "for Camunda 8.8");
     for line in ["check a", "check .", "check a/models/p.bpmn", "check b/../a", "test a/models"] {
         expect(&folder, line, 0, "for Camunda 8.8");
     }
@@ -212,6 +217,8 @@ fn a_linked_model_follows_each_folder_that_links_to_it() {
     }
     expect(&folder, "test y", 0, "for Camunda 8.8");
     expect(&folder, "test x y", 2, "need different brokers");
+    folder.write("config.toml", V8_9);
+    expect(&folder, "check --strict y", 1, "for Camunda 8.8");
 }
 
 #[test]

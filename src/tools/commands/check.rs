@@ -203,6 +203,7 @@ fn by_version(
     let files = Vec::from_iter(models.iter().map(|model| model.path.as_path()));
     let mut releases = Releases::new(loader, &arguments.files, &files);
     let (mut groups, mut sources) = (BTreeMap::new(), Vec::new());
+    let mut by_default = Vec::new();
     for (at, file) in files.into_iter().enumerate() {
         let mut own = releases.of(file)?;
         if own.is_empty() {
@@ -214,11 +215,20 @@ fn by_version(
             if members.last() != Some(&at) {
                 members.push(at);
             }
+            if found.source == Source::Default {
+                by_default.push(file);
+            }
             if !sources.contains(&found.source) {
                 print_source(&found, arguments.json);
                 sources.push(found.source);
             }
         }
+    }
+    if let Some(file) = by_default.first()
+        && sources.len() > 1
+    {
+        let (files, example) = (counted(by_default.len(), "file"), file.display());
+        warn(format!("note: no config.toml names a release for {files}, such as {example}"));
     }
     Ok(groups.into_values().collect())
 }

@@ -36,7 +36,9 @@ impl<'a> Releases<'a> {
                 if endings.contains(&entry.path().extension())
                     && let Some(routes) = routes.get_mut(&resolved(entry.path()))
                 {
-                    routes.push(route(entry.path(), path));
+                    let route = route(entry.path(), path);
+                    routes.extend(linking_project(&route).map(|folder| vec![folder]));
+                    routes.push(route);
                     is_empty = false;
                 }
             }
@@ -50,16 +52,14 @@ impl<'a> Releases<'a> {
 
     /// The releases on the routes to a file or folder, or else that of its real place.
     pub(crate) fn of(&mut self, path: &Path) -> Result<Vec<ProjectRelease>, ConfigError> {
-        let mut place = resolved(path);
+        let place = resolved(path);
         let mut releases = Vec::new();
         for route in self.routes.get(&place).cloned().unwrap_or_default() {
             releases.extend(self.first_on(route)?);
         }
         if releases.is_empty() {
-            if !place.is_dir() {
-                place.pop();
-            }
-            releases.extend(self.first_on(vec![place])?);
+            let route = if place.is_dir() { vec![place] } else { route(&place, &place) };
+            releases.extend(self.first_on(route)?);
         }
         Ok(releases)
     }
@@ -101,6 +101,18 @@ fn route(file: &Path, named: &Path) -> Route {
     let top = if named.starts_with(&here) && !leads_up { here } else { named };
     let above = file.ancestors().skip(2).take_while(|folder| folder.starts_with(&top));
     file.parent().into_iter().chain(above).map(Path::to_owned).collect()
+}
+
+/// The nearest folder with a configuration, if the route leaves it through a link. A release above
+/// the link's target would otherwise hide it.
+fn linking_project(route: &Route) -> Option<PathBuf> {
+    let project = route.iter().find(|folder| has_configuration(folder))?;
+    let is_inside = resolved(route.first()?).starts_with(resolved(project));
+    (!is_inside).then(|| project.clone())
+}
+
+pub(crate) fn has_configuration(folder: &Path) -> bool {
+    folder.join("config.toml").exists()
 }
 
 /// Names the files that the search for releases could not use.
