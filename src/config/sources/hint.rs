@@ -1,7 +1,7 @@
 //! The key or table that an unknown one most probably means.
 
 use crate::jvm::spelling::{canonical, is_near};
-use beegate_model::text::similar;
+use beegate_model::text::{distance, similar};
 
 /// A shorter name is part of too many others.
 const PART_MIN: usize = 4;
@@ -15,8 +15,13 @@ pub(super) fn nearest<'a>(path: &str, keys: &'a [String]) -> Option<&'a str> {
     if let Some(meant) = similar(name, siblings.clone().map(|key| split(key).1)) {
         return siblings.clone().find(|key| split(key).1 == meant);
     }
-    let longer = siblings.filter(|key| is_part_of(name, split(key).1));
-    if let Some(key) = longer.min_by_key(|key| key.len()) {
+    // The name of a key elsewhere, such as `port`, is no abbreviation.
+    let is_complete = keys.iter().any(|key| split(key).1 == name);
+    let related = siblings.filter(|key| {
+        let other = split(key).1;
+        ends_like(other, name) || (!is_complete && begin_alike(other, name))
+    });
+    if let Some(key) = related.min_by_key(|key| key.len()) {
         return Some(key);
     }
     // Otherwise a long table's name would make all of its keys look similar.
@@ -30,11 +35,16 @@ fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('.').unwrap_or(("", path))
 }
 
-/// Whether `whole` contains the name, or the name misspells its last words.
-fn is_part_of(name: &str, whole: &str) -> bool {
-    let endings = whole.match_indices('_').map(|(at, _)| &whole[at + 1..]);
-    name.len() >= PART_MIN
-        && (canonical(whole).contains(&canonical(name)) || similar(name, endings).is_some())
+/// Whether the last words of `whole` are this name, apart from a typing error or two.
+fn ends_like(whole: &str, name: &str) -> bool {
+    let mut endings = whole.match_indices('_').map(|(at, _)| &whole[at + 1..]);
+    let errors = (name.len() / 5).min(2);
+    name.len() >= PART_MIN && endings.any(|ending| distance(ending, name) <= errors)
+}
+
+/// Whether one name is the start of the other.
+fn begin_alike(one: &str, other: &str) -> bool {
+    one.len().min(other.len()) >= PART_MIN && (one.starts_with(other) || other.starts_with(one))
 }
 
 #[cfg(test)]
@@ -55,6 +65,11 @@ mod tests {
             ("grcp.port", Some("grpc.port")),
             ("grpc.tls_enabled", Some("grpc.tls.enabled")),
             ("auth", Some("authentication")),
+            ("grpc.tls.cert", Some("grpc.tls.certificate_chain_file")),
+            ("broker.port", Some("broker.command_port")),
+            ("broker.data_dir", Some("broker.data")),
+            ("authentication.issuer_url", Some("authentication.issuer")),
+            ("port", None),
             ("cluster.brokers", None),
             ("gateway", None),
             ("http", None),

@@ -30,6 +30,7 @@ pub fn usage(error: &clap::Error) -> ExitCode {
     let arguments: Vec<String> = arguments.collect();
     if let Some(ContextValue::String(given)) = error.get(ContextKind::InvalidSubcommand)
         && SERVE.contains(&given.as_str())
+        && arguments.get(1) == Some(given)
     {
         // The error would suggest commands that only look similar.
         warn(format!(
