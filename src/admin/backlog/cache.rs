@@ -220,7 +220,10 @@ impl Backlog {
 
     /// Each physical tenant that was asked for, with whether its last survey succeeded.
     pub(super) fn outcomes(&self) -> Vec<(String, bool)> {
-        let succeeded = |surveys: &Surveys| surveys.latest.is_some() && surveys.error.is_none();
+        let succeeded = |surveys: &Surveys| {
+            let latest = surveys.latest.as_ref();
+            surveys.error.is_none() && latest.is_some_and(|(it, _)| it.zeros.error.is_none())
+        };
         let cache = self.cache.lock();
         let whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
         whole.map(|(scope, surveys)| (scope.physical_tenant.clone(), succeeded(surveys))).collect()
@@ -272,6 +275,11 @@ fn record(cache: &Cache, scope: Scope, result: Result<Survey, String>, now: Mill
     surveys.attempted_at = Some(now);
     match result {
         Ok(survey) => {
+            let had_failed =
+                surveys.latest.as_ref().is_some_and(|(it, _)| it.zeros.error.is_some());
+            if !had_failed && let Some(cause) = &survey.zeros.error {
+                event!(Warn, "backlog_not_counted", cause = escaped(cause));
+            }
             let before =
                 surveys.latest.take().map_or(BTreeSet::new(), |(before, _)| before.zeros.hidden);
             let hidden = before.intersection(&survey.zeros.hidden).next().cloned();

@@ -162,7 +162,7 @@ impl Connection<'_> {
         };
         if self.search.is_embedded {
             filter["isSuspended"] = false.into();
-            filter["hasIncident"] = false.into();
+            filter["isBlocked"] = false.into();
         }
         let (field, order) = match self.search.is_embedded {
             true if filter["type"].is_string() => ("creationTime", "ASC"),

@@ -211,7 +211,7 @@ pub static JOBS: Table = Table {
         number("timeouts").visibility(Visibility::Private),
         number("timeoutPosition").visibility(Visibility::Private),
         // These three are beegate's own, for the gateway's count of open jobs.
-        flag("hasIncident").visibility(Visibility::Never).computed(incidents::BLOCKS_JOB),
+        flag("isBlocked").visibility(Visibility::Never).computed(incidents::BLOCKS_JOB),
         flag("isSuspended").visibility(Visibility::Never).computed(
             "EXISTS (SELECT 1 FROM \"process-instances\" p \
              WHERE p.processInstanceKey = t.processInstanceKey AND p.state = 'SUSPENDED')",

@@ -127,7 +127,7 @@ impl JobSearch {
         let (filter, limit) = (&query["filter"], query["page"]["limit"].as_u64().unwrap());
         assert!(
             filter["isSuspended"].is_null()
-                && filter["hasIncident"].is_null()
+                && filter["isBlocked"].is_null()
                 && query["sort"][0]["field"] == "jobKey",
             "{query}"
         );
