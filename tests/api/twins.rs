@@ -128,7 +128,9 @@ fn check(row: &Row, pair: &Pair, effects: &Effects, context: &str) {
     assert_eq!(logged["principal"], "demo", "{context}");
     let own = Vec::from_iter(pair.tenants.iter().filter(|tenant| OWN.contains(tenant)));
     let distinct = BTreeSet::from_iter(&own);
-    assert_eq!(*status == 429, own.contains(&&"full"), "{context}");
+    // A creation fills this quota, and does not count against a poll.
+    let exceeds_quota = own.contains(&&"full") && pair.rpc != "ActivateJobs";
+    assert_eq!(*status == 429, exceeds_quota, "{context}");
     assert_eq!(logged["tenant"], json!(own.first()), "{context}");
     assert_eq!(logged["more_tenants"], json!((distinct.len() > 1).then_some(1)), "{context}");
     if let Some(key) = pair.key {
