@@ -6,7 +6,10 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::config::Config;
+use beegate::model::{Key, PartitionId};
+use beegate::wire::record::{JobRecord, Record as _};
 use futures::future::join3;
+use harness::broker::{FakeBroker, view};
 use harness::{TEST_TIMEOUT, eventually, soon};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -212,4 +215,25 @@ async fn pollers_of_both_frontends_share_the_jobs() {
     let keys = keys.take();
     assert_eq!(keys.len(), JOBS);
     assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), JOBS, "no job is delivered twice");
+}
+
+#[tokio::test]
+async fn a_poll_waits_for_a_partition_that_takes_most_of_the_job_timeout() {
+    let (broker, slow) = (FakeBroker::start(&[1, 2]).await, Duration::from_secs(4));
+    let mut held = broker.hold();
+    let leaders = view(1, &[Some(&broker.address); 2]);
+    let fixture = Fixture::detached(crate::setup::config(), leaders);
+    let partitions = async {
+        for delay in [Duration::ZERO, slow] {
+            let arrived = soon(held.recv()).await.expect("an activation");
+            let mut batch = arrived.activation().expect("an activation");
+            batch.job_keys.push(Key::new(PartitionId(arrived.partition), 7).0);
+            batch.jobs.push(JobRecord { retries: 3, ..Default::default() });
+            tokio::time::sleep(delay).await;
+            arrived.respond(batch.to_bytes());
+        }
+    };
+    let body = r#"{"type": "t", "timeout": 5000, "maxJobsToActivate": 2, "requestTimeout": 60000}"#;
+    let (response, ()) = tokio::join!(post(fixture.rest, "/v2/jobs/activation", body), partitions);
+    assert_eq!(response.json()["jobs"].as_array().map(Vec::len), Some(2), "{response:?}");
 }
