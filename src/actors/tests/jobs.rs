@@ -230,14 +230,19 @@ async fn an_old_push_is_refused_only_if_a_stall_of_this_gateway_explains_its_age
 #[tokio::test]
 async fn a_job_is_not_returned_if_a_detour_has_used_up_most_of_its_lock() {
     let mut fixture = fixture().await;
-    let mut deliveries = fixture.open_for("t", "w", 35_000);
+    let mut deliveries = fixture.open_for("t", "w", 25_000);
     let id = fixture.only_stream().await;
-    let [late, punctual] = [7, 8].map(|n| Key::new(PartitionId(1), n).0);
-    for (key, left) in [(late, 9_000), (punctual, 35_000)] {
+    let [late, punctual, by_a_slow_clock] = [7, 8, 9].map(|n| Key::new(PartitionId(1), n).0);
+    for (key, left) in [(late, 9_999), (punctual, 25_000), (by_a_slow_clock, -60_000)] {
         PushStreamResponse::decode(&fixture.push_with_time_left(id, key, left).await).unwrap();
         drop(harness::soon(deliveries.next()).await.unwrap().unwrap());
     }
-    assert_eq!(harness::soon(fixture.returned_keys.recv()).await, Some(punctual));
+    let mut returned = Vec::new();
+    for _ in 0..2 {
+        returned.extend(harness::soon(fixture.returned_keys.recv()).await);
+    }
+    returned.sort_unstable();
+    assert_eq!(returned, [punctual, by_a_slow_clock]);
 }
 
 #[tokio::test]
