@@ -491,6 +491,13 @@ impl JobDeliveries {
         self.queue.cancel(None);
     }
 
+    /// Stops showing its worker as connected.
+    pub fn unlist(&mut self) {
+        if let Some(presence) = self.presence.take() {
+            presence.close(self.session.path.shared.clock().now());
+        }
+    }
+
     /// Returns the quota of a call that has ended, so that another can take its place.
     pub fn release(&mut self) {
         self._held = Held::default();
@@ -509,8 +516,6 @@ impl Drop for JobDeliveries {
         // Not left to the actor: no job may be activated for this call from now on.
         self.queue.cancel(None);
         self.session.mailbox.send(Message::Ended(self.id));
-        if let Some(presence) = self.presence.take() {
-            presence.close(self.session.path.shared.clock().now());
-        }
+        self.unlist();
     }
 }

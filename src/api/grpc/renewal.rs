@@ -75,6 +75,8 @@ impl Renewal {
         &mut self,
         expired: &mut JobDeliveries,
     ) -> Result<Option<JobDeliveries>, Status> {
+        // It gets no jobs, so it must not hide that their type has no worker.
+        expired.unlist();
         let permit = self.session.count_paused_stream();
         let Some(caller) = self.next_caller().await else { return Ok(None) };
         drop(permit);
