@@ -107,7 +107,14 @@ async fn a_stream_that_waits_for_a_token_keeps_its_place_in_the_limits() {
             while fixture.topology(&token).await.is_ok() {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
-            tokio::time::sleep(Duration::from_millis(500)).await;
+            let mut retry = harness::Retry::default();
+            loop {
+                let (report, _) = fixture.gateway.workers().report(false).await;
+                if json!(report)["job_types"][0]["workers"][0]["connected"] == false {
+                    break;
+                }
+                retry.pause("it still counts as a connected worker").await;
+            }
             let second = fixture.stream(&signer().token(&other), TEST_TIMEOUT).await;
             let refused = second.expect("an end").expect_err("an error");
             assert!(refused.message().contains(key), "{refused}");
