@@ -136,7 +136,7 @@ pub fn read(
 ) -> rusqlite::Result<Vec<Fields>> {
     let sql = format!("SELECT * FROM \"{}\" WHERE {condition}", table.name);
     let mut select = database.prepare_cached(&sql)?;
-    let names: Vec<String> = select.column_names().into_iter().map(str::to_owned).collect();
+    let names: Vec<String> = select.column_names().map(str::to_owned).collect();
     let rows = select.query_map(values, |row| {
         let field = |(index, name): (usize, &String)| {
             let json = match (table.column(name).map(|column| column.kind), row.get_ref(index)?) {
