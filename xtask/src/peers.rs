@@ -219,7 +219,9 @@ fn jobs_are_pushed(peers: &mut Peers, client: &Client, job_type: &str) -> Result
     ensure!(added[2] == "ACCEPTED", "the stream was registered as {added:?}");
     for key in 1..=10 {
         peers.control(&format!("push {job_type} {key}"))?;
-        ensure!(client.next(&mut jobs)? == key, "received another job than the pushed one");
+        let outcomes = || format!("the pushes ended as {:?}", peers.events("pushed", 0));
+        let received = client.next(&mut jobs).with_context(outcomes)?;
+        ensure!(received == key, "received another job than the pushed one");
     }
     peers.wait_for("pushed", 0, |push| push[0] == job_type && push[1] == "accepted")?;
     Ok(())
