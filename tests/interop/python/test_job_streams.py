@@ -38,13 +38,13 @@ class Issuer(Provider):
     protocol_version = "HTTP/1.0"
     lifetime = TOKEN_SECONDS
 
-    def token(self):
-        issuer = f"http://{self.headers['Host']}/realm"
-        return signer().token(iss=issuer, sub="worker", aud=AUDIENCE, exp=int(time.time()) + self.lifetime)
-
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
-        self.respond(200, {"access_token": self.token(), "token_type": "Bearer", "expires_in": self.lifetime})
+        # Read once, because the test may change it while the token is being signed.
+        lifetime = self.lifetime
+        issuer = f"http://{self.headers['Host']}/realm"
+        token = signer().token(iss=issuer, sub="worker", aud=AUDIENCE, exp=int(time.time()) + lifetime)
+        self.respond(200, {"access_token": token, "token_type": "Bearer", "expires_in": lifetime})
 
 
 def streams(front):
