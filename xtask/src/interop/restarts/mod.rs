@@ -255,6 +255,9 @@ impl<'a> Stage<'a> {
     fn kill_gateway(&mut self) -> Result<()> {
         let began = now()?;
         self.gateways.remove(0).kill()?;
+        // Until two checks have failed, a second apart, HAProxy still assigns connections to it. It
+        // then closes those that it is retrying.
+        std::thread::sleep(Duration::from_secs(3));
         let noticed = now()? + NOTICE_MS;
         self.kills.push(began..noticed);
         std::thread::sleep(Duration::from_millis(NOTICE_MS));
