@@ -79,7 +79,7 @@ impl Security {
     }
 
     /// Starts an OAuth token endpoint for any client id. Its tokens expire after `lifetime`, but it
-    /// tells the clients `expires_in`.
+    /// reports `expires_in` to the clients.
     pub fn token_endpoint(&self, lifetime: Duration, expires_in: Duration) -> Result<JsonServer> {
         let (signer, issuer) = (Arc::clone(&self.signer), self.issuer.clone());
         JsonServer::with_handler(Arc::new(move |form| {

@@ -28,7 +28,7 @@ use calls::Calls;
 
 const GATEWAYS: usize = 3;
 const CLIENTS: [&str; 3] = ["java-grpc", "java-rest", "typescript-rest"];
-/// Java's client is told that its tokens last an hour, so it renews one only after a refusal.
+/// The issuer states an hour for Java's tokens, so that client renews one only after a refusal.
 const JAVA_TOKEN_LIFETIME: Duration = Duration::from_secs(10);
 /// The TypeScript client does not react to a refusal, but renews a token 35 s before it expires.
 const NODE_TOKEN_LIFETIME: Duration = Duration::from_secs(40);
