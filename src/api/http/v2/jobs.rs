@@ -354,3 +354,6 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference, ..command })
 }
+
+#[cfg(test)]
+mod tests;
