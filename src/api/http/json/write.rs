@@ -94,10 +94,35 @@ fn write_object(
     Ok(())
 }
 
+/// For each byte, whether a string must escape it. A lookup is cheaper than three comparisons.
+static NEEDS_ESCAPE: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < table.len() {
+        table[byte] = matches!(byte as u8, ..b' ' | b'"' | b'\\');
+        byte += 1;
+    }
+    table
+};
+
 fn write_string(out: &mut Vec<u8>, value: &str) {
+    let mut needs_escapes = false;
+    for byte in value.bytes() {
+        needs_escapes |= NEEDS_ESCAPE[usize::from(byte)];
+    }
     out.push(b'"');
+    if needs_escapes {
+        write_escaped(out, value);
+    } else {
+        out.extend_from_slice(value.as_bytes());
+    }
+    out.push(b'"');
+}
+
+#[cold]
+fn write_escaped(out: &mut Vec<u8>, value: &str) {
     let mut rest = value.as_bytes();
-    while let Some(at) = rest.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+    while let Some(at) = rest.iter().position(|byte| NEEDS_ESCAPE[usize::from(*byte)]) {
         out.extend_from_slice(&rest[..at]);
         match rest[at] {
             quoted @ (b'"' | b'\\') => out.extend([b'\\', quoted]),
@@ -109,35 +134,42 @@ fn write_string(out: &mut Vec<u8>, value: &str) {
         rest = &rest[at + 1..];
     }
     out.extend_from_slice(rest);
-    out.push(b'"');
 }
 
+fn write_int(out: &mut Vec<u8>, value: i64) {
+    out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+}
+
+#[inline(always)]
 fn separate(out: &mut Vec<u8>, empty: &mut bool) {
     if !std::mem::replace(empty, false) {
         out.push(b',');
     }
 }
 
+// The common fields are inlined, so that their constant names are written without calling `memcpy`.
 impl Object<'_> {
-    #[inline]
+    #[inline(always)]
     fn name(&mut self, name: &'static str) {
         separate(self.out, &mut self.empty);
         // Names are constants and need no escaping.
         self.out.push(b'"');
         self.out.extend_from_slice(name.as_bytes());
-        self.out.extend(b"\":");
+        self.out.extend_from_slice(b"\":");
     }
 
     /// A string.
+    #[inline(always)]
     pub(in crate::http) fn string(&mut self, name: &'static str, value: &str) {
         self.name(name);
         write_string(self.out, value);
     }
 
     /// An integer.
+    #[inline(always)]
     pub(in crate::http) fn int(&mut self, name: &'static str, value: impl Into<i64>) {
         self.name(name);
-        self.out.extend_from_slice(itoa::Buffer::new().format(value.into()).as_bytes());
+        write_int(self.out, value.into());
     }
 
     /// Whether fields that 8.6 does not have are omitted.
@@ -162,6 +194,7 @@ impl Object<'_> {
     }
 
     /// A string, or `null` if it is empty.
+    #[inline(always)]
     pub(in crate::http) fn string_or_null(&mut self, name: &'static str, value: &str) {
         match value {
             "" => self.raw(name, "null"),
@@ -178,6 +211,7 @@ impl Object<'_> {
     }
 
     /// A key, or `null` if there is none.
+    #[inline(always)]
     pub(in crate::http) fn key_or_null(&mut self, name: &'static str, value: Option<i64>) {
         match value.filter(|key| *key >= 0) {
             Some(key) => self.key(name, key),
@@ -186,13 +220,14 @@ impl Object<'_> {
     }
 
     /// An entity key, in the type that the client wants (rest-v2 §2).
+    #[inline(always)]
     pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
+        self.name(name);
         match self.style.keys {
-            KeyForm::Number => self.int(name, value),
+            KeyForm::Number => write_int(self.out, value),
             KeyForm::String => {
-                self.name(name);
                 self.out.push(b'"');
-                self.out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+                write_int(self.out, value);
                 self.out.push(b'"');
             }
         }
@@ -229,6 +264,7 @@ impl Object<'_> {
     }
 
     /// A string field that 8.6 does not have; omitted for strict clients.
+    #[inline(always)]
     pub(in crate::http) fn newer_string(&mut self, name: &'static str, value: &str) {
         if !self.emulates_8_6() {
             self.string(name, value);
@@ -248,6 +284,7 @@ impl Object<'_> {
     }
 
     /// Raw JSON, which must be a single value.
+    #[inline(always)]
     pub(in crate::http) fn raw(&mut self, name: &'static str, json: &str) {
         self.name(name);
         self.out.extend_from_slice(json.as_bytes());
@@ -267,6 +304,7 @@ impl Object<'_> {
     }
 
     /// A MsgPack value as JSON.
+    #[inline(always)]
     pub(in crate::http) fn msgpack(
         &mut self,
         name: &'static str,
