@@ -23,6 +23,24 @@ pub(super) fn hundredths(value: f64) -> Option<u32> {
     (is_exact && hundredths < 1_000_000_000).then_some(hundredths)
 }
 
+/// The integers below 1,000, each as its digits and a comma, and the length of that text.
+pub(super) static SMALL_INTEGERS: [([u8; 4], u8); 1000] = {
+    let mut table = [([0; 4], 0); 1000];
+    let mut value = 0;
+    while value < table.len() {
+        let hundreds = b'0' + (value / 100) as u8;
+        let tens = b'0' + (value / 10 % 10) as u8;
+        let ones = b'0' + (value % 10) as u8;
+        table[value] = match value {
+            0..10 => ([ones, b',', 0, 0], 2),
+            10..100 => ([tens, ones, b',', 0], 3),
+            _ => ([hundreds, tens, ones, b','], 4),
+        };
+        value += 1;
+    }
+    table
+};
+
 /// Appends `value` as `1.0`, `0.001` or `1.0E7`. NaN and the infinities become strings.
 pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {

@@ -6,7 +6,7 @@
 //! Every value is printed with a trailing comma. A closing bracket overwrites the last one.
 
 use super::literal::NUMBER_MAX;
-use super::number::{hundredths, is_plain};
+use super::number::{SMALL_INTEGERS, hundredths, is_plain};
 use super::scan::{BLOCK, ascii_in};
 use super::text;
 
@@ -209,7 +209,7 @@ impl Cursor<'_> {
         };
         let [one, two, three, four, ..] = *after;
         match first {
-            0x00..=0x7f => self.short_integer(1, first.into(), b','),
+            0x00..=0x7f => self.short_integer(1, first.into()),
             0xcb => {
                 let value = f64::from_be_bytes(*after);
                 match hundredths(value) {
@@ -220,7 +220,7 @@ impl Cursor<'_> {
                     None => return false,
                 }
             }
-            0xcc => self.integer(2, one),
+            0xcc => self.short_integer(2, one.into()),
             0xcd => self.integer(3, u16::from_be_bytes([one, two])),
             0xce => self.integer(5, u32::from_be_bytes([one, two, three, four])),
             0xcf => self.integer(NUMBER_MAX, u64::from_be_bytes(*after)),
@@ -237,25 +237,23 @@ impl Cursor<'_> {
     /// Prints a double from its [`hundredths`], as `1.0`, `1.5` or `1.25`.
     #[inline(always)]
     fn decimal(&mut self, hundredths: u32) {
-        self.short_integer(NUMBER_MAX, hundredths / 100, b'.');
+        self.short_integer(NUMBER_MAX, hundredths / 100);
         let fraction = (hundredths % 100) as u8;
-        self.out[1..3].copy_from_slice(&[b'0' + fraction / 10, b'0' + fraction % 10]);
+        // The point overwrites the comma.
+        self.out[..3].copy_from_slice(&[b'.', b'0' + fraction / 10, b'0' + fraction % 10]);
         let written = if fraction.is_multiple_of(10) { 2 } else { 3 };
         self.out[written] = b',';
         self.advance(0, written);
     }
 
-    /// Prints `value`, which is encoded in `size` bytes, followed by `suffix`. A few digits are
-    /// quicker to write in place than to copy from the buffer of `itoa`.
+    /// Prints `value`, which is encoded in `size` bytes, and a comma.
     #[inline(always)]
-    fn short_integer(&mut self, size: usize, mut value: u32, suffix: u8) {
-        let len = value.checked_ilog10().unwrap_or(0) as usize + 1;
-        for digit in self.out[1..][..len].iter_mut().rev() {
-            *digit = b'0' + (value % 10) as u8;
-            value /= 10;
-        }
-        self.out[1 + len] = suffix;
-        self.advance(size, len + 1);
+    fn short_integer(&mut self, size: usize, value: u32) {
+        let Some(&(text, len)) = SMALL_INTEGERS.get(value as usize) else {
+            return self.integer(size, value);
+        };
+        self.out[1..5].copy_from_slice(&text);
+        self.advance(size, usize::from(len));
     }
 
     #[inline(always)]

@@ -68,8 +68,15 @@ fn amounts_are_printed_like_other_doubles_where_they_gain_a_digit() {
 }
 
 #[test]
-fn one_byte_integers_match_serde() {
-    let value = Value::from_iter(-32..=127);
+fn amounts_of_every_small_integer_are_printed_like_other_doubles() {
+    for whole in 0..=1000 {
+        check_amount(whole * 100 + whole % 100);
+    }
+}
+
+#[test]
+fn small_integers_match_serde() {
+    let value = Value::from_iter(-32..=1000);
     let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
     assert_eq!(msgpack_to_json(&msgpack).unwrap(), value.to_string());
 }
