@@ -41,6 +41,22 @@ pub(super) static SMALL_INTEGERS: [([u8; 4], u8); 1000] = {
     table
 };
 
+/// Like [`SMALL_INTEGERS`], for each number of hundredths: `.0`, `.01`, and so on.
+pub(super) static FRACTIONS: [([u8; 4], u8); 100] = {
+    let mut table = [([0; 4], 0); 100];
+    let mut value = 0;
+    while value < table.len() {
+        let first = b'0' + (value / 10) as u8;
+        let second = b'0' + (value % 10) as u8;
+        table[value] = match second {
+            b'0' => ([b'.', first, b',', 0], 3),
+            _ => ([b'.', first, second, b','], 4),
+        };
+        value += 1;
+    }
+    table
+};
+
 /// Appends `value` as `1.0`, `0.001` or `1.0E7`. NaN and the infinities become strings.
 pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {

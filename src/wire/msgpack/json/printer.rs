@@ -6,7 +6,7 @@
 //! Every value is printed with a trailing comma. A closing bracket overwrites the last one.
 
 use super::literal::NUMBER_MAX;
-use super::number::{SMALL_INTEGERS, hundredths, is_plain};
+use super::number::{FRACTIONS, SMALL_INTEGERS, hundredths, is_plain};
 use super::scan::{BLOCK, ascii_in};
 use super::text;
 
@@ -133,10 +133,8 @@ pub(super) fn print(
             continue;
         }
         let first = at.rest[0];
-        if (first < 0x80 || at.rest.len() >= padding + NUMBER_MAX) && at.number() {
-            continue;
-        }
         match first {
+            0x00..=0x7f => at.short_integer(1, first.into()),
             0x80..=0x9f => {
                 let Some(slot) = nesting.shallow.get_mut(nesting.depth) else {
                     break Pause::Value;
@@ -149,6 +147,7 @@ pub(super) fn print(
             0xc0 => at.word(b"null,"),
             0xc2 => at.word(b"false,"),
             0xc3 => at.word(b"true,"),
+            _ if at.rest.len() >= padding + NUMBER_MAX && at.number() => {}
             _ if at.string(b',') => {}
             _ => break Pause::Value,
         }
@@ -201,7 +200,8 @@ impl Cursor<'_> {
         self.advance(1, N);
     }
 
-    /// Prints an integer, or a double that needs no exponent. Returns `false` for anything else.
+    /// Prints a negative or multi-byte integer, or a double that needs no exponent. Returns `false`
+    /// for anything else.
     #[inline(always)]
     fn number(&mut self) -> bool {
         let Some(&[first, ref after @ ..]) = self.rest.first_chunk::<NUMBER_MAX>() else {
@@ -209,7 +209,6 @@ impl Cursor<'_> {
         };
         let [one, two, three, four, ..] = *after;
         match first {
-            0x00..=0x7f => self.short_integer(1, first.into()),
             0xcb => {
                 let value = f64::from_be_bytes(*after);
                 match hundredths(value) {
@@ -238,12 +237,10 @@ impl Cursor<'_> {
     #[inline(always)]
     fn decimal(&mut self, hundredths: u32) {
         self.short_integer(NUMBER_MAX, hundredths / 100);
-        let fraction = (hundredths % 100) as u8;
         // The point overwrites the comma.
-        self.out[..3].copy_from_slice(&[b'.', b'0' + fraction / 10, b'0' + fraction % 10]);
-        let written = if fraction.is_multiple_of(10) { 2 } else { 3 };
-        self.out[written] = b',';
-        self.advance(0, written);
+        let (text, len) = FRACTIONS[hundredths as usize % 100];
+        self.out[..4].copy_from_slice(&text);
+        self.advance(0, usize::from(len) - 1);
     }
 
     /// Prints `value`, which is encoded in `size` bytes, and a comma.
