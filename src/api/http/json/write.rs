@@ -136,11 +136,12 @@ fn write_escaped(out: &mut Vec<u8>, value: &str) {
     out.extend_from_slice(rest);
 }
 
+// Inlined, it would repeat `itoa` for every field.
+#[inline(never)]
 fn write_int(out: &mut Vec<u8>, value: i64) {
     out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
-#[inline(always)]
 fn separate(out: &mut Vec<u8>, empty: &mut bool) {
     if !std::mem::replace(empty, false) {
         out.push(b',');
@@ -151,9 +152,13 @@ fn separate(out: &mut Vec<u8>, empty: &mut bool) {
 impl Object<'_> {
     #[inline(always)]
     fn name(&mut self, name: &'static str) {
-        separate(self.out, &mut self.empty);
+        if self.empty {
+            self.empty = false;
+            self.out.push(b'"');
+        } else {
+            self.out.extend_from_slice(b",\"");
+        }
         // Names are constants and need no escaping.
-        self.out.push(b'"');
         self.out.extend_from_slice(name.as_bytes());
         self.out.extend_from_slice(b"\":");
     }
@@ -272,6 +277,7 @@ impl Object<'_> {
     }
 
     /// An array of strings.
+    #[inline(always)]
     pub(in crate::http) fn strings(&mut self, name: &'static str, values: &[String]) {
         self.name(name);
         self.out.push(b'[');
