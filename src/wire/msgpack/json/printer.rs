@@ -12,8 +12,10 @@ use super::text;
 
 /// Input bytes examined for one key or value.
 const TOKEN: usize = 1 + BLOCK;
-/// Input and output bytes that must remain to print one more entry.
-pub(super) const ENTRY: usize = 2 * TOKEN;
+/// Input bytes that must remain to print one more entry. That is enough for a short key, a value as
+/// long as a UUID, and the stride that [`text::quote`] reads beyond it.
+pub(super) const ENTRY: usize = 96;
+/// Output bytes that must remain for it.
 pub(super) const ENTRY_SPACE: usize = TOKEN + 2 + NUMBER_SPACE;
 /// Maximum nesting that the loop handles. Deeper containers are left to the caller.
 const DEPTH: usize = 16;
@@ -135,14 +137,14 @@ pub(super) fn print(
         let first = at.rest[0];
         match first {
             0x00..=0x7f => at.short_integer(1, first.into()),
-            0x80..=0x9f => {
+            0x80..=0x9f | 0xdc | 0xde => {
                 let Some(slot) = nesting.shallow.get_mut(nesting.depth) else {
                     break Pause::Value;
                 };
+                let Some(opened) = at.container(padding) else { break Pause::Value };
                 *slot = inner;
-                inner = Open { is_map: first < 0x90, left: u32::from(first & 0x0f) };
+                inner = opened;
                 nesting.depth += 1;
-                at.word(&[inner.opening()]);
             }
             0xc0 => at.word(b"null,"),
             0xc2 => at.word(b"false,"),
@@ -191,6 +193,23 @@ impl Cursor<'_> {
     fn string(&mut self, suffix: u8) -> bool {
         let printed = text::quote(self.rest, suffix, &mut self.out[1..]);
         printed.map(|(read, written)| self.advance(read, written)).is_some()
+    }
+
+    /// Opens a map or array of up to 65,535 entries. Returns `None` if its header is cut off.
+    #[inline(always)]
+    fn container(&mut self, padding: usize) -> Option<Open> {
+        let (read, opened) = match *self.rest {
+            [first @ 0x80..=0x9f, ..] => {
+                (1, Open { is_map: first < 0x90, left: u32::from(first & 0x0f) })
+            }
+            [first, high, low, ..] if self.rest.len() >= padding + 3 => {
+                (3, Open { is_map: first == 0xde, left: u16::from_be_bytes([high, low]).into() })
+            }
+            _ => return None,
+        };
+        self.out[1] = opened.opening();
+        self.advance(read, 1);
+        Some(opened)
     }
 
     /// Prints `word` for a one-byte value.

@@ -82,6 +82,24 @@ fn small_integers_match_serde() {
 }
 
 #[test]
+fn long_containers_match_serde_and_fail_wherever_they_are_cut() {
+    let map = Value::from_iter((0..300).map(|n| (n.to_string(), n)));
+    let value = Value::from(vec![map, Value::from_iter(0..300), Value::from("x".repeat(36))]);
+    let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
+    assert_eq!(msgpack_to_json(&msgpack).unwrap(), value.to_string());
+    for end in 0..msgpack.len() {
+        let short = msgpack.slice(..end);
+        assert_eq!(write_json(&short, &mut Vec::new()), Reader::new(&short).skip());
+    }
+}
+
+#[test]
+fn nested_empty_containers_may_have_long_headers() {
+    let msgpack = Bytes::from_static(b"\x92\xde\0\0\xdc\0\0");
+    assert_eq!(msgpack_to_json(&msgpack).unwrap(), "[{},[]]");
+}
+
+#[test]
 fn an_empty_map_is_appended_in_any_encoding() {
     for msgpack in [&b"\x80"[..], b"\x80\x01", b"\xde\0\0"] {
         let mut out = b",".to_vec();

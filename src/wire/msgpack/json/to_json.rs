@@ -90,9 +90,10 @@ impl Document<'_, '_> {
     }
 
     fn fast_path(&mut self) -> Pause {
-        let (mut rest, mut padding, mut padded) =
-            (&self.bytes[self.read..], 0, [NEVER_USED; 2 * ENTRY]);
+        let (mut rest, mut padding) = (&self.bytes[self.read..], 0);
+        let mut padded;
         if rest.len() < ENTRY {
+            padded = [NEVER_USED; 2 * ENTRY];
             padded[..rest.len()].copy_from_slice(rest);
             (rest, padding) = (&padded[..rest.len() + ENTRY], ENTRY);
         }
