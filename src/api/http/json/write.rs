@@ -201,9 +201,10 @@ impl Object<'_> {
     /// A string, or `null` if it is empty.
     #[inline(always)]
     pub(in crate::http) fn string_or_null(&mut self, name: &'static str, value: &str) {
+        self.name(name);
         match value {
-            "" => self.raw(name, "null"),
-            value => self.string(name, value),
+            "" => self.out.extend_from_slice(b"null"),
+            value => write_string(self.out, value),
         }
     }
 
@@ -218,9 +219,10 @@ impl Object<'_> {
     /// A key, or `null` if there is none.
     #[inline(always)]
     pub(in crate::http) fn key_or_null(&mut self, name: &'static str, value: Option<i64>) {
+        self.name(name);
         match value.filter(|key| *key >= 0) {
-            Some(key) => self.key(name, key),
-            None => self.raw(name, "null"),
+            Some(key) => self.key_value(key),
+            None => self.out.extend_from_slice(b"null"),
         }
     }
 
@@ -228,6 +230,11 @@ impl Object<'_> {
     #[inline(always)]
     pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
         self.name(name);
+        self.key_value(value);
+    }
+
+    #[inline(always)]
+    fn key_value(&mut self, value: i64) {
         match self.style.keys {
             KeyForm::Number => write_int(self.out, value),
             KeyForm::String => {
