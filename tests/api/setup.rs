@@ -87,7 +87,8 @@ pub async fn start_gateway(config: &Config, broker: &BrokerHandle) -> (Gateway, 
 
 /// Starts a gateway with this cluster view and without gossip.
 pub fn detached_gateway(config: &Config, view: ClusterView) -> (Gateway, Shutdown) {
-    let options = EndpointOptions { connect_timeout: TEST_TIMEOUT, frame_bytes_max: 1 << 20 };
+    let frame_bytes_max = config.limits.frame_size;
+    let options = EndpointOptions { connect_timeout: TEST_TIMEOUT, frame_bytes_max };
     let endpoint = Endpoint::new(&config.cluster.name, Address::new("127.0.0.1", 1), options);
     Gateway::detached(config.clone(), endpoint, view, fatal()).expect("a gateway")
 }
