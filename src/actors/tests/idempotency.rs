@@ -4,13 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::broker::{FakeBroker, Member, info, messenger, view};
-use super::fixture::{announce, join};
+use super::fixture::{announce, join, start};
+use super::scenes::link::Link;
 use super::*;
+use crate::gateway::MemberOptions;
 use crate::idempotency::Peers;
+use crate::idempotency::relay::RelayRequest;
 use beegate_metrics::connections::Connections;
 use beegate_model::ErrorCode;
 use beegate_net::RequestError;
 use beegate_routing::IdempotencyKey;
+use beegate_routing::idempotency::Fingerprint;
 use beegate_wire::broker_info::property_of;
 
 fn enabled() -> Config {
@@ -178,6 +182,14 @@ async fn joined_with(
     contact: &Member,
     change: impl FnOnce(&mut Config),
 ) -> (Gateway, StopOnDrop) {
+    let mut config = of_fleet(name);
+    change(&mut config);
+    let (gateway, shutdown) = join(config, contact).await;
+    gateway.fleet().serve(1, None);
+    (gateway, shutdown)
+}
+
+fn of_fleet(name: &str) -> Config {
     let mut config = enabled();
     config.threads.data = 1;
     config.cluster.member_id = name.to_owned();
@@ -187,10 +199,7 @@ async fn joined_with(
     config.fleet.cluster_id = "fleet".to_owned();
     config.fleet.secret = SECRET.to_owned();
     config.fleet.load_interval = Duration::from_millis(100);
-    change(&mut config);
-    let (gateway, shutdown) = join(config, contact).await;
-    gateway.fleet().serve(1, None);
-    (gateway, shutdown)
+    config
 }
 
 async fn all_know(gateways: &[&Gateway]) {
@@ -422,6 +431,41 @@ async fn a_relayed_caller_may_retry_only_while_the_owner_stays() {
     owner_stop.stop(Duration::ZERO).await;
     assert!(began.elapsed() >= Duration::from_millis(250), "it waits for the last relayed calls");
     assert_unknown(response_of(gone.0).await);
+}
+
+#[tokio::test]
+async fn a_broken_link_to_a_healthy_owner_allows_a_retry() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let contact = announce(&broker.address).await;
+    let port = harness::ports::next();
+    let link = Link::to(&Address::new("127.0.0.1", port)).await;
+    let options = MemberOptions::for_embedded_broker(&contact.address);
+    let options = MemberOptions { port, advertised_port: link.address.port, ..options };
+    let (owner, _owner_stop) = start(of_fleet("owner"), options).await;
+    eventually("a leader", || owner.view().has_leader(PartitionId(1))).await;
+    let (relay, _relay_stop) = gateway(of_fleet("relay"), ClusterView::default());
+    let sender = messenger(Address::new("127.0.0.1", 1));
+    let peers = Peers::new(relay.shared().clone(), sender, relay.fleet().clone());
+    let request = RelayRequest {
+        key: IdempotencyKey::new(None, b"order-1").expect("valid"),
+        fingerprint: Fingerprint::of(&creation()),
+        command: Some(creation()),
+    };
+
+    let mut relayed = Box::pin(peers.create(&link.address, &request, TEST_TIMEOUT));
+    let at_broker = tokio::select! {
+        ended = &mut relayed => panic!("{ended:?}"),
+        at_broker = arrived.recv() => at_broker.expect("the creation"),
+    };
+    link.reset();
+    let error = relayed.await.expect("it was sent").expect_err("the link broke");
+    assert_eq!(error.http_status(), 502, "{error}");
+
+    at_broker.complete();
+    let retried = peers.create(&link.address, &request, TEST_TIMEOUT).await;
+    retried.expect("it was sent").expect("the first attempt's response");
+    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
 }
 
 #[tokio::test]

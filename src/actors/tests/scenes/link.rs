@@ -1,13 +1,17 @@
 //! A relay between a gateway and a broker, which a test can freeze or cut.
 
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::select;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use beegate_wire::Address;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
+pub(in crate::tests) enum Mode {
     Open,
     /// Connections stay open, but nothing is read from them.
     Frozen,
@@ -15,9 +19,10 @@ pub(super) enum Mode {
     Cut,
 }
 
-pub(super) struct Link {
+pub(in crate::tests) struct Link {
     pub address: Address,
     mode: watch::Sender<Mode>,
+    resets: Arc<Notify>,
 }
 
 impl Link {
@@ -25,14 +30,24 @@ impl Link {
         let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
         let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
         let ((mode, modes), broker) = (watch::channel(Mode::Open), broker.to_string());
+        let resets = Arc::new(Notify::new());
+        let signal = Arc::clone(&resets);
         tokio::spawn(async move {
             loop {
                 let (near, _) = listener.accept().await.unwrap();
                 let far = TcpStream::connect(&broker).await.unwrap();
-                tokio::spawn(relay(near, far, modes.clone()));
+                let relayed = Box::pin(relay(near, far, modes.clone()));
+                tokio::spawn(
+                    select(relayed, Box::pin(Arc::clone(&signal).notified_owned())).map(drop),
+                );
             }
         });
-        Self { address, mode }
+        Self { address, mode, resets }
+    }
+
+    /// Closes the open connections, but not later ones.
+    pub fn reset(&self) {
+        self.resets.notify_waiters();
     }
 
     pub fn set(&self, mode: Mode) {

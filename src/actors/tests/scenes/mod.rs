@@ -5,7 +5,7 @@
 
 mod dispatcher;
 mod leader;
-mod link;
+pub(super) mod link;
 mod runtime;
 mod session;
 mod topology;
