@@ -7,10 +7,10 @@ use std::time::Duration;
 use ::http::Request;
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::config::Config;
+use beegate::config::{AuthenticationMode, Config};
 use futures::future::join_all;
 use harness::certificates::Authority;
-use harness::{TEST_TIMEOUT, eventually, soon};
+use harness::{TEST_TIMEOUT, eventually, mock, soon};
 use http_body_util::BodyExt as _;
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -20,6 +20,7 @@ use tokio::task::JoinHandle;
 use tokio_util::either::Either;
 use tonic::transport::Channel;
 
+use crate::fields::cluster::Cluster;
 use crate::fixture::{Fixture, complete, creation, poll, take, task_process};
 use crate::tls::{Client, put, require_tls};
 
@@ -166,6 +167,65 @@ async fn the_end_of_a_drain_interrupts_commands() {
             assert_interrupted(calls).await;
         })
         .await;
+    }
+}
+
+/// The user agents of Camunda's SDKs that repeat a request after 502.
+const REPEATING: [&str; 3] = [
+    "camunda-orchestration-sdk-rust/10.0.0",
+    "camunda-orchestration-sdk-go/10.0.0 shop/1",
+    "OpenAPI-Generator/1.0.0/go",
+];
+
+#[tokio::test]
+async fn a_client_that_repeats_after_502_gets_500_unless_its_key_is_honoured() {
+    for (honours_keys, with_key) in [(false, (500, "ABORTED")), (true, (502, "ABORTED"))] {
+        let scene = Scene::start(false, |config| config.idempotency.enabled = honours_keys).await;
+        let mut rows = Vec::from(REPEATING.map(|agent| (agent, "Other", (500, "ABORTED"))));
+        rows.push((REPEATING[0], "Idempotency-Key", with_key));
+        rows.push(("camunda-orchestration-sdk-python/10.0.0", "Other", (502, "ABORTED")));
+        let order = json!({ "processDefinitionId": "p", "awaitCompletion": true, "requestTimeout": HOUR_MS });
+        let calls = join_all(rows.iter().map(async |(agent, header, expected)| {
+            let request = crate::http::Request::new("POST", "/v2/process-instances");
+            let request = request.header("User-Agent", agent).header(header, "order-1");
+            let response = request.json(&order.to_string()).send(scene.fixture.rest).await;
+            let problem = response.json();
+            assert_eq!((response.status, problem["title"].as_str().expect("a title")), *expected);
+            assert_eq!(problem["detail"], INTERRUPTED);
+        }));
+        let disconnect = async {
+            eventually("the instances", || scene.fixture.count("process_instances") == 5).await;
+            for session in scene.fixture.gateway.actors_of(|kind| kind == "session") {
+                scene.delete_as_operator(&format!("/sessions/{}", session.labels["id"])).await;
+            }
+        };
+        tokio::join!(calls, disconnect);
+    }
+}
+
+#[tokio::test]
+async fn such_a_client_gets_500_for_a_forwarded_creation_too() {
+    let cluster = Cluster::start("8.99.0", |config| {
+        (config.multi_tenancy.enabled, config.multi_tenancy.open) = (false, false);
+        config.authentication.mode = AuthenticationMode::None;
+        config.rest.reads_from = vec![mock::serve(|_| mock::Response::new(502))];
+        config.rest.forward_paths = vec!["/operate".to_owned().try_into().expect("a path")];
+    })
+    .await;
+    let status = async |agent, path, field: &str, cookie| {
+        let body = json!({"processDefinitionId": "p", "signalName": "s", field: "1"});
+        let request = crate::http::Request::new("POST", path).header("User-Agent", agent);
+        let request = request.header("Cookie", cookie).json(&body.to_string());
+        request.send(cluster.fixture.rest).await.status
+    };
+    for (field, cookie) in [
+        ("newField", "other=1"),
+        ("processDefinitionVersionTag", "other=1"),
+        ("tenantId", "camunda-session=1"),
+    ] {
+        assert_eq!(status(REPEATING[0], "/v2/process-instances", field, cookie).await, 500);
+        assert_eq!(status("curl/8", "/v2/process-instances", field, cookie).await, 502);
+        assert_eq!(status(REPEATING[0], "/v2/signals/broadcast", field, cookie).await, 502);
     }
 }
 

@@ -36,7 +36,7 @@ fn names(lists: &[&[&str]]) -> BTreeSet<String> {
     lists.concat().into_iter().map(str::to_owned).collect()
 }
 
-/// No broker of 8.10 has a property for it.
+/// No broker may get it, and this cluster is sent no commands over REST.
 const NEVER: &[&str] = &["processDefinitionVersionTag"];
 // The fields of older operations that the definitions mark as added in 8.10 and 8.9.
 const SINCE_8_10: &[&str] = &["businessId", "jobLeaseToken", "priority", "withLease"];

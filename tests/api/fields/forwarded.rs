@@ -15,6 +15,7 @@ use crate::setup::audited;
 
 /// The status by which the cluster's REST API shows that it got a request.
 const FORWARDED: u16 = 202;
+const TAG: &str = "processDefinitionVersionTag";
 
 /// A newer cluster that authenticates callers. Each is `ann`, of tenant `a`.
 async fn protected(change: impl FnOnce(&mut Config)) -> Cluster {
@@ -84,12 +85,45 @@ async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
     let create = |body| send(&cluster, "POST /v2/process-instances", body);
     let forwarded = async {
         eventually("the first creation is open", || !cluster.take_commands().is_empty()).await;
-        create(json!({"processDefinitionId": "p", "tenantId": "a", "newField": 1})).await
+        for field in ["newField", TAG] {
+            let response = create(json!({"processDefinitionId": "p", "tenantId": "a", field: "1"}));
+            assert_eq!(response.await.status, 429, "{field}");
+        }
     };
     let awaited = json!({"processDefinitionId": "p", "tenantId": "a", "awaitCompletion": true});
     tokio::select! {
         ended = create(awaited) => panic!("{ended:?}"),
-        response = forwarded => assert_eq!(response.status, 429, "{response:?}"),
+        () = forwarded => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_version_tag_reaches_the_clusters_rest_api_or_nobody() {
+    let body = json!({"processDefinitionId": "p", TAG: "v1"}).to_string();
+    let with_keys = |config: &mut Config| {
+        transparent(config);
+        config.idempotency.enabled = true;
+    };
+    let without_api = |config: &mut Config| {
+        transparent(config);
+        config.rest.reads_from.clear();
+    };
+    let own_tenants = |_: &mut Config| ();
+    for (version, configure, header, status) in [
+        ("8.10.0", transparent as fn(&mut Config), "Idempotency-Key", 200),
+        ("8.10.0", with_keys, "Other", 200),
+        ("8.10.0", with_keys, "Idempotency-Key", 400),
+        ("8.10.0", without_api, "Other", 400),
+        ("8.10.0", own_tenants, "Other", 400),
+        ("8.9.0", transparent, "Other", 400),
+    ] {
+        let cluster = Cluster::start(version, configure).await;
+        let request = Request::new("POST", "/v2/process-instances").header(header, "order-1");
+        let response = request.json(&body).send(cluster.fixture.rest).await;
+        let forwarded = cluster.received.lock().unwrap().forwarded.clone();
+        let has_arrived = forwarded.iter().any(|(.., sent)| *sent == body);
+        assert_eq!((response.status, has_arrived), (status, status == 200), "{version} {header}");
+        assert_eq!(cluster.take_commands().len(), 0);
     }
 }
 

@@ -4,4 +4,5 @@ pub(super) mod evictable;
 pub(super) mod fallback;
 pub(super) mod jobs_body;
 pub(super) mod members;
+pub(super) mod repetition;
 pub(super) mod unauthenticated;
