@@ -9,6 +9,40 @@
 //! A response goes straight from the leader connection to its caller.
 //! `docs/development/architecture.md` lists the actors, their threads and their restart policies.
 //!
+//! # Messages
+//!
+//! | sender | message | receiver |
+//! |---|---|---|
+//! | session handle; job actors and idempotency, through the `Submitter` | `Dispatch`: a command | dispatcher |
+//! | dispatcher | `Transmit`: a command for this partition | leader connection |
+//! | leader connection | `Bounced`: a command that may be tried again | dispatcher |
+//! | leader connection | `LeaderHint`: its broker does not seem to lead | topology |
+//! | a leader connection's socket | `ConnectionLost` | that leader connection |
+//! | membership | `Gossip`, `Refresh`: members have changed, or were heard | topology |
+//! | cluster members | `Configuration`, `SyncResponse`: the partitions' distribution | topology |
+//! | topology, through [`Shared::on_view`](shared::Shared::on_view) | `ViewChanged`: a new leader, broker or partition | dispatchers, job activation; the fleet gets `Refresh` |
+//! | dispatcher | `ViewChanged` | its leader connections |
+//! | topology, through [`Shared::on_broker`](shared::Shared::on_broker) | `BrokerEvent`: a broker has joined or left | the first job-streams actor, which sends `Readiness` to the others |
+//! | session handle, its connection, operators, the fleet's shedding | `Message`: open or end a poll or stream; drain or close | session |
+//! | session; job streams that poll | `Activate`: a poll | job activation |
+//! | leader connection, through the ticket's callback | `Responded`; `Ended` | job activation; idempotency |
+//! | a frontend, through its `JobDelivery` | `Progress`; `Reported`: jobs were taken, or the client has gone | job activation; job streams |
+//! | session | `Open`: a job stream | job streams |
+//! | job activation | `Polled`: jobs for a stream | job streams |
+//! | brokers | `JobsAvailable`; `Admitted` or `Recreate`, once a broker knows this gateway | both job actors |
+//! | brokers | `Pushed`: a job | job streams |
+//! | job rules | `GateChanged`: a job type was paused, throttled or released | both job actors |
+//! | session handle, other gateways | `Create`, `Recall`: a creation with a key, or its lookup | idempotency |
+//! | the workers' recorder, job rules, other gateways | `Changed` | workers |
+//! | admin port | `Manage`: a cluster operation | management |
+//! | a reload, through [`Shared::on_config`](shared::Shared::on_config) | `Reconfigured` | both job actors, idempotency; workers gets `Changed` |
+//! | shutdown | `Retire`: end all polls and streams | both job actors |
+//!
+//! `gateway/start.rs` connects the topology with the dispatchers and leader connections. What the
+//! actors read without a message is in [`shared`].
+//!
+//! # Partition groups and bounds
+//!
 //! Each partition group other than the default one has its own dispatchers, leader connections, job
 //! actors and idempotency keys (`paths`). Their names end with the group.
 //!

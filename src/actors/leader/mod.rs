@@ -107,6 +107,7 @@ pub struct LeaderConnection {
     last_error: Option<String>,
     /// Whether the last connection to the target was silent when it closed.
     was_silent: bool,
+    /// Numbers the connections, so that the loss of an earlier one is not taken for the current one's.
     generation: u64,
     next_sweep: Option<Millis>,
     alarm: Alarm,
@@ -136,7 +137,8 @@ pub(super) fn start(
 ) -> LeaderHandle {
     let limit = shared.admission().budget(Limit::PerPartition).limit();
     let gauges = Arc::new(Gauges::new(limit, &shared.partition_health(id)));
-    let (breaker, throttle) = (Arc::clone(&gauges.breaker), Arc::clone(&gauges.throttle));
+    let breaker = Arc::clone(&gauges.breaker);
+    let throttle = Arc::clone(&gauges.throttle);
     let observed: Arc<Gauges> = Arc::clone(&gauges);
     let labels = [vec![("partition", id.to_string())], of_thread(thread)].concat();
     let cell = shared.register(KIND, &labels, observed);
@@ -144,7 +146,8 @@ pub(super) fn start(
     let arbiter = shared.spawner().nth(thread);
     let requests = shared.requests().partition(id);
     let budget = shared.partition_budget(id).with_cache();
-    let (shared, connector) = (shared.clone(), connector.clone());
+    let shared = shared.clone();
+    let connector = connector.clone();
     let mailbox = supervise::start_here(arbiter, cell, supervision, move |mailbox| {
         let cell = Arc::clone(mailbox.cell());
         let partition = Partition { shared, connector, id, cell, retry, gauges, requests };
@@ -178,6 +181,7 @@ impl LeaderConnection {
     }
 
     fn transmit(&mut self, ticket: Ticket, context: &mut Context<Self>) {
+        // Its caller has left while it was queued, so nobody would learn its outcome.
         if ticket.is_abandoned() {
             return;
         }
@@ -189,10 +193,12 @@ impl LeaderConnection {
         let mut wake = ticket.deadline();
         match &self.state {
             State::Up(connection) => {
+                // A leader that stays silent gets a ping long before the command's deadline.
                 wake = wake.min(self.now() + PING_AFTER);
                 connection.send(ticket);
             }
             State::Dialing => self.pending.push_back(ticket),
+            // Nothing was sent, so the dispatcher may hold the command or try another partition.
             State::BackingOff(error) => {
                 return self.partition.settle(ticket, None, Err(error.clone()));
             }
@@ -203,9 +209,11 @@ impl LeaderConnection {
         self.arm_for(wake, context);
     }
 
+    /// Connects to the partition's leader in the current view, and retires an older connection.
     fn follow_view(&mut self, context: &mut Context<Self>) {
         let view = self.partition.shared.view_owned();
         let found = Target::find(&view, self.partition.id);
+        // Another thread's doubt only hides the leader. The commands in flight here may still succeed.
         if found.is_none() && matches!(&self.state, State::Up(up) if up.outlasts_doubt(&view)) {
             return;
         }
@@ -222,22 +230,26 @@ impl LeaderConnection {
         };
         let moved = match &self.state {
             State::Up(connection) => *connection.target() != found,
+            // A view with the same leader must not restart an attempt, or cut its backoff short.
             State::Dialing | State::BackingOff(_) => known.is_none_or(|known| known != found),
             State::Idle => true,
         };
         if moved {
             self.partition.health().set_leader(Some((found.broker, found.term)), self.now());
+            // A leader that only disappeared from the view for a while keeps its failures.
             if self.last_dialed.as_ref() != Some(&found) {
                 self.failures = 0;
                 self.was_silent = false;
             }
             let cause = format!("broker {} leads in term {}", found.broker, found.term);
             self.retire(cause, context);
+            // A leader that has failed must respond before its partition counts as healthy again.
             if self.failures == 0 && !self.was_silent {
                 self.partition.set_fault(None);
             }
             self.dial(context);
         } else if let State::Up(connection) = &self.state {
+            // The leader is the same, but gossip may have begun or ceased to suspect its broker.
             connection.suspect(is_suspected(&view, found.broker), self.now());
         }
     }
@@ -251,6 +263,7 @@ impl LeaderConnection {
             State::BackingOff(error) => (ConnectionState::BackingOff, Some(error.to_string())),
         };
         let mut published = self.partition.gauges.connection();
+        // `since` changes only with the state.
         let unchanged = published.take().filter(|before| before.state == state);
         *published = Some(ConnectionStatus {
             state,
