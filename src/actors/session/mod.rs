@@ -16,6 +16,7 @@ pub(crate) mod control;
 pub(crate) mod handle;
 pub(crate) mod job_call;
 mod job_result;
+pub(crate) mod jobs;
 pub(crate) mod lifetime;
 pub(crate) mod registry;
 pub(crate) mod shedding;

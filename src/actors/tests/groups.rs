@@ -96,7 +96,7 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
     assert!(fixture.gateway.for_group(GROUP).is_none(), "it was not announced");
     let (default, other) = (note(&fixture.broker), note(&billing));
     let here = session(&fixture.gateway);
-    let there = here.via(&fixture.open_group(&billing).await);
+    let there = here.for_call(in_group(&fixture.open_group(&billing).await));
     for _ in 0..4 {
         execute(&there, creation()).await.unwrap();
     }
@@ -138,7 +138,7 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
     let (fixture, billing) = fixture(|_| ()).await;
     let (default, other) = (note(&fixture.broker), note(&billing));
     let here = session(&fixture.gateway);
-    let there = here.via(&fixture.open_group(&billing).await);
+    let there = here.for_call(in_group(&fixture.open_group(&billing).await));
     for session in [&here, &there, &here, &there] {
         let (reply, _) = session.execute_once(b"key", None, creation(), Some("acme")).await;
         assert!(reply.is_ok(), "{reply:?}");
@@ -168,7 +168,7 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
     };
     let (fixture, billing) = fixture(register).await;
     let other = fixture.open_group(&billing).await;
-    let there = session(&fixture.gateway).via(&other);
+    let there = session(&fixture.gateway).for_call(in_group(&other));
 
     // An empty poll waits for a notification on a topic that the gateway subscribes to.
     let seen = note(&billing);
@@ -221,7 +221,7 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
 #[tokio::test]
 async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
     let (fixture, billing) = fixture(|_| ()).await;
-    let there = session(&fixture.gateway).via(&fixture.open_group(&billing).await);
+    let there = session(&fixture.gateway).for_call(in_group(&fixture.open_group(&billing).await));
     let seen = note(&billing);
     let mut waits = there.activate_jobs(poll());
     eventually("both queried", || seen.lock().unwrap().len() == 2).await;
@@ -229,7 +229,7 @@ async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
     eventually("gone", || fixture.gateway.for_group(GROUP).is_none()).await;
     let ended = tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap();
     assert!(ended.is_none(), "its waiting poll ends");
-    let there = session(&fixture.gateway).via(&fixture.open_group(&billing).await);
+    let there = session(&fixture.gateway).for_call(in_group(&fixture.open_group(&billing).await));
     eventually("a leader", || {
         fixture.gateway.for_group(GROUP).unwrap().view().has_leader(PartitionId(2))
     })
@@ -260,6 +260,6 @@ async fn a_group_that_is_enabled_again_streams_from_a_broker_that_joined_meanwhi
     eventually("the announcement", || fixture.gateway.view().version > version).await;
     fixture.configure_group(Availability { version: 2, is_disabled: false }).await;
     let group = fixture.gateway.for_group(GROUP).unwrap();
-    let _stream = session(&fixture.gateway).via(&group).stream_jobs(wanted());
+    let _stream = session(&fixture.gateway).for_call(in_group(&group)).stream_jobs(wanted());
     assert_eq!(harness::soon(streams.recv()).await, Some(()));
 }

@@ -482,8 +482,8 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     let known = || [&one, &two].iter().all(|gateway| gateway.for_group("billing").is_some());
     eventually("the group", known).await;
 
-    let there =
-        [&one, &two].map(|gateway| session(gateway).via(&gateway.for_group("billing").unwrap()));
+    let there = [&one, &two]
+        .map(|gateway| session(gateway).for_call(in_group(&gateway.for_group("billing").unwrap())));
     let through_one = responses_to(&there[0], KEYS).await;
     assert_eq!(responses_to(&there[1], KEYS).await, through_one);
     let counts = || created.each_ref().map(|created| created.load(Relaxed));

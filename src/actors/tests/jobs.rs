@@ -341,7 +341,8 @@ async fn a_session_that_panics_returns_queued_jobs_without_its_frontend() {
 async fn expired_credentials_end_only_their_own_stream() {
     let mut fixture = fixture().await;
     let mut lasting = fixture.open("w");
-    fixture.session = fixture.session.clone().with_expiry(Some(fixture.gateway.now() + Millis(50)));
+    let expires = Some(fixture.gateway.now() + Millis(50));
+    fixture.session = fixture.session.for_call(CallScope { expires, ..CallScope::default() });
     let mut expiring = fixture.open("w");
     assert!(tokio::time::timeout(TEST_TIMEOUT, expiring.next()).await.unwrap().is_none());
     assert!(matches!(expiring.end_reason(), Some(EndReason::Unauthenticated(_))));

@@ -25,7 +25,7 @@ use bytes::Bytes;
 use harness::broker::{self, endpoint};
 
 use self::fixture::{Fixture, StopOnDrop, gateway};
-use super::gateway::{Gateway, SessionHandle, SessionInfo};
+use super::gateway::{CallScope, Gateway, SessionHandle, SessionInfo};
 use super::runtime::supervise::Fatal;
 use beegate_config::Config;
 use beegate_error::GatewayError;
@@ -108,4 +108,9 @@ type Call = tokio::task::JoinHandle<Result<Reply, GatewayError>>;
 fn call(session: &SessionHandle, command: Command) -> Call {
     let session = session.clone();
     tokio::spawn(async move { execute(&session, command).await })
+}
+
+/// The scope of an anonymous call to this gateway's partition group.
+fn in_group(gateway: &Gateway) -> CallScope {
+    CallScope { group: Some(gateway.partition_group()), ..CallScope::default() }
 }

@@ -196,7 +196,8 @@ async fn only_other_polls_count_against_the_quota_of_a_poll() {
     with_endless_jobs(&broker);
     config.quotas.client.concurrency = 1;
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
-    let session = session(&gateway).with_caller(Some("shop".into()), false);
+    let scope = CallScope { caller: Some("shop".into()), ..CallScope::default() };
+    let session = session(&gateway).for_call(scope);
     let waiting_call = session.enter(None).unwrap();
     let mut first = session.activate_jobs(poll());
     soon(first.next()).await.unwrap().unwrap().delivered();

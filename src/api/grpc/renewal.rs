@@ -16,7 +16,7 @@ use tonic::Status;
 
 use super::rpcs::Input;
 use crate::call::{self, Caller, Guard};
-use beegate_actors::gateway::{Gateway, JobDeliveries, SessionHandle};
+use beegate_actors::gateway::{CallScope, Gateway, JobDeliveries, SessionHandle};
 use beegate_config::Compatibility;
 use beegate_model::{DEFAULT_GROUP, event};
 
@@ -89,7 +89,8 @@ impl Renewal {
             gateway: &self.gateway,
             compatibility,
         };
-        let session = self.session.clone().with_expiry(caller.expires());
+        let scope = CallScope { expires: caller.expires(), ..self.session.scope().clone() };
+        let session = self.session.for_call(scope);
         Ok(Some(call::stream(input.stream()?, true, &caller, session)))
     }
 

@@ -44,6 +44,14 @@ pub(super) fn forwarded(target: &Target, router: &Router) {
     note(|note| note.operation = target.operation);
 }
 
+/// Logs the size of a forwarded request's body, and the key in its path.
+pub(super) fn forwarded_body(target: &Target, bytes: u64) {
+    note(|note| {
+        note.request_bytes = bytes;
+        note.key = target.key;
+    });
+}
+
 /// The fields that identify an object which the path cannot name. They cost another pass over the
 /// body, so there are none without an audit log.
 pub(super) fn id_fields(operation: Operation, frontend: &Frontend) -> &'static [&'static str] {

@@ -27,8 +27,8 @@ pub(super) struct Endpoint {
     pub(super) path: &'static str,
     /// The body that it accepts.
     pub(super) body: Body,
-    /// What it does.
-    pub(super) action: Action,
+    /// What serves it.
+    pub(super) handler: Handler,
     /// Whether it is newer than 8.6.
     pub(super) after_8_6: bool,
     /// Its part in the OpenAPI document; `None` if it is forwarded.
@@ -54,7 +54,20 @@ pub(super) enum Body {
     Any,
 }
 
-/// What an endpoint does.
+/// What serves an endpoint.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Handler {
+    /// Reads the whole body, and runs an action. The gateway itself can call only these endpoints.
+    Action(Action),
+    /// Runs an operation on documents, which streams their content.
+    Documents(DocumentAction),
+    /// Runs an operation for the web page, as several calls of the REST API.
+    Page(PageAction),
+    /// Returns the OpenAPI document.
+    OpenApi,
+}
+
+/// What most endpoints do.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
     /// Sends a command and responds with its reply, or with 204 if `respond` is `None`.
@@ -72,8 +85,6 @@ pub(super) enum Action {
     EveryPartition { kind: CommandKind, translate: Translate },
     /// Polls for jobs.
     ActivateJobs,
-    /// An operation on documents.
-    Documents(DocumentAction),
     /// Returns the topology.
     Topology,
     /// Reports that there is no licence.
@@ -86,12 +97,8 @@ pub(super) enum Action {
     Fleet,
     /// Says why the jobs of some types wait.
     JobTypes,
-    /// Returns the OpenAPI document.
-    OpenApi,
     /// Converts Markdown to HTML for the web page.
     Markdown,
-    /// Runs an operation for the web page, as several calls of the REST API.
-    Page(PageAction),
     /// Forwards the request to the cluster's REST API.
     Forward { changes: bool },
     /// Always fails as a bad request with this detail, as the JVM gateway does.
@@ -129,53 +136,79 @@ pub(super) type Translate = fn(&Input<'_>) -> Result<Command, Problem>;
 /// Writes the fields of the response.
 pub(super) type WriteResponse = fn(&Reply, &mut Object<'_>) -> Result<(), DecodeError>;
 
+impl Handler {
+    pub(super) const fn plain(plain: Plain) -> Self {
+        Self::Action(Action::Plain(plain))
+    }
+}
+
+impl Action {
+    fn kind(&self) -> CallKind {
+        match *self {
+            Self::Command { kind, .. }
+            | Self::Create { kind, .. }
+            | Self::CommandOf89 { kind, .. }
+            | Self::EveryPartition { kind, .. }
+            | Self::Plain(Plain { kind, .. }) => CallKind::Command(kind),
+            Self::Content { .. } => CallKind::Command(CommandKind::FetchResource),
+            Self::ActivateJobs => CallKind::Jobs,
+            Self::Forward { changes } => CallKind::Forwarded { changes },
+            Self::Topology
+            | Self::License
+            | Self::Status
+            | Self::CurrentUser
+            | Self::Fleet
+            | Self::JobTypes
+            | Self::Markdown
+            | Self::Refuse(_) => CallKind::State,
+        }
+    }
+}
+
 impl Endpoint {
     /// The kind of call.
     pub(super) fn kind(&self) -> CallKind {
-        match self.action {
-            Action::Command { kind, .. }
-            | Action::Create { kind, .. }
-            | Action::CommandOf89 { kind, .. }
-            | Action::EveryPartition { kind, .. }
-            | Action::Plain(Plain { kind, .. }) => CallKind::Command(kind),
-            Action::Content { .. } => CallKind::Command(CommandKind::FetchResource),
-            Action::ActivateJobs => CallKind::Jobs,
-            Action::Documents(DocumentAction::Read | DocumentAction::Link) => {
+        match &self.handler {
+            Handler::Action(action) => action.kind(),
+            Handler::Documents(DocumentAction::Read | DocumentAction::Link) => {
                 CallKind::ReadDocument
             }
-            Action::Documents(_) => CallKind::ChangeDocuments,
-            Action::Forward { changes } => CallKind::Forwarded { changes },
+            Handler::Documents(_) => CallKind::ChangeDocuments,
             // Each of its commands has a log entry of its own.
-            Action::Page(_) => CallKind::Forwarded { changes: false },
-            Action::Topology
-            | Action::License
-            | Action::Status
-            | Action::CurrentUser
-            | Action::Fleet
-            | Action::JobTypes
-            | Action::OpenApi
-            | Action::Markdown
-            | Action::Refuse(_) => CallKind::State,
+            Handler::Page(_) => CallKind::Forwarded { changes: false },
+            Handler::OpenApi => CallKind::State,
+        }
+    }
+
+    /// Its command and translation, if it has a function for that and addresses one partition.
+    pub(super) fn translation(&self) -> Option<(CommandKind, Translate)> {
+        match self.handler {
+            Handler::Action(
+                Action::Command { kind, translate, .. }
+                | Action::Create { kind, translate, .. }
+                | Action::CommandOf89 { kind, translate, .. },
+            ) => Some((kind, translate)),
+            _ => None,
         }
     }
 
     /// Whether every physical tenant has it, not only the default one.
     pub(super) fn is_per_physical_tenant(&self) -> bool {
-        let of_default = matches!(
-            self.action,
-            Action::Documents(_)
-                | Action::Status
-                | Action::Fleet
-                | Action::OpenApi
-                | Action::Markdown
-                | Action::Page(_)
-        );
-        !of_default
+        match self.handler {
+            Handler::Action(Action::Status | Action::Fleet | Action::Markdown) => false,
+            Handler::Action(_) => true,
+            Handler::Documents(_) | Handler::Page(_) | Handler::OpenApi => false,
+        }
+    }
+
+    /// Whether it needs no credentials from 8.8 on.
+    pub(super) fn is_public_since_8_8(&self) -> bool {
+        matches!(self.handler, Handler::Action(Action::Status | Action::License))
     }
 
     /// Whether it is forwarded to the cluster's REST API.
     pub(super) fn is_forwarded(&self) -> bool {
-        matches!(self.action, Action::Forward { .. })
+        matches!(self.handler, Handler::Action(Action::Forward { .. }))
     }
 
     /// Its operation in the request log.
@@ -186,9 +219,11 @@ impl Endpoint {
     /// Where its body has variables, if the gateway parses it as JSON.
     pub(super) fn variables(&self) -> Option<VariablesOf> {
         self.consumes().filter(|media_type| *media_type == JSON)?;
-        Some(match self.action {
-            Action::Page(PageAction::Answer) => VariablesOf::Answer,
-            Action::Page(_) | Action::JobTypes | Action::Markdown => VariablesOf::None,
+        Some(match self.handler {
+            Handler::Page(PageAction::Answer) => VariablesOf::Answer,
+            Handler::Page(_) | Handler::Action(Action::JobTypes | Action::Markdown) => {
+                VariablesOf::None
+            }
             _ => VariablesOf::Command,
         })
     }
@@ -215,16 +250,15 @@ impl Endpoint {
 
     /// The media types of its responses; empty if it is forwarded.
     pub(super) fn produces(&self) -> &'static [&'static str] {
-        match self.action {
-            Action::Topology
-            | Action::License
-            | Action::Status
-            | Action::CurrentUser
-            | Action::OpenApi => &[JSON],
-            Action::Forward { .. } => &[],
-            Action::Content { binary: true } => &[OCTETS, PROBLEM],
-            Action::Fleet => &[JSON, PLAIN, PROBLEM],
-            Action::Documents(DocumentAction::Read) => &[OCTETS, JSON, PROBLEM],
+        match self.handler {
+            Handler::Action(
+                Action::Topology | Action::License | Action::Status | Action::CurrentUser,
+            )
+            | Handler::OpenApi => &[JSON],
+            Handler::Action(Action::Forward { .. }) => &[],
+            Handler::Action(Action::Content { binary: true }) => &[OCTETS, PROBLEM],
+            Handler::Action(Action::Fleet) => &[JSON, PLAIN, PROBLEM],
+            Handler::Documents(DocumentAction::Read) => &[OCTETS, JSON, PROBLEM],
             _ => &[JSON, PROBLEM],
         }
     }

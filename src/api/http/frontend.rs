@@ -17,6 +17,7 @@ use super::openapi;
 use super::request::body::{self, BodyError};
 use super::request::media;
 use super::router::Router;
+use super::transport::connection::Connection;
 use super::transport::upload::DISCARDS_MAX;
 use super::unknown_fields::UnknownFields;
 use super::v2::ENDPOINTS;
@@ -83,7 +84,7 @@ pub(super) struct Frontend {
     pub(super) discards: Semaphore,
     pub(super) metrics: Arc<HttpMetrics>,
     /// The client in the request log for a request whose connection is unknown.
-    pub(super) unknown_client: Arc<Client>,
+    unknown_client: Arc<Client>,
 }
 
 impl Frontend {
@@ -96,6 +97,11 @@ impl Frontend {
         bytes: &RequestBytes,
     ) -> Result<Bytes, BodyError> {
         body::read(headers, payload, limit, self.body_timeout, bytes).await
+    }
+
+    /// The peer of a connection, as it appears in the request log.
+    pub(super) fn client<'a>(&'a self, connection: Option<&'a Connection>) -> &'a Arc<Client> {
+        connection.map_or(&self.unknown_client, |connection| &connection.client)
     }
 
     /// The form of keys in responses, unless a client requests another.

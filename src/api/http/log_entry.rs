@@ -1,7 +1,5 @@
 //! Begins the entry of a request in the request log.
 
-use std::sync::Arc;
-
 use actix_web::HttpRequest;
 use actix_web::http::Method;
 use actix_web::http::header::{HeaderName, HeaderValue, USER_AGENT};
@@ -9,22 +7,18 @@ use actix_web::http::header::{HeaderName, HeaderValue, USER_AGENT};
 use super::frontend::Frontend;
 use super::transport::connection::Connection;
 use beegate_model as model;
-use beegate_request_log::{Call, Client, Headers, Operation};
+use beegate_request_log::{Call, Headers, Operation};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 
-/// The connection's peer, for the request log.
 #[inline]
-pub(super) fn client<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> &'a Arc<Client> {
-    request
-        .conn_data::<Connection>()
-        .map_or(&frontend.unknown_client, |connection| &connection.client)
-}
-
-#[inline]
-pub(super) fn begin(request: &HttpRequest, frontend: &Frontend) -> Call {
-    let client = client(request, frontend);
+pub(super) fn begin(
+    request: &HttpRequest,
+    frontend: &Frontend,
+    connection: Option<&Connection>,
+) -> Call {
+    let client = frontend.client(connection);
     let header = |name: HeaderName| request.headers().get(name).map(HeaderValue::as_bytes);
     let headers = Headers {
         user_agent: header(USER_AGENT),

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::endpoint::{Action, Endpoint};
+use super::endpoint::{Action, Endpoint, Handler};
 use super::frontend::Frontend;
 use super::problem::Problem;
 use super::request::media;
@@ -31,8 +31,8 @@ pub(super) fn applies(request: &HttpRequest, frontend: &Frontend) -> bool {
 
 /// Compares the body of a command with the schema of its endpoint.
 pub(super) async fn check_command(endpoint: &Endpoint, body: Bytes) -> Result<(), Problem> {
-    let schema = match endpoint.action {
-        Action::Plain(plain) => Some(plain.schema(plain.fields)),
+    let schema = match endpoint.handler {
+        Handler::Action(Action::Plain(plain)) => Some(plain.schema(plain.fields)),
         _ => endpoint.description.as_ref().and_then(|it| it.request_schema).map(|schema| schema()),
     };
     let Some(schema) = schema else { return Ok(()) };

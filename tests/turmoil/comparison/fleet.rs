@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use beegate::actors::gateway::{JobDelivery, SessionHandle};
+use beegate::actors::gateway::{CallScope, JobDelivery, SessionHandle};
 use beegate::error::GatewayError;
 use beegate::model::{ActivateJobs, Key, Millis, StreamJobs};
 use beegate::wire::record::{ProcessInstanceCreationRecord, Record as _};
@@ -80,7 +80,8 @@ impl Cluster for Fleet {
             worker: WORKER.to_owned(),
             ..commands::stream(WORK, Millis::from(call.job_timeout).0)
         };
-        let mut stream = session.with_expiry(expires).stream_jobs_for(request, call.is_official);
+        let session = session.for_call(CallScope { expires, ..CallScope::default() });
+        let mut stream = session.stream_jobs_for(request, call.is_official);
         while let Some(delivery) = stream.next().await {
             for job in receive(delivery.unwrap()) {
                 connection.send(job).await.unwrap();

@@ -170,7 +170,7 @@ async fn a_poll_ends_after_an_hour_or_when_its_token_expires() {
     scene.gateway.publish(view(2, &[None]));
     for (valid_for, minutes) in [(None, 60), (Some(120), 60), (Some(30), 30)] {
         let expires = valid_for.map(|it| beegate_runtime::clock::wall() + Millis(it * 60_000));
-        let session = scene.session.clone().with_expiry(expires);
+        let session = scene.session.for_call(CallScope { expires, ..CallScope::default() });
         let mut poll =
             session.activate_jobs(ActivateJobs { request_timeout_ms: 1 << 40, ..poll() });
         scene.pass(0).await;

@@ -4,7 +4,7 @@
 
 use actix_web::http::Method;
 
-use super::super::endpoint::{Action, Body, Endpoint};
+use super::super::endpoint::{Action, Body, Endpoint, Handler};
 
 /// A search or a lookup.
 const fn read(method: Method, path: &'static str) -> Endpoint {
@@ -21,7 +21,7 @@ const fn endpoint(method: Method, path: &'static str, changes: bool) -> Endpoint
         method,
         path,
         body: Body::Any,
-        action: Action::Forward { changes },
+        handler: Handler::Action(Action::Forward { changes }),
         after_8_6: true,
         description: None,
     }

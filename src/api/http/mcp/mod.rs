@@ -27,11 +27,11 @@ use tools::TOOLS;
 /// Responds to an authenticated request.
 pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
     // There are no streams to open with GET, and no sessions to end with DELETE.
-    if api.request.method() != Method::POST {
+    if api.exchange.request.method() != Method::POST {
         return HttpResponse::MethodNotAllowed().insert_header((ALLOW, "POST")).finish();
     }
     let refuse = |status, code, message: String| reply(status, &Json::Null, Err((code, message)));
-    let headers = api.request.headers();
+    let headers = api.exchange.request.headers();
     if media::content_type(headers).is_none_or(|given| given != media::JSON) {
         let message = "The Content-Type must be application/json".to_owned();
         return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, INVALID_REQUEST, message);
@@ -131,7 +131,8 @@ async fn execute(api: &Api<'_>, method: &str, params: &Object) -> Result<Object,
     match method {
         "tools/list" => {
             let document = searches::document(api).await;
-            let document = document.map_err(|it| (INTERNAL_ERROR, it.body(api.request.path())))?;
+            let document =
+                document.map_err(|it| (INTERNAL_ERROR, it.body(api.exchange.request.path())))?;
             let tools = TOOLS.iter().map(|tool| schema::describe(tool, &document));
             Ok(object! {"tools": Json::from_iter(tools)})
         }

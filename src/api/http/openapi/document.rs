@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
-use super::super::endpoint::{Action, Endpoint};
+use super::super::endpoint::{Action, Endpoint, Handler};
 use super::super::v2::ENDPOINTS;
 use super::paths::{paths, reference};
 use beegate_config::BasePath;
@@ -27,7 +27,7 @@ fn add_schemas(endpoint: &Endpoint, schemas: &mut Json) {
     if let Some((name, schema)) = description.request.zip(description.request_schema) {
         schemas[name] = schema();
     }
-    if let Action::Plain(plain) = endpoint.action {
+    if let Handler::Action(Action::Plain(plain)) = endpoint.handler {
         let request = description.request.map(|name| (name, plain.fields));
         let response = description.response.zip(plain.response.map(|(_, fields)| fields));
         for (name, fields) in request.into_iter().chain(response) {

@@ -3,7 +3,7 @@
 use actix_web::http::StatusCode;
 use serde_json::{Map, Value as Json, json};
 
-use super::super::endpoint::{Action, Body, DocumentAction, Endpoint, OCTETS};
+use super::super::endpoint::{Action, Body, DocumentAction, Endpoint, Handler, OCTETS};
 use super::super::plain::Plain;
 use super::super::request::media::{JSON, NUMBER_KEYS, PLAIN, STRING_KEYS};
 use super::description::Description;
@@ -100,7 +100,8 @@ fn content(media_types: &[&str], schema: &str) -> Json {
 
 /// Only the clients of 8.6 and 8.7 choose the form of keys by the media type.
 fn json_types(endpoint: &Endpoint) -> &'static [&'static str] {
-    if endpoint.after_8_6 && !matches!(endpoint.action, Action::CurrentUser | Action::Documents(_))
+    if endpoint.after_8_6
+        && !matches!(endpoint.handler, Handler::Action(Action::CurrentUser) | Handler::Documents(_))
     {
         &[JSON]
     } else {
@@ -119,12 +120,14 @@ fn responses(endpoint: &Endpoint, description: &Description) -> Json {
     if let Some(schema) = description.response {
         success["content"] = response_content(endpoint, schema);
     }
-    let alternative = match endpoint.action {
-        Action::CommandOf89 { .. } => Some(("204", json!({"description": "Done."}))),
-        Action::Status => {
+    let alternative = match endpoint.handler {
+        Handler::Action(Action::CommandOf89 { .. }) => {
+            Some(("204", json!({"description": "Done."})))
+        }
+        Handler::Action(Action::Status) => {
             Some(("503", json!({"description": "No healthy leader, or the gateway is stopping."})))
         }
-        Action::Documents(DocumentAction::CreateBatch) => {
+        Handler::Documents(DocumentAction::CreateBatch) => {
             let content = &success["content"];
             Some(("207", json!({"description": "Some were not stored.", "content": content})))
         }
@@ -137,24 +140,23 @@ fn responses(endpoint: &Endpoint, description: &Description) -> Json {
 
 /// `None` if the endpoint never succeeds.
 fn success_status(endpoint: &Endpoint, description: &Description) -> Option<StatusCode> {
-    match endpoint.action {
-        Action::Refuse(_) | Action::Documents(DocumentAction::Link) => None,
-        Action::Create { .. }
-        | Action::Documents(DocumentAction::Create | DocumentAction::CreateBatch) => {
+    match endpoint.handler {
+        Handler::Action(Action::Refuse(_)) | Handler::Documents(DocumentAction::Link) => None,
+        Handler::Action(Action::Create { .. })
+        | Handler::Documents(DocumentAction::Create | DocumentAction::CreateBatch) => {
             Some(StatusCode::CREATED)
         }
-        Action::Plain(Plain { response: Some((status, _)), .. }) => Some(status),
+        Handler::Action(Action::Plain(Plain { response: Some((status, _)), .. })) => Some(status),
         _ if description.response.is_some() => Some(StatusCode::OK),
         _ => Some(StatusCode::NO_CONTENT),
     }
 }
 
 fn response_content(endpoint: &Endpoint, schema: &str) -> Json {
-    match endpoint.action {
-        Action::Content { binary: true } | Action::Documents(DocumentAction::Read) => {
-            content(&[OCTETS], schema)
-        }
-        Action::Fleet => {
+    match endpoint.handler {
+        Handler::Action(Action::Content { binary: true })
+        | Handler::Documents(DocumentAction::Read) => content(&[OCTETS], schema),
+        Handler::Action(Action::Fleet) => {
             let mut content = content(&[JSON], schema);
             content[PLAIN] = json!({"schema": {"type": "string"}});
             content
@@ -164,16 +166,15 @@ fn response_content(endpoint: &Endpoint, schema: &str) -> Json {
 }
 
 fn error_statuses(endpoint: &Endpoint) -> &'static [u16] {
-    match endpoint.action {
-        Action::Topology
-        | Action::License
-        | Action::Status
-        | Action::CurrentUser
-        | Action::OpenApi => &[405, 406],
-        Action::Fleet => &[400, 405, 406],
-        Action::Page(_) => &[400, 403, 404, 405, 406, 408, 409, 413, 415, 429, 500, 502, 503, 504],
-        Action::Refuse(_) => &[400, 404, 405, 406, 408, 413, 415],
-        Action::Documents(action) => match action {
+    match endpoint.handler {
+        Handler::Action(
+            Action::Topology | Action::License | Action::Status | Action::CurrentUser,
+        )
+        | Handler::OpenApi => &[405, 406],
+        Handler::Action(Action::Fleet) => &[400, 405, 406],
+        Handler::Page(_) => &[400, 403, 404, 405, 406, 408, 409, 413, 415, 429, 500, 502, 503, 504],
+        Handler::Action(Action::Refuse(_)) => &[400, 404, 405, 406, 408, 413, 415],
+        Handler::Documents(action) => match action {
             DocumentAction::Create => &[400, 405, 406, 408, 409, 413, 415, 500, 501, 507],
             DocumentAction::CreateBatch => &[400, 405, 406, 408, 413, 415, 500, 501, 507],
             DocumentAction::Read | DocumentAction::Delete => &[400, 404, 405, 406, 500, 501],

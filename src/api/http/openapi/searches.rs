@@ -22,7 +22,7 @@ pub(in crate::http) async fn document(api: &Api<'_>) -> Result<Json, Problem> {
         return Err(failed(String::from_utf8_lossy(&described.body).into_owned()));
     }
     let parse = |json: &[u8]| serde_json::from_slice(json).map_err(|it| failed(it.to_string()));
-    Ok(merge(parse(&api.frontend.openapi)?, parse(&described.body)?))
+    Ok(merge(parse(&api.exchange.frontend.openapi)?, parse(&described.body)?))
 }
 
 /// Adds the operations that the gateway forwards, and all schemas.

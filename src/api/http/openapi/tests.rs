@@ -10,7 +10,7 @@ use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use harness::openapi::{self, resolved};
 use serde_json::Value;
 
-use super::super::endpoint::{Action, Body, Endpoint};
+use super::super::endpoint::{Action, Body, Endpoint, Handler};
 use super::super::router::Router;
 use super::super::v2::ENDPOINTS;
 
@@ -46,7 +46,8 @@ fn ids_are_unique_and_every_body_has_a_schema() {
         if let Some(media_type) = endpoint.consumes() {
             assert!(body["content"][media_type].is_object(), "{id} must accept {media_type}");
         }
-        let has_content = match endpoint.action {
+        let Handler::Action(action) = endpoint.handler else { continue };
+        let has_content = match action {
             Action::Command { respond, .. } => respond.is_some(),
             Action::Plain(plain) => plain.response.is_some(),
             Action::Create { .. } | Action::CommandOf89 { .. } => true,

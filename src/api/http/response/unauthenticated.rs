@@ -6,7 +6,6 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 
 use super::super::problem::Problem;
-use crate::call::Guard;
 use beegate_auth::Refusal;
 
 /// Added to every response if authentication is on.
@@ -41,14 +40,18 @@ pub(in crate::http) fn problem(refusal: &Refusal) -> Problem {
     Problem::new(status, title, refusal.rest_detail().to_owned())
 }
 
-/// The response to a refused request.
-pub(in crate::http) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResponse {
+/// The response to a refused request. `challenge` is the `www-authenticate` header of a 401.
+pub(in crate::http) fn response(
+    refusal: &Refusal,
+    challenge: Option<&'static str>,
+    path: &str,
+) -> HttpResponse {
     let mut response = problem(refusal).response(path);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, PROBLEM);
     if refusal.is_unavailable() {
         headers.insert(header::RETRY_AFTER, RETRY_AFTER);
-    } else if let Some(challenge) = guard.challenge() {
+    } else if let Some(challenge) = challenge {
         headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
     }
     response

@@ -2,6 +2,7 @@
 
 pub(super) mod accept;
 pub(super) mod cancellation;
+pub(super) mod closing;
 pub(super) mod connection;
 pub(super) mod framing;
 mod line_breaks;

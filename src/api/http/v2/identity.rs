@@ -2,7 +2,7 @@
 
 use actix_web::http::StatusCode;
 
-use super::super::endpoint::Action;
+use super::super::endpoint::Handler;
 use super::super::ids::IdRule::{self, External, Pattern, Tenant};
 use super::super::plain::{Field, Plain, Target, Type, optional, required};
 use beegate_model::CommandKind;
@@ -70,14 +70,14 @@ members! {
 }
 
 /// Creates an entity and responds with 201.
-pub(super) const fn create(kind: CommandKind, Entity { fields, .. }: Entity) -> Action {
+pub(super) const fn create(kind: CommandKind, Entity { fields, .. }: Entity) -> Handler {
     let response = Some((StatusCode::CREATED, fields));
-    Action::Plain(Plain { fields, response, ..Plain::new(kind, Target::Deployment) })
+    Handler::plain(Plain { fields, response, ..Plain::new(kind, Target::Deployment) })
 }
 
 /// Updates the entity in the path; the body has all fields but the id.
-pub(super) const fn update(kind: CommandKind, entity: Entity) -> Action {
-    Action::Plain(Plain {
+pub(super) const fn update(kind: CommandKind, entity: Entity) -> Handler {
+    Handler::plain(Plain {
         path_ids: entity.id,
         fields: entity.fields.split_at(1).1,
         response: Some((StatusCode::OK, entity.fields)),
@@ -86,13 +86,13 @@ pub(super) const fn update(kind: CommandKind, entity: Entity) -> Action {
 }
 
 /// Deletes the entity in the path. Its id is not validated, so that invalid ones can be removed.
-pub(super) const fn delete(kind: CommandKind) -> Action {
-    Action::Plain(Plain::new(kind, Target::Deployment))
+pub(super) const fn delete(kind: CommandKind) -> Handler {
+    Handler::plain(Plain::new(kind, Target::Deployment))
 }
 
 /// Adds or removes the member `{entityId}`.
-pub(super) const fn member(kind: CommandKind, Members { ids, entity_type }: Members) -> Action {
-    Action::Plain(Plain {
+pub(super) const fn member(kind: CommandKind, Members { ids, entity_type }: Members) -> Handler {
+    Handler::plain(Plain {
         fixed: entity_type,
         path_ids: ids,
         ..Plain::new(kind, Target::Deployment)

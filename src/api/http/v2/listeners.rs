@@ -2,7 +2,7 @@
 
 use actix_web::http::StatusCode;
 
-use super::super::endpoint::Action;
+use super::super::endpoint::Handler;
 use super::super::ids::IdRule::Pattern;
 use super::super::plain::{Field, Plain, Target, Type, optional, required};
 use beegate_model::CommandKind as Kind;
@@ -26,16 +26,16 @@ const fn plain(kind: Kind) -> Plain {
     }
 }
 
-pub(super) const CREATE: Action = Action::Plain(Plain {
+pub(super) const CREATE: Handler = Handler::plain(Plain {
     fields: FIELDS.split_at(1).1,
     response: Some((StatusCode::CREATED, FIELDS)),
     ..plain(Kind::CreateGlobalListener)
 });
 
-pub(super) const UPDATE: Action = Action::Plain(Plain {
+pub(super) const UPDATE: Handler = Handler::plain(Plain {
     fields: FIELDS.split_at(2).1,
     response: Some((StatusCode::OK, FIELDS)),
     ..plain(Kind::UpdateGlobalListener)
 });
 
-pub(super) const DELETE: Action = Action::Plain(plain(Kind::DeleteGlobalListener));
+pub(super) const DELETE: Handler = Handler::plain(plain(Kind::DeleteGlobalListener));

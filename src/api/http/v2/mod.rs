@@ -4,7 +4,7 @@ use actix_web::http::Method;
 
 use super::documents::metadata::LinkRequest;
 use super::endpoint::{
-    Action, Body, DocumentAction, Endpoint, PageAction, Translate, WriteResponse,
+    Action, Body, DocumentAction, Endpoint, Handler, PageAction, Translate, WriteResponse,
 };
 use super::json::FromJson as _;
 use super::openapi::description::{Description, doc};
@@ -38,10 +38,10 @@ const fn row(
     method: Method,
     path: &'static str,
     body: Body,
-    action: Action,
+    handler: Handler,
     doc: Description,
 ) -> Endpoint {
-    Endpoint { method, path, body, action, after_8_6: false, description: Some(doc) }
+    Endpoint { method, path, body, handler, after_8_6: false, description: Some(doc) }
 }
 
 /// An endpoint that 8.6 does not have, and that `compatibility.exact` therefore hides.
@@ -49,49 +49,53 @@ const fn extra(
     method: Method,
     path: &'static str,
     body: Body,
-    action: Action,
+    handler: Handler,
     doc: Description,
 ) -> Endpoint {
-    Endpoint { method, path, body, action, after_8_6: true, description: Some(doc) }
+    Endpoint { method, path, body, handler, after_8_6: true, description: Some(doc) }
 }
 
-const fn everywhere(kind: Kind, translate: Translate) -> Action {
-    Action::EveryPartition { kind, translate }
+const fn action(action: Action) -> Handler {
+    Handler::Action(action)
 }
 
-const fn documents(action: DocumentAction) -> Action {
-    Action::Documents(action)
+const fn everywhere(kind: Kind, translate: Translate) -> Handler {
+    action(Action::EveryPartition { kind, translate })
 }
 
-const fn no_content(kind: Kind, translate: Translate) -> Action {
-    Action::Command { kind, translate, respond: None }
+const fn documents(action: DocumentAction) -> Handler {
+    Handler::Documents(action)
 }
 
-const fn content(kind: Kind, translate: Translate, respond: WriteResponse) -> Action {
-    Action::Command { kind, translate, respond: Some(respond) }
+const fn no_content(kind: Kind, translate: Translate) -> Handler {
+    action(Action::Command { kind, translate, respond: None })
+}
+
+const fn content(kind: Kind, translate: Translate, respond: WriteResponse) -> Handler {
+    action(Action::Command { kind, translate, respond: Some(respond) })
 }
 
 /// A command whose record has only the key in the path.
-const fn batch_operation(kind: Kind) -> Action {
-    Action::Plain(Plain::new(kind, Target::Any))
+const fn batch_operation(kind: Kind) -> Handler {
+    Handler::plain(Plain::new(kind, Target::Any))
 }
 
 /// Every endpoint that beegate serves itself (rest-v2 §5, §7), with its OpenAPI description.
 #[rustfmt::skip]
 pub(super) static ENDPOINTS: &[Endpoint] = &[
-    row(Method::GET, "/v2/topology", Body::None, Action::Topology,
+    row(Method::GET, "/v2/topology", Body::None, action(Action::Topology),
         doc("getTopology", "Get the brokers, their partitions and the leaders.").tag("cluster")
             .returns("Topology").outcome("The cluster as this gateway sees it.")),
-    row(Method::GET, "/v1/topology", Body::None, Action::Topology,
+    row(Method::GET, "/v1/topology", Body::None, action(Action::Topology),
         doc("getTopologyV1", "Get the topology (deprecated path).").tag("cluster")
             .returns("Topology").outcome("The cluster as this gateway sees it.")),
-    row(Method::GET, "/v2/license", Body::None, Action::License,
+    row(Method::GET, "/v2/license", Body::None, action(Action::License),
         doc("getLicense", "Get the licence.").tag("cluster").returns("License")
             .outcome("beegate has no licence to report.")),
-    extra(Method::GET, "/v2/status", Body::None, Action::Status,
+    extra(Method::GET, "/v2/status", Body::None, action(Action::Status),
         doc("getStatus", "Check whether the cluster can process commands.").tag("cluster")
             .outcome("Some partition has a healthy leader.")),
-    extra(Method::GET, "/cluster/gateways", Body::None, Action::Fleet,
+    extra(Method::GET, "/cluster/gateways", Body::None, action(Action::Fleet),
         doc("getGateways",
             "List the gateways of the fleet and the preferred gateway for each partition.")
             .tag("cluster")
@@ -99,39 +103,39 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
                 (`fleet.internal_load_balancing` off), only the advertised listener is.")
             .query(&["client", "rack", "format"]).returns("Gateways")
             .outcome("The fleet as this gateway sees it.")),
-    extra(Method::POST, "/v2/job-types/status", Body::Required, Action::JobTypes,
+    extra(Method::POST, "/v2/job-types/status", Body::Required, action(Action::JobTypes),
         doc("getJobTypeStatus",
             "Get the reason why jobs of these types wait: a pause, a limit or their workers.")
             .tag("jobs").takes("JobTypes").returns("JobTypeStatuses")
             .outcome("The status of each type, as this gateway's fleet sees it.")),
-    extra(Method::GET, "/v2/authentication/me", Body::None, Action::CurrentUser,
+    extra(Method::GET, "/v2/authentication/me", Body::None, action(Action::CurrentUser),
         doc("getAuthentication", "Get the current user.").tag("cluster").returns("Myself")
             .outcome("The caller; `anonymous` without authentication.")),
-    extra(Method::GET, "/v2/openapi.json", Body::None, Action::OpenApi,
+    extra(Method::GET, "/v2/openapi.json", Body::None, Handler::OpenApi,
         doc("getOpenApi", "Get this document.").tag("cluster").returns("Anything")
             .outcome("The OpenAPI document.")),
-    extra(Method::POST, "/page/markdown", Body::Required, Action::Markdown,
+    extra(Method::POST, "/page/markdown", Body::Required, action(Action::Markdown),
         doc("convertMarkdown",
             "Convert the Markdown of a form to HTML, for the web page. The result is not \
                 sanitised.").tag("cluster").takes("Markdown").returns("Html")),
     extra(Method::POST, "/page/instances/{processInstanceKey}/nodes", Body::Required,
-        Action::Page(PageAction::Tree),
+        Handler::Page(PageAction::Tree),
         doc("searchTree", "Build the tree of an instance from a cluster's searches.")
             .tag("page").takes("TreeOptions").returns("Tree")),
     extra(Method::POST, "/page/instances/{processInstanceKey}/migration-plan", Body::Required,
-        Action::Page(PageAction::PlanMigration),
+        Handler::Page(PageAction::PlanMigration),
         doc("planMigration", "Map the elements of an instance to those of another version.")
             .tag("page").takes("MigrationOptions").returns("MigrationPlan")),
     extra(Method::GET, "/page/instances/{processInstanceKey}/rerun-plan", Body::None,
-        Action::Page(PageAction::PlanRerun),
+        Handler::Page(PageAction::PlanRerun),
         doc("planRerun", "Get the newest version, and the variables that an instance started with.")
             .tag("page").returns("RerunPlan")),
     extra(Method::POST, "/page/incidents/{incidentKey}/resolution", Body::None,
-        Action::Page(PageAction::Resolve),
+        Handler::Page(PageAction::Resolve),
         doc("retryIncident", "Resolve an incident, and give its job a retry if it has none.")
             .tag("page").returns("ResolutionOutcome")),
     extra(Method::POST, "/page/jobs/{jobKey}/answer", Body::Required,
-        Action::Page(PageAction::Answer),
+        Handler::Page(PageAction::Answer),
         doc("answerJob", "End a job in place of its connector or agent.")
             .tag("page").takes("Answer").returns("AnswerOutcome")),
     row(Method::POST, "/v2/process-instances", Body::Required,
@@ -161,16 +165,16 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         doc("createDeployment", "Deploy processes, decisions and forms.").tag("resources")
             .takes("Deployment").returns("Deployed").outcome("The deployed resources.")),
     row(Method::POST, "/v2/resources/{resourceKey}/deletion", Body::Optional,
-        Action::CommandOf89 {
+        action(Action::CommandOf89 {
             kind: Kind::DeleteResource,
             translate: resources::delete,
             respond: resources::deleted,
-        },
+        }),
         doc("deleteResource", "Delete a deployed resource.")
             .reads("DeleteResource", resources::DeleteRequest::schema)
             .returns("DeletedResource")
             .outcome("Done. Clients of 8.9 and later get this response.")),
-    row(Method::POST, "/v2/jobs/activation", Body::Required, Action::ActivateJobs,
+    row(Method::POST, "/v2/jobs/activation", Body::Required, action(Action::ActivateJobs),
         doc("activateJobs", "Activate jobs, waiting for them if none are available.")
             .reads("ActivateJobs", jobs::ActivateRequest::schema).returns("ActivatedJobs")
             .outcome("The activated jobs; empty if none became available in time.")),
@@ -272,11 +276,11 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
             "Create a link to a document. beegate's own stores do not support links.")
             .query(&["storeId"]).reads("LinkDocument", LinkRequest::schema)),
     row(Method::POST, "/v2/users", Body::Required,
-        Action::Refuse("User creation is not yet implemented"),
+        action(Action::Refuse("User creation is not yet implemented")),
         doc("createUser", "Create a user. Not supported by beegate itself, as in 8.6.")
             .takes("Anything")),
     row(Method::POST, "/v2/authorizations/{ownerKey}", Body::Required,
-        Action::Refuse("Authorization patching is not yet implemented"),
+        action(Action::Refuse("Authorization patching is not yet implemented")),
         doc("patchAuthorization", "Patch authorizations. Not supported, as in 8.6.").tag("users")
             .takes("Anything")),
     extra(Method::POST, "/v2/process-instances/{processInstanceKey}/suspension", Body::Optional,
@@ -308,17 +312,17 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
             .reads("EvaluateExpression", expressions::EvaluateRequest::schema)
             .returns("EvaluatedExpression")),
     extra(Method::POST, "/v2/timers/{timerKey}/trigger", Body::None,
-        Action::Plain(Plain::new(Kind::TriggerTimer, Target::Key)),
+        Handler::plain(Plain::new(Kind::TriggerTimer, Target::Key)),
         doc("triggerTimer", "Fire one timer before it is due (embedded broker only).")
             .tag("clock")),
     extra(Method::GET, "/v2/resources/{resourceKey}", Body::None, resources::GET,
         doc("fetchResource", "Get the metadata of a deployed resource.").returns("Resource")),
     extra(Method::GET, "/v2/resources/{resourceKey}/content", Body::None,
-        Action::Content { binary: false },
+        action(Action::Content { binary: false }),
         doc("getResourceContent", "Get a deployed RPA script.").returns("Content")
             .outcome("The script.")),
     extra(Method::GET, "/v2/resources/{resourceKey}/content/binary", Body::None,
-        Action::Content { binary: true },
+        action(Action::Content { binary: true }),
         doc("getResourceContentBinary", "Get the content of a deployed resource.")
             .returns("Content").outcome("The content, regardless of its media type.")),
     extra(Method::POST, "/v2/batch-operations/{batchOperationKey}/cancellation", Body::None,
@@ -479,11 +483,11 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         identity::delete(Kind::DeleteMappingRule),
         doc("deleteMappingRule", "Delete a mapping rule.")),
     extra(Method::POST, "/v2/authorizations", Body::Required,
-        Action::Create {
+        action(Action::Create {
             kind: Kind::CreateAuthorization,
             translate: authorizations::create,
             respond: authorizations::created,
-        },
+        }),
         doc("createAuthorization", "Create an authorization.")
             .reads("Authorization", authorizations::AuthorizationRequest::schema)
             .returns("CreatedAuthorization")),

@@ -3,7 +3,7 @@
 use actix_web::http::StatusCode;
 use bytes::Bytes;
 
-use super::super::endpoint::Action;
+use super::super::endpoint::Handler;
 use super::super::input::Input;
 use super::super::json::{Object, request};
 use super::super::plain::{Field, Plain, Target, Type, added, required};
@@ -33,7 +33,7 @@ const FIELDS: &[Field] = &[
 ];
 
 /// Looks up the metadata of a resource (8.7).
-pub(super) const GET: Action = Action::Plain(Plain {
+pub(super) const GET: Handler = Handler::plain(Plain {
     response: Some((StatusCode::OK, FIELDS)),
     ..Plain::new(CommandKind::FetchResource, Target::Key)
 });

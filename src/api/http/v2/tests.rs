@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::super::endpoint::Action;
+use super::super::endpoint::{Action, Handler};
 use super::super::input::Input;
 use super::super::json::{Style, object};
 use super::super::openapi::tests::check_response;
@@ -137,7 +137,9 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         is_own_tool: false,
         unknown: Default::default(),
     };
-    check(found.endpoint.action, input);
+    if let Handler::Action(action) = found.endpoint.handler {
+        check(action, input);
+    }
 }
 
 fn check_route(name: &str, command: &Command, request: &Value) {
@@ -260,8 +262,10 @@ fn responses_have_the_captured_fields() {
         };
         with_input(&exchange, |action, _| {
             let Action::Command { respond: Some(respond), .. } = action else { return };
-            let endpoint = ENDPOINTS.iter().find(|e| match e.action {
-                Action::Command { respond: Some(of), .. } => std::ptr::fn_addr_eq(of, respond),
+            let endpoint = ENDPOINTS.iter().find(|e| match e.handler {
+                Handler::Action(Action::Command { respond: Some(of), .. }) => {
+                    std::ptr::fn_addr_eq(of, respond)
+                }
                 _ => false,
             });
             let out = object(0, Style::PLAIN, |fields| respond(&reply, fields))
