@@ -242,8 +242,9 @@ pub struct Command {
     pub value: Bytes,
     /// The caller on whose behalf it is sent.
     pub authorization: Authorization,
-    /// Whether to wait for a leader and resend when the command provably did not reach one: gRPC
-    /// does, REST does not (command-api §3.6).
+    /// Whether the JVM gateway's policy waits for a leader and resends a command that provably did
+    /// not reach one: over gRPC it does, over REST it does not (command-api §3.6). beegate's own
+    /// policy waits for both.
     pub transport_retry: bool,
     /// The response timeout; `None` uses the configured request timeout.
     pub timeout: Option<Duration>,

@@ -53,8 +53,6 @@ pub struct ActivateJobs {
     pub request_timeout_ms: i64,
     /// The caller.
     pub authorization: Authorization,
-    /// The largest response that the frontend can send, in bytes; `None` if there is no limit.
-    pub max_response_bytes: Option<usize>,
 }
 
 impl ActivateJobs {

@@ -142,7 +142,6 @@ fn poll() -> ActivateJobs {
         tenant_ids: vec!["<default>".to_owned()],
         request_timeout_ms: 0,
         authorization: bytes::Bytes::new().into(),
-        max_response_bytes: None,
     }
 }
 

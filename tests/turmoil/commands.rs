@@ -101,7 +101,6 @@ pub fn poll(job_type: &str, lock_ms: i64, wait_ms: i64) -> ActivateJobs {
         tenant_ids: vec![DEFAULT_TENANT.to_owned()],
         request_timeout_ms: wait_ms,
         authorization: AuthInfo::anonymous(),
-        max_response_bytes: Some(4 << 20),
     }
 }
 

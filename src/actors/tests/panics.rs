@@ -172,7 +172,6 @@ pub(super) fn poll() -> ActivateJobs {
         tenant_ids: Vec::new(),
         request_timeout_ms: 30_000,
         authorization: Bytes::new().into(),
-        max_response_bytes: None,
     }
 }
 

@@ -68,8 +68,6 @@ pub struct AdminResponse {
     pub payload: Bytes,
 }
 
-impl AdminResponse {}
-
 impl Message for AdminResponse {
     const SCHEMA: u16 = SCHEMA;
     const VERSION: u16 = VERSION;

@@ -238,8 +238,6 @@ pub struct ExecuteQueryResponse {
     pub bpmn_process_id: String,
 }
 
-impl ExecuteQueryResponse {}
-
 impl Message for ExecuteQueryResponse {
     const SCHEMA: u16 = SCHEMA;
     const VERSION: u16 = VERSION;

@@ -26,7 +26,6 @@ pub(super) fn keys(request: &ActivateJobs, is_client: bool) -> (QueueKey, u64) {
         frontend: _,
         max_jobs: _,
         request_timeout_ms: _,
-        max_response_bytes: _,
     } = request;
     let tenants = tenants::effective(tenant_ids, extra_properties, authorization);
     // Streams have their own queues, so that they take nothing of `limits.polls_per_job_type`.
@@ -56,7 +55,6 @@ mod tests {
             tenant_ids: vec!["a".to_owned()],
             request_timeout_ms: 0,
             authorization: AuthInfo::of(&Subject::user("demo"), &["a"]),
-            max_response_bytes: None,
         };
         change(&mut request);
         keys(&request, true)

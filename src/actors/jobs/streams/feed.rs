@@ -60,6 +60,5 @@ fn request(stream: StreamJobs, max_jobs: usize) -> ActivateJobs {
         tenant_ids: stream.tenant_ids,
         request_timeout_ms: STREAM_POLL_TIMEOUT.0,
         authorization: stream.authorization,
-        max_response_bytes: None,
     }
 }

@@ -77,9 +77,7 @@ fn translate(rpc: &str, json: &Value) -> Result<Command, GatewayError> {
     let caller = &Caller::anonymous(Frontend::Grpc, false);
     let fields = &mut VersionedFields::new(true);
     match rpc {
-        "ActivateJobs" => {
-            job::activate(request(rpc, json), caller, fields, 1 << 22).map(first_batch)
-        }
+        "ActivateJobs" => job::activate(request(rpc, json), caller, fields).map(first_batch),
         "BroadcastSignal" => message::broadcast(request(rpc, json), caller),
         "CancelProcessInstance" => Ok(process_instance::cancel(&request(rpc, json), caller)),
         "CompleteJob" => job::complete(request(rpc, json), caller, fields),

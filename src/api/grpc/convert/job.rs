@@ -18,7 +18,6 @@ pub fn activate(
     request: pb::ActivateJobsRequest,
     caller: &Caller,
     fields: &mut VersionedFields,
-    max_message_size: usize,
 ) -> Result<ActivateJobs, GatewayError> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
     let (named, with_lease) = (request.tenant_ids, request.with_lease);
@@ -34,7 +33,6 @@ pub fn activate(
         fetch_variables: request.fetch_variable,
         request_timeout_ms: request.request_timeout,
         authorization: caller.job_authorization(),
-        max_response_bytes: Some(max_message_size),
     })
 }
 

@@ -165,7 +165,6 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         extra_properties: fields.properties(input.cluster)?,
         request_timeout_ms: request.request_timeout.unwrap_or_default(),
         authorization,
-        max_response_bytes: None,
     })
 }
 
