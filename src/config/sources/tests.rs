@@ -68,7 +68,7 @@ fn errors_name_file_line_and_the_nearest_key() {
     );
     insta::assert_snapshot!(
         message(&file("[grpc]\nport = 70000\n")),
-        @"gate.toml:2: `grpc.port` invalid value: integer `70000`, expected u16"
+        @"gate.toml:2: `grpc.port` is 70000, but a port is between 0 and 65535"
     );
     insta::assert_snapshot!(
         message(&file("\n[cluster]\nrequest_timeout = \"15 parsecs\"\n")),
