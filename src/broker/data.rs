@@ -40,6 +40,24 @@ pub fn has_data(path: &Path) -> bool {
     !path.join(INCOMPLETE).exists() && data_files(path).is_ok_and(|files| !files.is_empty())
 }
 
+/// The cause of a failed start, if the process may not write to the directory or to one of its
+/// files. SQLite's own errors blame the file or the disk.
+pub(crate) fn missing_permission(directory: &Path, failure: &str) -> Option<StoreError> {
+    // A directory that could not be created needs a writable parent.
+    let existing = directory.ancestors().find(|path| path.exists()).unwrap_or(".".as_ref());
+    let mut paths = vec![existing.to_owned(), directory.join(LOCK)];
+    paths.extend(data_files(directory).into_iter().flatten());
+    paths.into_iter().find_map(|path| {
+        let user = os::user_denied_writing(&path)?;
+        let text = format!(
+            "this process, with the user id {user}, has no permission to write here. Give the \
+             folder and its files to that user, or run as their owner (Docker: --user), and do not \
+             mount them read-only. The error was: {failure}"
+        );
+        Some(StoreError::Io { path, source: io::Error::new(io::ErrorKind::PermissionDenied, text) })
+    })
+}
+
 /// The files in a directory that a broker writes. Others may be beside them.
 fn data_files(path: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();

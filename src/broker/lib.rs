@@ -86,7 +86,14 @@ pub fn start(
     config: &config::Broker,
     cluster: &config::Cluster,
 ) -> Result<BrokerHandle, BrokerError> {
-    start_with(config, cluster, Limits::default(), engines(config))
+    let started = start_with(config, cluster, Limits::default(), engines(config));
+    if let Err(BrokerError::Data(failure)) = &started
+        && !config.data.is_empty()
+        && let Some(cause) = data::missing_permission(config.data.as_ref(), &failure.to_string())
+    {
+        return Err(BrokerError::Data(cause.into()));
+    }
+    started
 }
 
 fn engines(config: &config::Broker) -> Engines<Engine> {

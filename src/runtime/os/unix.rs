@@ -12,6 +12,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::task::Poll;
 
+use rustix::io::Errno;
 use rustix::process::{self, Pid};
 use sd_notify::NotifyState;
 use tokio::signal::unix::{self, SignalKind};
@@ -72,6 +73,14 @@ pub fn resume_when_orphaned() -> io::Result<()> {
 /// How many files and sockets this process may have open, if that is limited.
 pub fn open_files_limit() -> Option<usize> {
     process::getrlimit(process::Resource::Nofile).current?.try_into().ok()
+}
+
+/// The id of the process's user, if that user may not write to this file or folder. It opens nothing,
+/// because closing a file would release the process's locks on it.
+pub fn user_denied_writing(path: &Path) -> Option<u32> {
+    let checked = rustix::fs::access(path, rustix::fs::Access::WRITE_OK);
+    matches!(checked, Err(Errno::ACCESS | Errno::PERM | Errno::ROFS))
+        .then(|| process::getuid().as_raw())
 }
 
 /// The number of a socket's file descriptor.

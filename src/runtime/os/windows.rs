@@ -64,6 +64,11 @@ pub fn open_files_limit() -> Option<usize> {
     None
 }
 
+/// Unknown, because access lists decide, and users have no numbers.
+pub fn user_denied_writing(_: &Path) -> Option<u32> {
+    None
+}
+
 /// Sockets have handles, which are not numbered in order.
 pub fn descriptor(_: &impl AsRawSocket) -> Option<usize> {
     None
