@@ -215,7 +215,12 @@ impl DevArguments {
     pub(crate) fn advice(&self) -> String {
         let offset =
             self.port_offset.map(|n| format!("Give other commands --port-offset {n} too. "));
-        offset.unwrap_or_default() + "Press Ctrl-C to stop."
+        let container = if self.ip.is_loopback() {
+            "In a container, add --ip 0.0.0.0 and publish its ports only on 127.0.0.1."
+        } else {
+            "In a container, the admin port is reachable only from inside, as with `docker exec`."
+        };
+        format!("{container}\n{}Press Ctrl-C to stop.", offset.unwrap_or_default())
     }
 
     /// The banner, or the line of JSON.
