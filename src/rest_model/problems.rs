@@ -16,6 +16,9 @@ pub struct Problems {
     /// Whether this gateway has no searches to forward to.
     #[serde(default)]
     pub without_searches: bool,
+    /// Whether this gateway has only just started, and still looks for its first broker.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_joining: bool,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]

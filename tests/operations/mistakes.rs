@@ -4,7 +4,7 @@ use harness::mock::{self, Response};
 use serde_json::json;
 
 use crate::dev_process::{Dev, Folder, assert_has, failing, loan, model, service};
-use crate::process::{beegate, run};
+use crate::process::{Running, beegate, on_loopback, run};
 
 #[test]
 fn jobs_says_why_it_did_nothing() {
@@ -200,4 +200,60 @@ fn invalid_variables_leave_no_job_locked() {
     let job: serde_json::Value =
         serde_json::from_str(&dev.ok("jobs a --complete {}")).expect("JSON in a pipe");
     assert_eq!((&job["elementId"], &job["retries"]), (&json!("step"), &json!(3)));
+}
+
+#[tokio::test]
+async fn doctor_gives_no_all_clear_before_a_gateway_has_known_a_broker() {
+    let contact = format!("cluster.initial_contact_points={}", harness::ports::address());
+    let admin = harness::ports::address();
+    let port = format!("admin.port={}", admin.port());
+    let settings = [&contact, &port, "authentication.mode=none"].map(|it| ["--set", it]);
+    let gateway = Running::start(on_loopback().args(settings.concat()));
+    gateway.err.until("event=started");
+    let doctor =
+        || run(beegate().args(["doctor", "--timeout", "90s", "--address", &admin.to_string()]));
+    harness::eventually("a problem", || {
+        let (code, out, err) = doctor();
+        let verdict = if code == 0 { "is still joining its cluster" } else { "[no_broker]" };
+        assert!(out.contains(verdict) && !out.contains("No problems"), "{out}{err}");
+        code == 1
+    })
+    .await;
+}
+
+#[test]
+fn the_hints_say_what_a_container_needs() {
+    let publish = "publish its ports only on 127.0.0.1";
+    let plain = Running::start(on_loopback().args(["--set", "grpc.host=0.0.0.0"]));
+    let log = plain.err.until("event=open_to_the_network");
+    assert_has(&log, &format!("In a container, add --ip 0.0.0.0 and {publish}"));
+    assert_has(&log, "others in the network can use this broker without a password");
+    assert_has(&log, &format!("In a container, keep 0.0.0.0 and {publish}"));
+    let dev = Running::start(on_loopback().arg("dev"));
+    assert_has(&dev.out.until("Press Ctrl-C"), &format!("add --ip 0.0.0.0 and {publish}"));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_data_folder_that_may_not_be_written_names_the_path_and_the_user() {
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+    use std::process::Command;
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let user = folder.path().metadata().expect("it exists").uid();
+    let mut dev = on_loopback();
+    dev.args(["dev", "--data"]).arg(folder.path());
+    Running::start(&mut dev).out.until("Press Ctrl-C");
+    for path in [folder.path().join("partition-1.db"), folder.path().to_owned()] {
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o555)).expect("ours");
+        // Root ignores file modes unless it gives up that capability.
+        let mut command = Command::new(if user == 0 { "setpriv" } else { "env" });
+        command.args((user == 0).then_some("--bounding-set=-dac_override"));
+        let variables = dev.get_envs().filter_map(|(name, value)| Some((name, value?)));
+        let (code, _, error) =
+            run(command.arg(dev.get_program()).args(dev.get_args()).envs(variables));
+        assert_eq!(code, 1, "{error}");
+        assert_has(&error, &format!("{}: this process, with the user id {user}, ", path.display()));
+    }
+    std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(0o755)).expect("ours");
 }

@@ -13,14 +13,17 @@ const toneOf = ({ severity }) => (severity === 'critical' ? 'bad' : 'warn');
 
 /**
  * Reuses the list's elements, so that a selection survives a changing count.
- * @param {{ problems: Problem[] }} response
+ * @param {{ problems: Problem[], is_joining?: boolean }} response
  */
-function draw({ problems }) {
-  const worst = problems.length > 0 ? toneOf(problems[0]) : 'good';
-  tone($('verdict'), worst, problems.length === 1 ? '1 problem' : `${problems.length || 'No'} problems`);
-  tone($('problem-line'), worst, problems.map((one) => one.summary).join(' · ') || 'No problems found');
+function draw({ problems, is_joining: isJoining }) {
+  const calm = isJoining ? 'warn' : 'good';
+  const worst = problems.length > 0 ? toneOf(problems[0]) : calm;
+  const count = problems.length === 1 ? '1 problem' : `${problems.length || 'No'} problems`;
+  const summaries = problems.map((one) => one.summary).join(' · ');
+  tone($('verdict'), worst, isJoining && problems.length === 0 ? 'Joining' : count);
+  tone($('problem-line'), worst, summaries || (isJoining ? 'Still looking for a broker' : 'No problems found'));
   $('problems').dataset.severity = worst;
-  $('no-problems').hidden = problems.length > 0;
+  $('no-problems').hidden = problems.length > 0 || Boolean(isJoining);
   const list = $('problem-list');
   while (list.children.length > problems.length) list.lastChild.remove();
   while (list.children.length < problems.length) {

@@ -31,6 +31,9 @@ const REPORTED: [&str; 10] = [
 const OLD_INCIDENTS: &str =
     "Older incidents are not checked. If there are any, `beegate incidents --group` lists them.";
 
+const JOINING: &str =
+    "The gateway is still joining its cluster, and knows no broker yet. Ask again in five seconds.";
+
 /// Arguments of `beegate doctor`.
 #[derive(Args, Debug)]
 pub struct DoctorArguments {
@@ -75,7 +78,12 @@ pub(crate) async fn run(
         (listed, 0) => counted(listed, "problem"),
         (listed, omitted) => format!("Listed {listed} of {} problems", listed + omitted),
     };
-    paragraphs.push(format!("{problems} on {}.", counted(body.gateways.len(), "gateway")));
+    if !body.problems.is_empty() || !body.is_joining {
+        paragraphs.push(format!("{problems} on {}.", counted(body.gateways.len(), "gateway")));
+    }
+    if body.is_joining {
+        paragraphs.push(JOINING.to_owned());
+    }
     print_result(client.json, &body, paragraphs.join("\n\n"));
     arguments.selection.warn_if_misspelt(client).await;
     if let Some(file) = &arguments.report {
