@@ -146,7 +146,7 @@ mod tests {
         let text = String::new;
         let partition = PartitionId(1);
         [
-            GatewayError::Connect { detail: text() },
+            GatewayError::Connect { cause: beegate_error::ConnectCause::NoLeaders },
             GatewayError::ConnectTimeout { detail: text() },
             GatewayError::NoRemoteHandler { partition, subject: text(), address: text() },
             broker(ErrorCode::PartitionLeaderMismatch),

@@ -19,6 +19,7 @@ mod http;
 mod idempotency;
 mod identity;
 mod management;
+mod mistakes;
 mod monitoring;
 mod openapi;
 #[cfg(feature = "otlp")]

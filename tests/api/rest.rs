@@ -18,10 +18,19 @@ async fn every_malformed_body_gets_a_response() {
     let deep = format!(r#"{{"processDefinitionId":"a","variables":{{"x":{deep}}}}}"#);
     let long = br#"{"processDefinitionId":"a","variables":{"x":-9223372036854775809}}"#;
     let bodies: [(&[u8], &str); 5] = [
-        (b"{\"processDefinitionId\":\"\xff\"}", "Failed to read request"),
-        (b"\xff\xfe\0", "Failed to read request"),
-        (b"{\"processDefinitionId\":\"a\",\"variables\":{\"\xc3\":1}}", "Failed to read request"),
-        (deep.as_bytes(), "Failed to read request"),
+        (
+            b"{\"processDefinitionId\":\"\xff\"}",
+            "Failed to read request: byte 25 of the body is not valid UTF-8",
+        ),
+        (b"\xff\xfe\0", "Failed to read request: byte 1 of the body is not valid UTF-8"),
+        (
+            b"{\"processDefinitionId\":\"a\",\"variables\":{\"\xc3\":1}}",
+            "Failed to read request: byte 42 of the body is not valid UTF-8",
+        ),
+        (
+            deep.as_bytes(),
+            "Failed to read request: Invalid JSON value: nesting deeper than 1000 levels",
+        ),
         (long, "MessagePack cannot serialize BigInteger larger than 2^64-1"),
     ];
     for (body, detail) in bodies {

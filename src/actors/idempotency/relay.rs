@@ -10,7 +10,7 @@ use bincode::{BorrowDecode, Encode};
 use bytes::Bytes;
 
 use crate::ticket::CommandResult;
-use beegate_error::{GatewayError, Limit};
+use beegate_error::{ConnectCause, GatewayError, Limit};
 use beegate_model::{
     Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Reply, Route, ValueType,
 };
@@ -234,7 +234,9 @@ impl<'a> ErrorForm<'a> {
                     .into_iter()
                     .collect(),
             },
-            Self::Unavailable(detail) => GatewayError::Connect { detail: detail.into_owned() },
+            Self::Unavailable(detail) => {
+                GatewayError::Connect { cause: ConnectCause::Relayed(detail.into_owned()) }
+            }
             Self::ConnectionClosed(detail) => {
                 GatewayError::ConnectionClosed { detail: detail.into_owned() }
             }
@@ -360,7 +362,7 @@ mod tests {
                 attempts: vec![broker(ErrorCode::ResourceExhausted)],
             }),
             Err(GatewayError::AllPartitionsFailed { attempts: Vec::new() }),
-            Err(GatewayError::Connect { detail: detail() }),
+            Err(GatewayError::Connect { cause: ConnectCause::Relayed(detail()) }),
             Err(GatewayError::ConnectionClosed { detail: detail() }),
             Err(GatewayError::LeaderChanged { detail: detail() }),
             Err(GatewayError::ShuttingDown),
@@ -372,6 +374,14 @@ mod tests {
             assert_eq!(decode_response(&bytes, "CREATE"), Ok(Some(response)));
         }
         assert_eq!(decode_response(&encode_response(None), "CREATE"), Ok(None));
+        // Older gateways send and expect only a text, as the seventh form of error.
+        let cause = ConnectCause::NoLeader(PartitionId(2));
+        let text = Err(GatewayError::Connect { cause: ConnectCause::Relayed(cause.to_string()) });
+        let bytes = encode_response(Some(&Err(GatewayError::Connect { cause })));
+        assert!(
+            bytes.ends_with(b"\x06\x38no remote address found: partition 2 has no known leader")
+        );
+        assert_eq!(decode_response(&bytes, "CREATE"), Ok(Some(text)));
         let unrouted = Err(GatewayError::NoPartitionForMessage { correlation_key: detail() });
         let relayed = decode_response(&encode_response(Some(&unrouted)), "CREATE");
         assert_eq!(relayed, Ok(Some(Err(GatewayError::NoTopology))));

@@ -11,7 +11,7 @@ use super::target::Target;
 use super::{ConnectionLost, LeaderConnection, STEADY, State};
 use crate::runtime::policy::RECONNECT;
 use crate::runtime::supervise::with_jitter;
-use beegate_error::GatewayError;
+use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::event;
 use beegate_net::DialError;
 use beegate_routing::Fault;
@@ -63,7 +63,7 @@ impl LeaderConnection {
                 );
                 let error = match *error {
                     DialError::Timeout { .. } => GatewayError::ConnectTimeout { detail: text },
-                    _ => GatewayError::Connect { detail: text },
+                    _ => GatewayError::Connect { cause: ConnectCause::Unreachable(text) },
                 };
                 self.fail_pending(&error);
                 self.back_off(&target, error, context);
@@ -131,6 +131,6 @@ impl LeaderConnection {
     pub(super) fn unreachable(&self, cause: &str) -> GatewayError {
         let partition = self.partition.id;
         let detail = format!("No connection to the leader of partition {partition}: {cause}");
-        GatewayError::Connect { detail }
+        GatewayError::Connect { cause: ConnectCause::Unreachable(detail) }
     }
 }

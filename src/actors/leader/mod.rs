@@ -36,7 +36,7 @@ use crate::runtime::spawner::of_thread;
 use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
-use beegate_error::{GatewayError, Limit};
+use beegate_error::{ConnectCause, GatewayError, Limit};
 use beegate_limits::budget::Budget;
 use beegate_model::{Millis, PartitionId};
 use beegate_routing::health::PING_AFTER;
@@ -280,8 +280,7 @@ impl LeaderConnection {
 
 /// The JVM gateway's message, plus the partition.
 pub(super) fn no_leader(partition: PartitionId) -> GatewayError {
-    let detail = format!("no remote address found: partition {partition} has no known leader");
-    GatewayError::Connect { detail }
+    GatewayError::Connect { cause: ConnectCause::NoLeader(partition) }
 }
 
 impl Actor for LeaderConnection {

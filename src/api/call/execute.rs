@@ -72,9 +72,27 @@ pub(crate) async fn execute(command: Command, call: &Context<'_>) -> Result<Repl
             payload.with_response(reply.value.clone());
         }
     });
-    let reply = result.inspect_err(|error| session.record_error(error))?;
+    let reply = result.map_err(|error| {
+        session.record_error(&error);
+        explained(error, kind, call.gateway)
+    })?;
     account::reply(&reply).map_err(|e| GatewayError::Internal(format!("unreadable reply: {e}")))?;
     Ok(reply)
+}
+
+/// Camunda's text for a timeout blames the broker, although an awaited instance may just be slow.
+#[cold]
+fn explained(mut error: GatewayError, kind: CommandKind, gateway: &Gateway) -> GatewayError {
+    if let GatewayError::Timeout { cause } = &mut error
+        && kind == CommandKind::CreateProcessInstanceWithResult
+        && !gateway.config().compatibility.exact
+    {
+        cause.push_str(
+            ". The instance may have started, and is not cancelled. To wait longer for its result, \
+             pass a longer requestTimeout",
+        );
+    }
+    error
 }
 
 /// Polls for jobs, at most until the caller loses its access.

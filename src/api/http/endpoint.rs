@@ -14,7 +14,7 @@ use beegate_model::{Command, CommandKind, Reply};
 use beegate_request_log::Operation;
 use beegate_wire::DecodeError;
 
-const MULTIPART: &str = "multipart/form-data";
+pub(super) const MULTIPART: &str = "multipart/form-data";
 /// The media type of all document content, so that no browser executes it.
 pub(super) const OCTETS: &str = "application/octet-stream";
 

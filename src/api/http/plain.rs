@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use super::ids::{IdRule, LENGTH_MAX, check_length};
 use super::input::Input;
 use super::json::schema::{self, Rule};
-use super::json::{FromJson, Object, for_each_field};
+use super::json::{FromJson, Object, Unreadable, for_each_field, unreadable};
 use super::problem::{Problem, Violations};
 use crate::call::is_at_least;
 use beegate_model::{Command, CommandKind, Key, PartitionId, Release, Reply, Route};
@@ -91,7 +91,7 @@ impl Field {
         json: &str,
         input: &Input<'_>,
         violations: &mut Violations,
-    ) -> Result<Bytes, Problem> {
+    ) -> Result<Bytes, Unreadable> {
         let (value, empty) = match self.of {
             Type::String | Type::NullIfEmpty | Type::Name => {
                 let string = String::from_json(json)?;
@@ -170,6 +170,7 @@ impl Plain {
         for (name, value) in self.fixed {
             properties.push((*name, property_bytes(&Symbol::Borrowed(value))));
         }
+        let explain = |_| unreadable::problem(input.body, &self.schema(self.fields), &["null"]);
         let mut values = vec![None; self.fields.len()];
         if !self.fields.is_empty() {
             for_each_field(input.object()?, |name, json| {
@@ -182,12 +183,14 @@ impl Plain {
                         .add(name, self.fields.iter().map(|field| field.name));
                 }
                 Ok(())
-            })?;
+            })
+            .map_err(explain)?;
         }
         for (field, json) in self.fields.iter().zip(values) {
             match json {
                 Some(json) => {
-                    properties.push((field.name, field.encode(json, input, &mut violations)?));
+                    let value = field.encode(json, input, &mut violations).map_err(explain)?;
+                    properties.push((field.name, value));
                 }
                 None if field.required => violations.missing(field.name),
                 None => {}
@@ -293,6 +296,7 @@ mod tests {
             assert_eq!(translate(body).unwrap_err(), missing);
         }
         let body = r#"{"name":"n","types":["t"],"retries":"many"}"#;
-        assert_eq!(translate(body).unwrap_err(), super::super::json::Unreadable.into());
+        let explanation = "'retries' must be an integer of at most 32 bits";
+        assert_eq!(translate(body).unwrap_err(), Problem::from(Unreadable).explained(explanation));
     }
 }

@@ -143,7 +143,7 @@ def problems() -> None:
     )
     status, _, problem = curl("-X", "POST", f"{REST}/v2/process-instances",
                               "-H", "Content-Type: application/json", "-d", "{not json")
-    check(status == 400 and problem["detail"] == "Failed to read request", "malformed JSON is a 400")
+    check(status == 400 and problem["detail"].startswith("Failed to read request"), "malformed JSON is a 400")
     status, _, _ = call("POST", "/v2/jobs/1/completion", {})
     check(status == 404, "a key that no partition can have is not found")
     status, _, _ = call("POST", f"/v2/jobs/{500 << 51}/completion", {})

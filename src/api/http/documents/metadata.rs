@@ -43,6 +43,12 @@ pub(super) struct ClientMetadata {
 }
 
 impl<'a> FromJson<'a> for ClientMetadata {
+    fn schema() -> serde_json::Value {
+        let text = String::schema();
+        let known = serde_json::json!({"contentType": text, "fileName": text, "expiresAt": text});
+        serde_json::json!({"type": "object", "properties": known})
+    }
+
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
         let (mut given, mut more) = (Self::default(), Vec::new());
         for_each_field(text.as_bytes(), |name, value| {

@@ -12,10 +12,11 @@ use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 use super::super::json::FromJson;
+use super::super::json::unreadable::{self, NULL_OR_EMPTY};
 use super::super::problem::Problem;
 use super::super::request::body::announced_length;
 use super::super::request::media;
-use super::super::request::multipart::{CHUNK, Names, form, names, text};
+use super::super::request::multipart::{CHUNK, Names, form, missing_file, names, text};
 use super::document::StoreError;
 use super::failure::Failure;
 use super::metadata::{ClientMetadata, Metadata};
@@ -78,7 +79,7 @@ pub(super) async fn one(
     };
     let (file, given) = tokio::time::timeout(TIME_MAX, read).await.map_err(|_| too_slow())??;
     let Some(mut file) = file else {
-        return Err(Problem::bad_request("Required part 'file' is not present.").into());
+        return Err(missing_file("file").into());
     };
     let metadata = file.metadata(given.unwrap_or_default())?;
     Ok((file.draft?, metadata))
@@ -120,7 +121,7 @@ pub(super) async fn many(
     let (mut files, list) =
         tokio::time::timeout(TIME_MAX, read).await.map_err(|_| too_slow())??;
     if files.is_empty() {
-        return Err(Problem::bad_request("Required part 'files' is not present.").into());
+        return Err(missing_file("files").into());
     }
     if let Some(list) = list {
         if list.len() != files.len() {
@@ -209,9 +210,8 @@ async fn json<T: for<'a> FromJson<'a>>(part: &mut Field) -> Result<T, Failure> {
     if kind != media::JSON {
         return Err(Failure::MediaType(kind));
     }
-    let text =
-        std::str::from_utf8(&text).map_err(|_| Problem::bad_request("Failed to read request"))?;
-    Ok(T::from_json(text.trim()).map_err(Problem::from)?)
+    let parsed = std::str::from_utf8(&text).ok().and_then(|text| T::from_json(text.trim()).ok());
+    Ok(parsed.ok_or_else(|| unreadable::problem(&text, &T::schema(), NULL_OR_EMPTY))?)
 }
 
 async fn skip(part: &mut Field) -> Result<(), MultipartError> {

@@ -5,6 +5,7 @@ pub(super) mod items;
 pub(super) mod read;
 pub(super) mod schema;
 pub(super) mod unknown;
+pub(super) mod unreadable;
 mod write;
 
 pub(super) use cursor::Unreadable;

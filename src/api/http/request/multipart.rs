@@ -13,6 +13,8 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
+use super::super::problem::Problem;
+
 /// The parser is fed chunks of this size, which is below its own limit for a header.
 pub(in crate::http) const CHUNK: usize = 32 * 1024;
 
@@ -48,6 +50,13 @@ pub(in crate::http) async fn parts(
         parts.push(Part { name, file_name, content: content.freeze() });
     }
     Ok(parts)
+}
+
+/// The problem of a form that has no file in the part with this name.
+pub(in crate::http) fn missing_file(name: &str) -> Problem {
+    Problem::bad_request(format!("Required part '{name}' is not present.")).explained(&format!(
+        "It must be a file: with curl, write -F {name}=@FILE. Without the @, curl sends only text."
+    ))
 }
 
 /// The fields of a form. For `form-data` the parser rejects names that it cannot decode, so the

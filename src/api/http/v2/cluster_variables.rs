@@ -99,13 +99,14 @@ fn write(input: &Input<'_>, name: &str, request: WriteRequest<'_>) -> Result<Com
     input.with(fields, input.unkeyed(Route::RoundRobin, &record))
 }
 
-fn check_metadata(json: &str, violations: &mut Violations) -> Result<(), Unreadable> {
+fn check_metadata(json: &str, violations: &mut Violations) -> Result<(), Problem> {
     let (mut entries, mut scalar) = (0, true);
     for_each_field(json.as_bytes(), |_, value| {
         entries += 1;
         scalar &= value.starts_with(|c: char| c == '"' || c == '-' || c.is_ascii_digit());
         Ok(())
-    })?;
+    })
+    .map_err(|error| Problem::from(error).explained("'metadata' must be a JSON object"))?;
     if !scalar {
         violations.add("Each value of metadata must be a string or a number");
     }

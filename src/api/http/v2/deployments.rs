@@ -5,6 +5,7 @@ use indexmap::IndexMap;
 use super::super::input::Input;
 use super::super::json::{Array, Object};
 use super::super::problem::Problem;
+use super::super::request::multipart::missing_file;
 use beegate_model::{Command, PartitionId, Reply, Route};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
@@ -23,7 +24,7 @@ pub(super) fn deploy(input: &Input<'_>) -> Result<Command, Problem> {
         files.insert(name, DeploymentResource { resource_name: name.to_owned(), resource });
     }
     let Some(first) = files.keys().next() else {
-        return Err(Problem::bad_request("Required part 'resources' is not present."));
+        return Err(missing_file("resources"));
     };
     about(About::Resource, first);
     let tenant = input.parts.iter().find(|part| part.name == "tenantId");

@@ -1,0 +1,215 @@
+//! An ordinary mistake gets its cause and a next step, and the manual lists its text.
+
+use std::time::Duration;
+
+use beegate::api::grpc::proto as pb;
+use beegate::config::Config;
+use beegate::error::{GatewayError, Limit};
+use serde_json::json;
+
+use crate::fixture::{Fixture, complete, creation, refused, task_process};
+use crate::http::{FORM, Request, Response, form, post, upload};
+use crate::setup::config;
+
+fn gateway(exact: bool) -> Fixture {
+    let mut config = config();
+    config.compatibility.exact = exact;
+    config.cluster.request_timeout = Duration::from_millis(50);
+    Fixture::without_brokers(config)
+}
+
+fn detail(response: &Response) -> String {
+    let error = response.json();
+    error["detail"].as_str().or(error["message"].as_str()).unwrap_or_default().to_owned()
+}
+
+/// A path, a body, and the start of what follows Camunda's text.
+#[rustfmt::skip]
+const UNREADABLE: [(&str, &str, &str); 14] = [
+    ("process-instances", "\n {\"version\": 1,\n}", "invalid JSON: trailing comma at line 3 column 1"),
+    ("process-instances", r#"{"variables": {"a": s3cret}}"#, "invalid JSON: expected value at line 1 column 21"),
+    ("process-instances", r#"{"variables": {"a": 1}"#, "invalid JSON: EOF while parsing an object"),
+    ("process-instances", "[]", "the body must be a JSON object"),
+    ("process-instances", r#"{"variables": "{\"a\": \"s3cret\"}"}"#, "'variables' must be a JSON object, not a string. Only gRPC"),
+    ("process-instances", r#"{"new": {}, "awaitCompletion": "", "processDefinitionVersion": "3000000000"}"#, "'processDefinitionVersion' must be an integer of at most 32 bits"),
+    ("process-instances", r#"{"processDefinitionKey": "order"}"#, "'processDefinitionKey' must be a key"),
+    ("process-instances", r#"{"awaitCompletion": "yes"}"#, "'awaitCompletion' must be true or false"),
+    ("process-instances", r#"{"fetchVariables": "a"}"#, "'fetchVariables' must be a list"),
+    ("process-instances", r#"{"startInstructions": [{}, {"elementId": []}]}"#, "'startInstructions[1].elementId' must be a string"),
+    ("jobs/activation", r#"{"timeout": "30s"}"#, "'timeout' must be an integer of at most 64 bits. How long the jobs stay locked, in milliseconds."),
+    ("jobs/1/completion", r#"{"variables": []}"#, "'variables' must be a JSON object"),
+    ("documents/a/links", r#"{"timeToLive": "PT1H"}"#, "'timeToLive' must be an integer"),
+    ("groups", r#"{"groupId": {}}"#, "'groupId' must be a string"),
+];
+
+#[tokio::test]
+async fn an_unreadable_body_names_the_position_or_the_field_but_no_value() {
+    let (fixture, exact) = (gateway(false), gateway(true));
+    for (path, body, explanation) in UNREADABLE {
+        let path = format!("/v2/{path}");
+        let response = post(fixture.rest, &path, body).await;
+        let expected = format!("Failed to read request: {explanation}");
+        assert!(detail(&response).starts_with(&expected), "{body}: {response:?}");
+        assert!(response.status == 400 && !response.body.contains("s3cret"), "{response:?}");
+        // 8.6 has no groups.
+        if path != "/v2/groups" {
+            assert_eq!(detail(&post(exact.rest, &path, body).await), "Failed to read request");
+        }
+    }
+}
+
+#[tokio::test]
+async fn every_route_with_a_json_body_explains_a_syntax_error() {
+    let fixture = gateway(false);
+    let mut explained = 0;
+    for (method, path) in beegate::api::http::routes() {
+        let path = path.split('/').map(|part| if part.starts_with('{') { "1" } else { part });
+        let path = Vec::from_iter(path).join("/");
+        let response = Request::new(method, &path).json("{,").send(fixture.rest).await;
+        if response.body.contains("Failed to read request") {
+            assert!(detail(&response).contains("line 1 column 2"), "{path}: {response:?}");
+            explained += 1;
+        }
+    }
+    assert!(explained > 40, "{explained}");
+}
+
+#[tokio::test]
+async fn a_wrong_media_type_names_the_right_one() {
+    let (fixture, exact) = (gateway(false), gateway(true));
+    let as_form = "application/x-www-form-urlencoded";
+    for (path, given, advice) in [
+        ("/v2/deployments", as_form, "multipart/form-data. With curl, write -F resources=@FILE"),
+        ("/v2/deployments", "application/json", "-F resources=@FILE"),
+        ("/v2/documents", "application/pdf", "multipart/form-data. With curl, write -F file=@FILE"),
+        ("/v2/process-instances", as_form, "Content-Type: application/json"),
+        ("/v2/process-instances", "text/plain", "Content-Type: application/json"),
+    ] {
+        let request = Request::new("POST", path).body(given, "text");
+        let response = request.send(fixture.rest).await;
+        assert!(response.status == 415 && detail(&response).contains(advice), "{response:?}");
+        assert!(!request.send(exact.rest).await.body.contains("This route takes"));
+    }
+}
+
+#[tokio::test]
+async fn a_part_without_a_file_mentions_the_at_sign() {
+    let (fixture, exact) = (gateway(false), gateway(true));
+    let text = form(&[("resources", "", "order.bpmn")]);
+    let deployment = Request::new("POST", "/v2/deployments");
+    let deployment = deployment.body(FORM, text);
+    let document = upload("/v2/documents", "document", "a.txt", "text");
+    for (request, part) in [(deployment, "resources"), (document, "file")] {
+        let recorded = format!("Required part '{part}' is not present.");
+        let explained = detail(&request.send(fixture.rest).await);
+        let advice = format!("{recorded} It must be a file: with curl, write -F {part}=@FILE.");
+        assert!(explained.starts_with(&advice), "{explained}");
+        assert_eq!(detail(&request.send(exact.rest).await), recorded);
+    }
+}
+
+#[tokio::test]
+async fn a_gateway_without_brokers_says_so() {
+    for exact in [false, true] {
+        let fixture = gateway(exact);
+        let response =
+            post(fixture.rest, "/v2/signals/broadcast", json!({"signalName": "s"})).await;
+        let ending = detail(&response);
+        let (_, ending) = ending.split_once("one of the brokers").expect("Camunda's text");
+        assert_eq!(ending.starts_with(": this gateway knows no broker. "), !exact, "{ending}");
+        assert_eq!(ending.is_empty(), exact);
+        let signal = pb::BroadcastSignalRequest { signal_name: "s".into(), ..Default::default() };
+        let (_, message) = refused(fixture.client().await.broadcast_signal(signal).await);
+        assert_eq!(message.contains("this gateway knows no broker"), !exact, "{message}");
+    }
+}
+
+/// Starts a gateway whose process `p` waits for a worker.
+async fn waiting(change: impl FnOnce(&mut Config)) -> Fixture {
+    let fixture = Fixture::start(change).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    fixture
+}
+
+async fn await_briefly(fixture: &Fixture) -> (tonic::Code, String) {
+    let request = pb::CreateProcessInstanceWithResultRequest {
+        request: Some(creation("p", "{}")),
+        request_timeout: 50,
+        ..Default::default()
+    };
+    refused(fixture.client().await.create_process_instance_with_result(request).await)
+}
+
+#[tokio::test]
+async fn an_awaited_result_that_times_out_names_the_request_timeout() {
+    let advice = ". The instance may have started, and is not cancelled. To wait longer for its \
+                  result, pass a longer requestTimeout";
+    let fixture = waiting(|_| ()).await;
+    assert!(await_briefly(&fixture).await.1.ends_with(advice));
+    let order = json!({"processDefinitionId": "p", "awaitCompletion": true, "requestTimeout": 50});
+    let response = post(fixture.rest, "/v2/process-instances", order).await;
+    assert!(response.status == 504 && detail(&response).ends_with(advice), "{response:?}");
+    let exact = waiting(|config| config.compatibility.exact = true).await;
+    assert!(!await_briefly(&exact).await.1.contains("requestTimeout"));
+}
+
+/// The errors that an application meets, each with its status as the manual writes it.
+async fn common_errors() -> Vec<(String, String)> {
+    let (fixture, alone) = (waiting(|it| it.rest.max_body_size = 500).await, gateway(false));
+    let mut client = fixture.client().await;
+    let large = creation("p", &"x".repeat(4 << 20));
+    let grpc = [
+        await_briefly(&fixture).await,
+        refused(complete(&mut client, (1 << 51) + 999).await),
+        refused(client.create_process_instance(creation("other", "{}")).await),
+        refused(client.create_process_instance(large).await),
+        refused(alone.client().await.create_process_instance(creation("p", "{}")).await),
+    ];
+    let mut errors = Vec::from(grpc.map(|(code, message)| (format!("{code:?}"), message)));
+    let message =
+        json!({"name": "m", "correlationKey": "k", "messageId": "1", "timeToLive": 90_000});
+    assert_eq!(post(fixture.rest, "/v2/messages/publication", &message).await.status, 200);
+    for (fixture, path, body) in [
+        (&fixture, "messages/publication", message),
+        (&fixture, "messages/correlation", json!({"name": "m", "correlationKey": "k"})),
+        (&fixture, "process-instances", json!({"processDefinitionId": "p", "tenantId": "a"})),
+        (&fixture, "process-instances", json!([])),
+        (&fixture, "process-instances", json!("x".repeat(500))),
+        (&fixture, "deployments", json!({})),
+        (&fixture, "process-instances/search", json!({})),
+        (&alone, "signals/broadcast", json!({"signalName": "s"})),
+    ] {
+        let response = post(fixture.rest, &format!("/v2/{path}"), body).await;
+        errors.push((response.status.to_string(), response.body));
+    }
+    let (detail, retry_after) = (String::new(), Duration::ZERO);
+    for error in [
+        GatewayError::Interrupted,
+        GatewayError::AllPartitionsFailed { attempts: Vec::new() },
+        GatewayError::Overloaded { limit: Limit::InFlight, detail: detail.clone() },
+        GatewayError::QuotaExceeded { quota: "quotas.client.rate", detail, retry_after },
+    ] {
+        errors.push((format!("{:?}", error.grpc_code()), error.grpc_message()));
+    }
+    errors
+}
+
+#[tokio::test]
+async fn the_manual_quotes_each_common_error_under_its_status() {
+    let page = include_str!("../../docs/guides/troubleshoot.md");
+    let (_, table) = page.split_once("| status | the text contains |").expect("the table");
+    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
+    let mut errors = common_errors().await;
+    for row in rows {
+        let cells: Vec<&str> = row.split(" | ").collect();
+        let Some(text) = cells[1].strip_prefix('"').and_then(|it| it.strip_suffix('"')) else {
+            continue;
+        };
+        let statuses = cells[0].replace('_', "").to_lowercase();
+        let found = errors.iter().position(|(status, message)| {
+            statuses.contains(&status.to_lowercase()) && message.contains(text)
+        });
+        errors.remove(found.unwrap_or_else(|| panic!("{row} is none of {errors:#?}")));
+    }
+    assert_eq!(errors, [], "these are not in the manual");
+}
