@@ -2,6 +2,11 @@
 //!
 //! A broker pushes a job only at the moment it becomes activatable. The jobs that are older, timed
 //! out or rejected need a poll, and so do all jobs under a rule.
+//!
+//! A poll that is already waiting keeps its maximum when jobs are pushed, so a worker can exceed
+//! its limit: after 20 pushes, a poll for 32 brings it to 52. While a limit prevents polling,
+//! `/actors/job-streams` names it in `backlog_blocked_by`. The gateway does not take over when a
+//! worker stops polling, because that worker may now be polling another gateway.
 
 use uuid::Uuid;
 
