@@ -3,6 +3,10 @@
 //! A *survey* counts all types of a physical tenant, or the one type that an autoscaler asks for.
 //! One starts only when somebody asks and the last one is older than `workers.backlog.interval`. So
 //! the load on the search does not depend on how often the ports are asked.
+//!
+//! While jobs are open, another survey follows every 30 s. A survey takes about one search for each
+//! type with open jobs, and up to six more to confirm that the other types have none (`zeros`).
+//! Lists and metrics omit a zero until it is confirmed.
 
 mod cache;
 mod credentials;

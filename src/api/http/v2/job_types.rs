@@ -1,5 +1,15 @@
 //! `POST /v2/job-types/status`: why the jobs of a type wait. Only gateways know the job rules and
 //! the workers. The response names no worker and no operator, because every caller may ask.
+//!
+//! | `state` | meaning |
+//! |---|---|
+//! | `PAUSED` | the type is paused for this tenant |
+//! | `NO_WORKER` | no worker of this tenant has a job, or has asked for one in the last 10 s |
+//! | `HELD` | a circuit breaker of this tenant is open |
+//! | `LIMITED` | the type has a rate, or has reached its limit on jobs in progress |
+//! | `BUSY` | workers have jobs, and none asks for more. They may also have stopped |
+//! | `READY` | a worker is connected, or was in the last 10 s |
+//! | `UNKNOWN` | a gateway of the fleet has not reported all its workers |
 
 use super::super::problem::Problem;
 use crate::call::Caller;
