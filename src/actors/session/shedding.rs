@@ -1,4 +1,8 @@
 //! Sheds connections while this gateway has more than its share of the fleet's.
+//!
+//! gRPC and REST connections are counted separately. A gRPC client gets GOAWAY, and a REST client
+//! `connection: close` with its next response. REST connections over HTTP/2 are not shed, because
+//! some clients fail a request that they send just as a GOAWAY arrives.
 
 use std::time::Duration;
 
