@@ -2,6 +2,10 @@
 //!
 //! `bootstrap` advances it; health checks, the frontends and the admin port read it. An operator
 //! can request a shutdown on the admin port. A shutdown cannot be reversed.
+//!
+//! During `drain.delay`, the readiness checks, `/v2/status` and `grpc.health.v1.Health` fail, and
+//! REST responses carry `connection: close`. Then HTTP/2 clients get GOAWAY, and idle HTTP/1.1
+//! connections are closed. Finally the gateway leaves the cluster, and exits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
