@@ -4,6 +4,11 @@
 //! asked to go away: open calls finish, and the client sends new ones over a new connection. It is
 //! closed when its grace period has passed. A client that does not complete its preface or a
 //! request head in time is disconnected at once. All points in time are ages of the connection.
+//!
+//! A connection whose commands are interrupted stays open for 400 ms to send their responses. A
+//! command that arrives in that time gets UNAVAILABLE or 503, and is safe to repeat. Commands that
+//! complete, fail or extend a job are served until the connection closes. They get no ABORTED,
+//! because the job would run again unless the worker repeats them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
