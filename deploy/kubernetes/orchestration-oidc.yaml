@@ -32,6 +32,12 @@ data:
     client_id_claim = "client_id"
     prefer_username_claim = false
     groups_claim = ""
+    # With Keycloak, this lets a worker's pods share their polls, so that they get their jobs sooner.
+    # No mapping rule may then use clientAddress or clientHost.
+    # omitted_claims = [
+    #   "aio", "at_hash", "auth_time", "cnf", "nonce", "origin_jti", "rh", "session_state", "sid", "uti", "xms_ftd",
+    #   "clientAddress", "clientHost",
+    # ]
 
     # A dead worker raises an alert only with [workers.backlog]: see docs/concepts/workers.md.
 
