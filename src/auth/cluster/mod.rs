@@ -3,6 +3,10 @@
 //! `api` makes the requests, `verifier` caches and shares their results, `probe` finds out whether
 //! the cluster is secured at all, `settings` how it treats tenants and groups, and `lease` lets
 //! long-lived calls notice when access ends.
+//!
+//! A call's `authorization` header goes to `GET /v2/authentication/me`, below the path of the
+//! call's physical tenant. An acceptance is remembered for `cluster_cache`, but not beyond a
+//! token's expiry.
 
 mod api;
 mod lease;
