@@ -13,7 +13,7 @@ const HEADER: &str = "\
 
 <!-- Generated from src/config/defaults.toml: BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->
 
-Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](../concepts/configuration.md) explains the sources, and [Configuration in detail](configuration-details.md) the syntax of values.
+Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](../concepts/configuration.md) explains the sources and the syntax of values.
 The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `enabled` in `[grpc.tls]`. Keys marked ↻ change without a restart.
 
 With the [JSON Schema](config.schema.json), an editor that uses Taplo completes and explains the keys, and marks misspelt ones. Begin `config.toml` with the comment
