@@ -14,7 +14,7 @@ const HEADER: &str = "\
 <!-- Generated from src/config/defaults.toml: BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->
 
 Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](../concepts/configuration.md) explains the sources and the syntax of values.
-The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `enabled` in `[grpc.tls]`. Keys marked ↻ change without a restart.
+The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `grpc.tls.enabled`, which a file has as `enabled` below `[grpc.tls]`. Keys marked ↻ change without a restart.
 
 With the [JSON Schema](config.schema.json), an editor that uses Taplo completes and explains the keys, and marks misspelt ones. Begin `config.toml` with the comment
 `#:schema PATH`, where PATH is that of the schema. The npm package installs it as `./node_modules/beegate/config.schema.json`, and the wheel as
@@ -56,7 +56,7 @@ fn reference() -> String {
             let description = std::mem::take(&mut comment).join(" ");
             assert!(aliases.all(|alias| description.contains(alias)), "{key} omits its alias");
             let mark = if reload::is_reloadable(&key) { " ↻" } else { "" };
-            let _ = writeln!(page, "| `{name}`{mark} | `{default}` | {description} |");
+            let _ = writeln!(page, "| `{key}`{mark} | `{default}` | {description} |");
         } else {
             comment.clear();
         }

@@ -18,6 +18,7 @@ use crate::{cache, cargo, root, run};
 
 const MDBOOK_VERSION: &str = "0.5.2";
 const INDEX: &str = "docs/README.md";
+const KEYS: &str = "docs/reference/configuration.md";
 const SETTINGS: &str = "docs/book.toml";
 const INCLUDED: [&str; 7] =
     ["README.md", "SECURITY.md", "NOTICE", "config.toml", "docs", "deploy", "examples/README.md"];
@@ -29,7 +30,7 @@ pub fn ship(folder: &Path) -> Result<()> {
     build(&folder.join("manual"))
 }
 
-/// Writes the site to a folder, and checks its links.
+/// Writes the site to a folder, and checks its links and its search.
 pub fn build(out: &Path) -> Result<()> {
     // mdBook empties its destination.
     let is_empty = !out.exists() || fs::read_dir(out)?.next().is_none();
@@ -37,6 +38,12 @@ pub fn build(out: &Path) -> Result<()> {
     let (out, book) = (std::path::absolute(out)?, tempfile::tempdir()?);
     let sources = book.path().join("src");
     copy_sources(&sources)?;
+    for entry in WalkDir::new(&sources) {
+        let page = entry?.into_path();
+        if is_page(&page) {
+            write(&page, &with_search_terms(&read(&page)?, page.ends_with(KEYS)))?;
+        }
+    }
     write(&sources.join("SUMMARY.md"), &summary()?)?;
     copy(&root().join(SETTINGS), &book.path().join("book.toml"))?;
     run(Command::new(mdbook()?).arg("build").arg(book.path()).arg("--dest-dir").arg(&out))?;
@@ -112,6 +119,24 @@ fn relink(page: &Path, mut text: String) -> Result<String> {
         text.replace_range(range, &replacement);
     }
     Ok(text)
+}
+
+/// Repeats names as hidden words for the search, which splits only at spaces and hyphens.
+///
+/// An event is then found without `event=`, and a key's definition ranks above its mentions.
+fn with_search_terms(text: &str, defines_keys: bool) -> String {
+    let (mut page, mut copied) = (String::new(), 0);
+    for (event, range) in Parser::new_ext(text, Options::ENABLE_TABLES).into_offset_iter() {
+        let Event::Code(code) = event else { continue };
+        let code: &str = &code;
+        let is_key = defines_keys && text[..range.start].ends_with("\n| ");
+        let term = if is_key { Some(code) } else { code.strip_prefix("event=") };
+        if let Some(term) = term {
+            let _ = write!(page, "{}<span hidden> {term} </span>", &text[copied..range.end]);
+            copied = range.end;
+        }
+    }
+    page + &text[copied..]
 }
 
 /// mdBook's table of contents: the sections of the index, and their pages under their own titles.
