@@ -51,12 +51,10 @@ def check_search(words: dict[str, set[str]]) -> None:
     keys = configuration_keys()
     missing = [key for key in keys if key not in words["docs/reference/configuration.html"]]
     report(bool(keys) and not missing, f"it finds the definitions of all {len(keys)} keys", "\n".join(missing))
-    missing = []
-    for page, found in words.items():
-        for event in re.findall(r"event=(\w+)", " ".join(found)):
-            if event not in found:
-                missing.append(f"{page}: {event}")
-    report(not missing, "it finds each event by its name alone", "\n".join(missing))
+    everywhere = set().union(*words.values())
+    events = set(re.findall(r"event=(\w+)", " ".join(everywhere)))
+    missing = sorted(events - everywhere)
+    report(bool(events) and not missing, f"it finds all {len(events)} events by their names", "\n".join(missing))
 
 
 def main():
