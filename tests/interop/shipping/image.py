@@ -1,6 +1,7 @@
 """Assembles a directory like the Dockerfile's image, without building or pulling an image."""
 
 import json
+import os
 import re
 import shlex
 import shutil
@@ -23,7 +24,8 @@ def make(dockerfile, binary, root):
     text = re.sub(r"\\\n", " ", re.sub(r"(?m)^\s*#.*\n", "", dockerfile.read_text()))
     lines = [line.split(maxsplit=1) for line in text.splitlines() if line.strip()]
     last = max(number for number, line in enumerate(lines) if line[0] == "FROM")
-    if lines[last][1] != BASE:
+    # The last stage extends `base`, which must be the image unchanged.
+    if lines[last - 1 : last + 1] != [["FROM", f"{BASE} AS base"], ["FROM", "base"]]:
         raise Unusable(f"the last stage is not of {BASE}, whose content is known here")
     made = {"root": str(root), "folder": "/", "user": "65532"}
     made |= {"entry": [], "health": [], "ports": []}
@@ -37,6 +39,11 @@ def make(dockerfile, binary, root):
             if source == UNPACKED + "beegate":
                 (root / target.lstrip("/")).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy(binary, root / target.lstrip("/"))
+            elif "--from=base" in rest.split():
+                folder = root / target.lstrip("/")
+                shutil.copytree(root / source.lstrip("/"), folder)
+                if owner := re.search(r"--chown=(\d+):(\d+)", rest):
+                    os.chown(folder, int(owner[1]), int(owner[2]))
         elif name == "WORKDIR":
             made["folder"] = rest
             (root / rest.lstrip("/")).mkdir(parents=True, exist_ok=True)

@@ -114,6 +114,8 @@ def pod(objects, ours, binary, folder):
         report(False, "the Dockerfile makes an image", str(error))
         return
     report(True, "the Dockerfile makes an image")
+    data = folder / "root/data"
+    report(data.is_dir() and data.stat().st_uid == int(made["user"].split(":")[0]), "its user owns /data")
     (folder / "node.json").write_text(json.dumps({"objects": objects, "ours": ours, "image": made}))
     # Every process started in the namespaces exits with it.
     apart = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -139,6 +141,7 @@ def chart(binary: Path, folder: Path) -> None:
         return
     folder.mkdir()
     helm.compose(report, binary, folder)
+    helm.compose_beside_cluster(report, binary, folder)
     helm.check(report, decoded)
     helm.check_replacement(report, binary, folder / "replacement")
     image_tag = "beegate:" + run([binary, "--version"])[1].split()[1]
