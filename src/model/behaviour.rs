@@ -33,7 +33,7 @@ macro_rules! behaviours {
 behaviours! {
     /// beegate's extensions of FEEL and DMN
     Extensions: NEWEST, true;
-    /// a boundary event needs an outgoing flow, as in 8.6.0 only
+    /// a boundary event needs an outgoing flow, as in patches before August 2025
     BoundaryNeedsFlow: NEWEST, true;
     /// a file needs its `targetNamespace`, and an event-based gateway its `outgoing` children
     CompleteXml: V8_6, false;
