@@ -34,7 +34,7 @@ const WITHOUT_QUOTA: &[&str] = &[
     "POST /v2/documents*", "GET /v2/documents/*", "DELETE /v2/documents/*",
 ];
 
-/// docs/reference/logs.md: changes that have no single object.
+/// docs/concepts/observability.md: changes that have no single object.
 #[rustfmt::skip]
 const WITHOUT_OBJECT: &[&str] = &[
     "PUT /v2/clock", "POST /v2/clock/reset", "POST /v2/conditionals/evaluation", "rpc EvaluateConditional",
