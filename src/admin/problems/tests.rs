@@ -385,20 +385,6 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
 }
 
 #[test]
-fn only_a_gateway_that_never_had_a_broker_counts_its_absence_from_the_start() {
-    let first_verdict = |at, is_joining| {
-        let failures = Failures::default();
-        let facts = Facts { is_joining, ..healthy(Millis(at)) };
-        let mut stage = Stage { facts, failures: &failures };
-        stage.lose_brokers();
-        let problems = Tracker::new(Millis(1_000)).update(&stage.facts);
-        kinds(&problems).contains(&"no_broker")
-    };
-    assert_eq!([5_999, 6_000].map(|at| first_verdict(at, true)), [false, true]);
-    assert!(!first_verdict(60_000, false), "a short loss is no problem");
-}
-
-#[test]
 fn a_crash_on_every_thread_is_one_problem() {
     let problems = Gateway::new().after(5, |stage| {
         (0..8).for_each(|_| stage.actor(false, Some("overflow".into())));

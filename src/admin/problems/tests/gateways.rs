@@ -21,3 +21,17 @@ fn only_a_peers_wrong_time_is_a_problem_of_clocks() {
     assert_eq!(kinds(&secret), ["gateway_unreachable"]);
     assert_eq!(secret[0].evidence, "Cause: does not know fleet.secret.");
 }
+
+#[test]
+fn only_a_gateway_that_never_had_a_broker_counts_its_absence_from_the_start() {
+    let first_verdict = |at, is_joining| {
+        let failures = Failures::default();
+        let facts = Facts { is_joining, ..healthy(Millis(at)) };
+        let mut stage = Stage { facts, failures: &failures };
+        stage.lose_brokers();
+        let problems = Tracker::new(Millis(1_000)).update(&stage.facts);
+        kinds(&problems).contains(&"no_broker")
+    };
+    assert_eq!([5_999, 6_000].map(|at| first_verdict(at, true)), [false, true]);
+    assert!(!first_verdict(60_000, false), "a short loss is no problem");
+}
