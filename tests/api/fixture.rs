@@ -135,23 +135,30 @@ impl Fixture {
         Request::new("POST", path).body("application/json", body).send(self.rest).await
     }
 
-    /// Deploys over gRPC and waits until every partition has the deployment.
+    /// Deploys a new process over gRPC and waits until every partition has it.
     pub async fn deploy(&self, xml: &str) -> Result<(), Status> {
         let resource =
             pb::Resource { name: "p.bpmn".into(), content: Bytes::copy_from_slice(xml.as_bytes()) };
         let request =
             pb::DeployResourceRequest { resources: vec![resource], tenant_id: String::new() };
         let known = |engine: &Value| engine["process_definitions"].as_u64();
+        let before = self.engines().iter().filter_map(known).max().or(Some(0));
         self.client().await.deploy_resource(request).await?;
         eventually("every partition has the definition", || {
             let engines = self.engines();
-            engines.iter().all(|e| known(e) > Some(0) && known(e) == known(&engines[0]))
+            engines.iter().all(|e| known(e) > before && known(e) == known(&engines[0]))
         })
         .await;
         Ok(())
     }
 
-    /// The state counts of each engine.
+    /// Waits until the counts include all earlier commands, by deploying one more process.
+    pub async fn refresh_counts(&self) {
+        let id = format!("marker-{}", self.count("process_definitions"));
+        self.deploy(&empty_process(&id)).await.expect("deploys");
+    }
+
+    /// The state counts of each engine, which it publishes some time after its responses.
     pub fn engines(&self) -> Vec<Value> {
         let observed = self.broker().observe();
         let partitions = observed["partitions"].as_array().expect("partitions");
@@ -165,6 +172,7 @@ impl Fixture {
 
     /// Waits until the engines hold nothing but definitions.
     pub async fn engines_empty(&self) {
+        self.refresh_counts().await;
         let left = || {
             let mut left = Vec::new();
             for engine in self.engines() {
@@ -203,6 +211,13 @@ impl Fixture {
         let metrics = self.metrics();
         let value = metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
         value.map(|value| value.parse().expect("a whole number"))
+    }
+
+    /// Waits until a counter has reached a value, and fails if it has passed it.
+    pub async fn metric_reaches(&self, series: &str, expected: u64) {
+        let what = format!("{series} reaches {expected}");
+        eventually(&what, || self.metric(series) >= Some(expected)).await;
+        assert_eq!(self.metric(series), Some(expected), "{series}");
     }
 
     /// Lists the gateway's outstanding work, by actor. Fails if a kind or a count was renamed.

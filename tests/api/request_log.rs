@@ -281,7 +281,9 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
 
     let lines = |file: &str| -> Vec<Value> {
         let text = std::fs::read_to_string(file).expect("readable");
-        text.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
+        // The last line may be incomplete.
+        let complete = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        complete.map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
     };
     let methods = |file: &str| -> Vec<(String, String)> {
         let text = |value: &Value| value.as_str().expect("a string").to_owned();

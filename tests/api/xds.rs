@@ -111,14 +111,10 @@ async fn clients_receive_the_gateways_and_every_change() {
     assert_eq!((localities(&back), &back.version_info), (localities(&alone), &alone.version_info));
     drop(other);
 
-    let text = fixture.metrics();
-    for line in [
-        "beegate_xds_streams 1",
-        "beegate_xds_nacks_total{type=\"eds\"} 1",
-        "beegate_xds_responses_total{type=\"eds\"} 3",
-    ] {
-        assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
-    }
+    // A rejection has no response that would show its arrival.
+    fixture.metric_reaches(r#"beegate_xds_nacks_total{type="eds"}"#, 1).await;
+    assert_eq!(fixture.metric("beegate_xds_streams"), Some(1));
+    assert_eq!(fixture.metric(r#"beegate_xds_responses_total{type="eds"}"#), Some(3));
     drop(xds);
     fixture.end().await;
 }

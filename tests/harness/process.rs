@@ -294,6 +294,15 @@ impl Process {
         value.expect("the metric").trim().parse().expect("a number")
     }
 
+    /// Waits until a counter has reached a value, and fails if it has passed it.
+    pub async fn metric_reaches(&self, series: &str, expected: u64) {
+        let mut retry = Retry::default();
+        while self.metric(series).await < expected {
+            retry.pause(&format!("{series} is below {expected}")).await;
+        }
+        assert_eq!(self.metric(series).await, expected, "{series}");
+    }
+
     /// The gateway's broker.
     pub fn broker(&self) -> Arc<Broker> {
         self.broker.clone().expect("started with a separate broker")

@@ -21,8 +21,11 @@ pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
     let poll = pb::ActivateJobsRequest { request_timeout: 300, ..poll("some\"type", "w") };
     let mut jobs = client.activate_jobs(poll).await.expect("polls").into_inner();
     assert!(jobs.message().await.expect("ends").is_none());
-    let key = pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() };
-    client.complete_job(key).await.expect_err("there is no such job");
+    // The poll may time out before every partition is connected.
+    for partition in 1..=3 {
+        let key = pb::CompleteJobRequest { job_key: partition << 51, ..Default::default() };
+        client.complete_job(key).await.expect_err("there is no such job");
+    }
     assert_ne!(gateway.get(&gateway.rest, "/v2/topology").await, "");
     let text = gateway.get(&gateway.monitoring, "/actuator/prometheus").await;
     if let Some(file) = std::env::var_os("BEEGATE_SCRAPE_TO") {

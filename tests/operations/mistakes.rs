@@ -33,10 +33,12 @@ fn jobs_says_why_it_did_nothing() {
     assert_eq!(unknown, "beegate: there is no open job with the key 7\n");
 }
 
-#[test]
-fn every_command_suggests_the_job_type_that_was_misspelt() {
+#[tokio::test]
+async fn every_command_suggests_the_job_type_that_was_misspelt() {
     let (dev, _folder) = Dev::with(&[("a.bpmn", service("charge"))]);
     let (instance, admin) = (dev.instance("charge", "{}"), dev.address("admin"));
+    let is_listed = || dev.ok(&format!("workers --json --address {admin}")).contains("charge");
+    harness::eventually("the broker has announced the job", is_listed).await;
     for command in [
         format!("doctor TYPE --address {admin}"),
         format!("doctor TYPE --json --local --address {admin}"),

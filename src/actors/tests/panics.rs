@@ -257,7 +257,8 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
     let ledger = std::mem::take(&mut *ledger.lock().unwrap());
     let ends = all.jobs.iter().chain(&ledger.returned_keys).copied();
     assert_eq!(ends.collect::<BTreeSet<i64>>(), ledger.activated);
-    assert_eq!(gateway.shared().admission().in_flight(), 0);
+    // The broker records a returned job before its reply frees the permit.
+    eventually("all permits are free", || gateway.shared().admission().in_flight() == 0).await;
     shutdown.stop(TEST_TIMEOUT).await;
 }
 

@@ -84,6 +84,7 @@ async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
         }
     }
     fixture.wait_until_idle().await;
+    fixture.refresh_counts().await;
     // Jobs in transit to a disconnected client are returned. Jobs that a client received but did
     // not complete stay locked until their timeout and do not count as lost.
     eventually("every instance has its job", || {
@@ -95,17 +96,14 @@ async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
     assert_eq!(fixture.count("jobs_failed"), 0, "returned jobs keep their retries");
     assert!(fixture.count("process_instances") > 0, "some calls succeeded");
 
-    let mut client = fixture.client().await;
-    loop {
-        let jobs = take(&mut client, "t", 50).await;
-        if jobs.is_empty() {
-            break;
-        }
-        for job in jobs {
+    // A job may still be on its way back when a poll finds none.
+    let (mut client, mut retry) = (fixture.client().await, harness::Retry::default());
+    while fixture.count("jobs_activatable") > 0 {
+        for job in take(&mut client, "t", 50).await {
             complete(&mut client, job.key).await.expect("completes");
         }
+        retry.pause("not all jobs are activated").await;
     }
-    eventually("all jobs are activated", || fixture.count("jobs_activatable") == 0).await;
     drop(client);
     fixture.end().await;
 }

@@ -73,7 +73,8 @@ async fn invalid_models_are_rejected_with_the_cause() {
             upload("/v2/deployments", "resources", "p.bpmn", &xml).send(fixture.rest).await;
         assert_eq!(response.status, 400, "{excerpt}: {response:?}");
     }
-    assert_eq!(fixture.count("process_definitions"), 0);
+    fixture.refresh_counts().await;
+    assert_eq!(fixture.count("process_definitions"), 3, "only its marker, on each partition");
     fixture.end().await;
 }
 

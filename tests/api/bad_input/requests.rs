@@ -160,6 +160,7 @@ async fn invalid_variables_are_rejected_and_unusual_ones_are_accepted() {
         assert_eq!(response.header("content-type"), Some("application/problem+json"));
         assert_eq!(response.json()["status"], 400);
     }
+    fixture.refresh_counts().await;
     assert_eq!(fixture.count("process_instances"), 0, "nothing was executed");
     let text = r#"{"a":1,"a":2,"max":18446744073709551615,"huge":1e400}"#;
     client.create_process_instance(creation("p", text)).await.expect("created");
@@ -241,6 +242,7 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     assert!(message.starts_with(prefix), "{message}");
     let response = fixture.post("/v2/process-instances", &rest(3_900_000)).await;
     assert_eq!((response.status, &response.json()["title"]), (413, &"MESSAGE_TOO_LARGE".into()));
+    fixture.refresh_counts().await;
     assert_eq!(fixture.count("process_instances"), 0);
 
     // Commands that modify an instance are rejected in the same way.

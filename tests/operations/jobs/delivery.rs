@@ -58,6 +58,7 @@ async fn a_backlog_behind_long_jobs_is_shown_and_a_rule_lets_them_reach_its_limi
     let holder = Holder::start(&gateway, "holder").await;
     let line = gateway.logged("event=job_stream_backlog_blocked").await;
     assert!(line.contains("limits.polled_jobs"), "{line}");
+    eventually("the jobs arrive", || holder.keys().len() >= 32).await;
     assert_eq!(holder.keys().len(), 32);
     until(&gateway, "/actors/job-streams", |body| {
         body["observed"]["shown"][0]["backlog_blocked_by"] == "limits.polled_jobs"

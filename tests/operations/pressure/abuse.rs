@@ -357,7 +357,10 @@ async fn connections_and_calls_have_limits() {
     assert_eq!(process.metric(&series("rest", "limits.connections")).await, 2);
     // The limit on calls per connection.
     let poll = pb::ActivateJobsRequest { request_timeout: 60_000, ..poll("none", "w") };
-    let mut client = process.client().await;
+    let (mut client, mut retry) = (process.client().await, Retry::default());
+    while client.topology(pb::TopologyRequest {}).await.is_err() {
+        retry.pause("the dropped connections still fill the limit").await;
+    }
     let mut polls = tokio::task::JoinSet::new();
     for _ in 0..4 {
         let (mut client, poll) = (client.clone(), poll.clone());

@@ -88,7 +88,10 @@ async fn a_drain_completes_every_kind_of_call() {
     reaches(&leaving, "announcing").await;
     // No longer ready, but still serving.
     assert!(!leaving.ready().await);
-    assert_eq!(health(&leaving).await, 2, "NOT_SERVING");
+    let mut retry = Retry::default();
+    while health(&leaving).await != 2 {
+        retry.pause("gRPC's health is not yet NOT_SERVING").await;
+    }
     let status = web::get(format!("{}/v2/status", leaving.rest)).await.expect("served");
     assert_eq!(status.status(), 503);
     client.topology(pb::TopologyRequest {}).await.expect("served");

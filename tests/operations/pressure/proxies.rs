@@ -68,7 +68,7 @@ async fn clients_behind_proxies_are_identified_by_their_original_address() {
     for begin in [&b"GET /v2/topology HTTP/1.1\r\n\r\n"[..], b"PROXY TCP4 x\r\n"] {
         assert_eq!(exchange(&process, begin).await, "");
     }
-    assert_eq!(process.metric(&series("rest", "proxy_protocol")).await, 2);
+    process.metric_reaches(&series("rest", "proxy_protocol"), 2).await;
     // Both protocol versions. `X-Forwarded-For` is ignored, because the client is not a proxy.
     let forged = format!("{GET}X-Forwarded-For: 203.0.113.1\r\n\r\n");
     let with = |header: &[u8]| [header, forged.as_bytes()].concat();
@@ -118,7 +118,7 @@ async fn an_incomplete_proxy_header_times_out() {
         let mut raw = Raw::connect(address).await;
         raw.send(&v2_header([198, 51, 100, 7], 1)[..20]).await;
         raw.ended().await;
-        assert_eq!(process.metric(&series(frontend, "slow_headers")).await, counted + 1);
+        process.metric_reaches(&series(frontend, "slow_headers"), counted + 1).await;
     }
 }
 
@@ -141,7 +141,8 @@ async fn an_unexpected_proxy_header_is_refused_and_named_with_its_keys() {
         }
         retry.pause("no problem is reported").await;
     }
-    for frontend in ["grpc", "rest"] {
+    // In the order of their first warnings, because `logged` skips the lines before its own.
+    for frontend in ["rest", "grpc"] {
         process.logged(&format!("keys={frontend}.proxy_protocol,proxies.trusted")).await;
         assert_eq!(process.metric(&series(frontend, "proxy_protocol")).await, sent);
     }
