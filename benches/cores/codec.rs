@@ -8,13 +8,13 @@ mod fixtures;
 
 use std::hint::black_box;
 
-use beegate_model::{CommandKind, Key, ValueType};
+use beegate_model::{CommandKind, Key};
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json, write_json};
 use beegate_wire::record::{JobBatchRecord, Record};
 use beegate_wire::sbe::{CommandReply, Message};
 use bytes::BytesMut;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fixtures::{activated_jobs, creation, reply, request, variables};
+use fixtures::{activation_reply, creation, request, variables};
 use serde_json::json;
 use simd_json::prelude::Writable as _;
 
@@ -30,7 +30,7 @@ fn commands(criterion: &mut Criterion) {
         });
     });
 
-    let reply = reply(ValueType::JobBatch, activated_jobs().to_bytes());
+    let reply = activation_reply();
     let mut group = criterion.benchmark_group("decode activate-jobs reply of 32 jobs");
     group.throughput(Throughput::Bytes(reply.len() as u64));
     group.bench_function("beegate", |bencher| {

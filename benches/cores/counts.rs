@@ -23,7 +23,8 @@ use beegate_wire::record::{
 use beegate_wire::sbe::{CommandReply, Message};
 use bytes::BytesMut;
 use fixtures::{
-    activated_jobs, creation, deployment, document, encoded, reply, request, variables,
+    activated_jobs, activation_reply, creation, deployment, document, encoded, reply, request,
+    variables,
 };
 use serde_json::Value;
 
@@ -171,7 +172,7 @@ fn to_json_by_serde(times: u64) {
 }
 
 fn decode_jobs(times: u64) {
-    let reply = reply(ValueType::JobBatch, activated_jobs().to_bytes());
+    let reply = activation_reply();
     for _ in 0..times {
         match CommandReply::decode(black_box(&reply)) {
             Ok(CommandReply::Response(reply)) => {

@@ -131,7 +131,15 @@ impl Reference {
         let mut pids = usage::children(self.child.id())?;
         pids.push(self.child.id());
         let (port, credentials) = (self.port, self.credentials.clone());
-        Clients::connect(&Target { grpc: port, rest: port, pids, credentials, stub: None }, load)
+        let target = Target {
+            grpc: port,
+            rest: port,
+            pids,
+            credentials,
+            sends_java_headers: true,
+            stub: None,
+        };
+        Clients::connect(&target, load)
     }
 }
 

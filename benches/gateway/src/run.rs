@@ -31,6 +31,11 @@ impl Run {
         Self { binary: binary.to_owned(), ..*self }
     }
 
+    /// The same run with half of each duration and count.
+    pub fn halved(&self) -> Self {
+        Self { binary: self.binary.clone(), divisor: self.divisor * 2, ..*self }
+    }
+
     /// The duration to use where a full run takes this many seconds.
     pub fn seconds(&self, seconds: f64) -> Duration {
         Duration::from_secs_f64(seconds) / self.divisor

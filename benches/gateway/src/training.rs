@@ -4,7 +4,7 @@
 //! machine.
 
 use anyhow::Result;
-use xtask::load::{Call, JsonServer, Load, Rig, Security, Setup, Variables, search_result};
+use xtask::load::{Call, JsonServer, Load, Mode, Rig, Security, Setup, Variables, search_result};
 
 use crate::run::Run;
 use crate::sections::broker::{self, Generator};
@@ -15,9 +15,12 @@ const NO_SHEDDING: &str = "limits.max_queue_time=0s";
 
 /// Makes each kind of call, and then gives the embedded broker each kind of work.
 pub fn run(run: &Run) -> Result<()> {
-    let security = Security::new()?;
-    for security in [None, Some(&security)] {
-        calls(run, security)?;
+    let (cluster, oidc) = (Security::new(Mode::Cluster)?, Security::new(Mode::Oidc)?);
+    calls(run, Setup { security: Some(&cluster), ..Setup::default() })?;
+    // Otherwise the paths of other modes, releases and clients would be compiled as cold.
+    // Together, these two weigh as much as production's calls.
+    for security in [None, Some(&oidc)] {
+        calls(&run.halved(), Setup { security, is_older: true, ..Setup::default() })?;
     }
     for (variables, _) in Variables::OTHERS {
         conversions(run, variables)?;
@@ -31,10 +34,10 @@ pub fn run(run: &Run) -> Result<()> {
 }
 
 /// One at a time, and under full load.
-fn calls(run: &Run, security: Option<&Security>) -> Result<()> {
+fn calls(run: &Run, setup: Setup) -> Result<()> {
     let upstream = JsonServer::start(search_result())?;
     let settings = &[&upstream.reads_from(), NO_SHEDDING];
-    let rig = Rig::start(&run.binary, Setup { security, settings, ..Setup::default() })?;
+    let rig = Rig::start(&run.binary, Setup { settings, ..setup })?;
     for call in Call::ALL {
         repeat(run, &rig, Load::sequential(call))?;
         repeat(run, &rig, Load::full(call))?;

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::valgrind::{monitor_command, under_valgrind};
 use crate::cache;
-use crate::load::{Call, JsonServer, Load, Rig, Security, Setup, Variables, search_result};
+use crate::load::{Call, JsonServer, Load, Mode, Rig, Security, Setup, Variables, search_result};
 
 /// Number of sequential calls in a window. The lowest count of several windows is used, because
 /// some include timers and gossip.
@@ -28,9 +28,11 @@ pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
     let plain = [&Call::TYPICAL[..], &[Call::RestActivate]].concat();
     let usual = Setup::default();
     let mut counts = count_calls(binary, &plain, usual, "")?;
-    let security = Security::new()?;
-    let secured = Setup { security: Some(&security), ..usual };
-    counts.extend(count_calls(binary, &Call::SECURED, secured, ", TLS and token")?);
+    for (mode, suffix) in [(Mode::Cluster, ", TLS, cluster"), (Mode::Oidc, ", TLS, oidc")] {
+        let security = Security::new(mode)?;
+        let secured = Setup { security: Some(&security), ..usual };
+        counts.extend(count_calls(binary, &Call::SECURED, secured, suffix)?);
+    }
     let upstream = JsonServer::start(search_result())?;
     let forwarding = Setup { settings: &[&upstream.reads_from()], ..usual };
     counts.extend(count_calls(binary, &[Call::Search], forwarding, "")?);

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use harness::TEST_TIMEOUT;
-use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, TE};
+use http::{HeaderMap, HeaderValue};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -23,6 +23,17 @@ use super::stub::Stub;
 
 /// The HTTP/2 receive window.
 const WINDOW: u32 = 16 << 20;
+/// What Java's client sends besides the required headers.
+const JAVA_GRPC_HEADERS: &[(&str, &str)] = &[
+    ("user-agent", "camunda-client-java/8.9.0 grpc-java-netty/1.75.0"),
+    ("grpc-accept-encoding", "gzip"),
+];
+const JAVA_REST_HEADERS: &[(&str, &str)] = &[
+    ("accept", "application/json, application/problem+json"),
+    ("accept-encoding", "gzip, deflate"),
+    ("user-agent", "camunda-client-java/8.9.0"),
+    ("connection", "keep-alive"),
+];
 
 /// A server on loopback: a gateway, or something to compare it with.
 pub struct Target {
@@ -34,6 +45,8 @@ pub struct Target {
     pub pids: Vec<u32>,
     /// Present if clients use TLS and send a token.
     pub credentials: Option<Credentials>,
+    /// Whether clients send the headers of Java's client, or only the required ones.
+    pub sends_java_headers: bool,
     /// The broker that pushes jobs.
     pub stub: Option<Stub>,
 }
@@ -43,7 +56,7 @@ pub struct Target {
 pub struct Client {
     connection: Connection,
     request: Request,
-    authorization: Option<HeaderValue>,
+    headers: HeaderMap,
 }
 
 #[derive(Clone)]
@@ -65,19 +78,28 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 impl Client {
     /// Opens a new connection. If its task fails, the calls fail too.
     pub async fn connect(target: &Target, load: Load, request: Request) -> Result<Self> {
-        let authorization = target.credentials.as_ref().map(|c| c.authorization.clone());
+        let mut headers = HeaderMap::new();
+        if target.sends_java_headers {
+            let java = if load.call.is_rest() { JAVA_REST_HEADERS } else { JAVA_GRPC_HEADERS };
+            for &(name, value) in java {
+                headers.insert(name, HeaderValue::from_static(value));
+            }
+        }
+        if let Some(credentials) = &target.credentials {
+            headers.insert(AUTHORIZATION, credentials.authorization.clone());
+        }
         if load.call.is_rest() {
             let socket = TokioIo::new(dial(target, target.rest, b"http/1.1").await?);
             let (sender, connection) = http1::handshake(socket).await?;
             tokio::spawn(connection);
             let connection = Connection::Rest(Arc::new(Mutex::new(sender)));
-            return Ok(Self { connection, request, authorization });
+            return Ok(Self { connection, request, headers });
         }
         let mut http = h2::client::Builder::new();
         http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
         let (sender, connection) = http.handshake(dial(target, target.grpc, b"h2").await?).await?;
         tokio::spawn(connection);
-        let client = Self { connection: Connection::Grpc(sender), request, authorization };
+        let client = Self { connection: Connection::Grpc(sender), request, headers };
         let Some(job_type) = client.request.pushed_type.clone() else { return Ok(client) };
         let mut stream = client.clone();
         tokio::spawn(async move { stream.exchange().await });
@@ -94,8 +116,8 @@ impl Client {
     async fn exchange(&mut self) -> Result<usize> {
         let Request { uri, body, min_bytes, .. } = &self.request;
         let mut head = http::Request::post(uri);
-        if let Some(authorization) = &self.authorization {
-            head = head.header(AUTHORIZATION, authorization);
+        for (name, value) in &self.headers {
+            head = head.header(name, value);
         }
         let received = match &mut self.connection {
             Connection::Grpc(sender) => rpc(sender.clone(), head, body.clone()).await?,

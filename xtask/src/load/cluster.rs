@@ -1,4 +1,5 @@
-//! Stub brokers that keep jobs by type and partition, respond after a delay, and count activations.
+//! Stub brokers of 8.9 that keep jobs by type and partition, respond after a delay, and count
+//! activations.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -8,11 +9,12 @@ use std::time::Duration;
 use anyhow::Result;
 use beegate_wire::Address;
 use beegate_wire::events::{JOBS_AVAILABLE, encode_jobs_available};
-use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
+use beegate_wire::record::{JobBatchRecord, JobRecord};
 use beegate_wire::sbe::ExecuteCommandResponse;
 use bytes::Bytes;
 use harness::broker::{Arrived, CLUSTER, Jobs, Member, on_commands};
 
+use super::records::batch_of_8_9;
 use super::stub::{Seat, job};
 use super::variables::Variables;
 
@@ -48,7 +50,8 @@ impl Cluster {
         let members = bound.iter().map(|(member, _)| member.clone()).collect();
         let cluster = Arc::new(Self { partitions, round_trip, job, brokers: members, state });
         for (node, (member, mut joining)) in (0..).zip(bound) {
-            let (seat, cluster) = (Seat { node, brokers, partitions }, Arc::clone(&cluster));
+            let seat = Seat { node, brokers, partitions, version: "8.9.0" };
+            let cluster = Arc::clone(&cluster);
             on_commands(&mut joining.handlers, "", &seat.led(), move |arrived| {
                 tokio::spawn(Arc::clone(&cluster).respond(arrived));
             });
@@ -103,7 +106,8 @@ impl Cluster {
     async fn respond(self: Arc<Self>, command: Arrived) {
         let mut event = ExecuteCommandResponse { key: 1, ..command.event() };
         if let Some(request) = command.activation() {
-            event.value = self.fill(command.partition, request).await.to_bytes();
+            event.value = batch_of_8_9(self.fill(command.partition, request).await)
+                .expect("records are maps");
         } else {
             // The gateway returns a job.
             self.state().jobs.unlock(command.request.key);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
+use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -15,8 +16,8 @@ use tokio::runtime::Runtime;
 
 use super::clients::thread;
 
-/// Computes a response's body from the request's.
-type Handler = Arc<dyn Fn(&[u8]) -> Result<Bytes> + Send + Sync>;
+/// Computes a response's status and body.
+type Handler = Arc<dyn Fn(http::Request<Bytes>) -> Result<(StatusCode, Bytes)> + Send + Sync>;
 
 /// Responds to every request with a JSON document, until it is dropped.
 pub struct JsonServer {
@@ -29,7 +30,7 @@ impl JsonServer {
     /// Starts a server that always responds with this document.
     pub fn start(json: String) -> Result<Self> {
         let json = Bytes::from(json);
-        Self::with_handler(Arc::new(move |_| Ok(json.clone())))
+        Self::with_handler(Arc::new(move |_| Ok((StatusCode::OK, json.clone()))))
     }
 
     pub(super) fn with_handler(handler: Handler) -> Result<Self> {
@@ -60,6 +61,10 @@ async fn respond(
     request: http::Request<Incoming>,
     handler: Handler,
 ) -> Result<http::Response<Full<Bytes>>> {
-    let json = handler(&request.into_body().collect().await?.to_bytes())?;
-    Ok(http::Response::builder().header(CONTENT_TYPE, "application/json").body(Full::new(json))?)
+    let (head, body) = request.into_parts();
+    let (status, json) =
+        handler(http::Request::from_parts(head, body.collect().await?.to_bytes()))?;
+    let response =
+        http::Response::builder().status(status).header(CONTENT_TYPE, "application/json");
+    Ok(response.body(Full::new(json))?)
 }

@@ -5,6 +5,7 @@ mod clients;
 mod cluster;
 mod json_server;
 pub mod links;
+mod records;
 mod request;
 mod security;
 mod stub;
@@ -24,7 +25,7 @@ pub use clients::Clients;
 pub use cluster::Cluster;
 pub use json_server::JsonServer;
 pub use request::{Call, Load, search_result};
-pub use security::{Credentials, Security};
+pub use security::{Credentials, Mode, Security};
 pub use stub::Stub;
 pub use variables::Variables;
 
@@ -37,13 +38,21 @@ pub struct Setup<'a> {
     pub variables: Variables,
     /// Makes the gateway require TLS and a token.
     pub security: Option<&'a Security>,
+    /// A broker of 8.6 and clients with only the required headers, instead of 8.9 and Java's client.
+    pub is_older: bool,
     /// Additional `--set` settings.
     pub settings: &'a [&'a str],
 }
 
 impl Default for Setup<'_> {
     fn default() -> Self {
-        Self { partitions: 3, variables: Variables::USUAL, security: None, settings: &[] }
+        Self {
+            partitions: 3,
+            variables: Variables::USUAL,
+            security: None,
+            is_older: false,
+            settings: &[],
+        }
     }
 }
 
@@ -54,6 +63,7 @@ pub struct Rig {
     /// The broker.
     pub stub: Stub,
     credentials: Option<Credentials>,
+    sends_java_headers: bool,
     broker_thread: Arc<Runtime>,
     _log_folder: TempDir,
 }
@@ -62,8 +72,7 @@ impl Rig {
     /// Starts the broker and the gateway.
     pub fn start(binary: &Path, setup: Setup) -> Result<Self> {
         let runtime = clients::thread()?;
-        let variables = setup.variables.json();
-        let stub = runtime.block_on(Stub::start(setup.partitions, &variables))?;
+        let stub = runtime.block_on(Stub::start(setup))?;
         Self::start_gateway(binary, setup, stub, runtime.into())
     }
 
@@ -81,11 +90,22 @@ impl Rig {
         let folder = TempDir::new()?;
         let (contact, log) = ([stub.address.to_string()], folder.path().join("beegate.log"));
         let secure = setup.security.map(Security::settings).unwrap_or_default();
-        let settings: Vec<_> =
-            secure.iter().map(String::as_str).chain(setup.settings.iter().copied()).collect();
+        // Keys have the JSON type of the broker's release.
+        let mut settings = vec!["rest.keys=auto"];
+        settings.extend(setup.settings);
+        // These come last, because in mode `cluster` they must decide `rest.reads_from`.
+        settings.extend(secure.iter().map(String::as_str));
         let gateway = Gateway::start(binary, Backend::Cluster(&contact), &settings, log)?;
         let credentials = setup.security.map(|security| security.credentials.clone());
-        let rig = Self { gateway, stub, credentials, broker_thread, _log_folder: folder };
+        let sends_java_headers = !setup.is_older;
+        let rig = Self {
+            gateway,
+            stub,
+            credentials,
+            sends_java_headers,
+            broker_thread,
+            _log_folder: folder,
+        };
         if let Some(credentials) = &rig.credentials {
             rig.check_that_tokens_are_verified(credentials)?;
         }
@@ -110,6 +130,7 @@ impl Rig {
             rest: self.gateway.rest,
             pids: vec![self.gateway.pid()],
             credentials: self.credentials.clone(),
+            sends_java_headers: self.sends_java_headers,
             stub: Some(self.stub.clone()),
         }
     }

@@ -59,7 +59,14 @@ impl Call {
         Self::Push,
     ];
     /// The calls that are also counted with TLS and a token.
-    pub const SECURED: [Self; 2] = [Self::Create, Self::RestCreate];
+    pub const SECURED: [Self; 6] = [
+        Self::Create,
+        Self::Complete,
+        Self::Activate,
+        Self::RestCreate,
+        Self::RestComplete,
+        Self::RestActivate,
+    ];
     /// The calls that also carry [`Variables::OTHERS`]. They read both dialects of JSON, and print it.
     pub const CONVERTING: [Self; 3] = [Self::Create, Self::RestCreate, Self::Activate];
 

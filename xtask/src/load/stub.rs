@@ -12,7 +12,7 @@ use beegate_wire::Address;
 use beegate_wire::broker_info::BrokerInfo;
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
 use beegate_wire::record::{
-    JobBatchRecord, JobPush, JobRecord, ProcessInstanceResultRecord, Record as _,
+    JobBatchRecord, JobPush, JobRecord, ProcessInstanceResultRecord, Record as _, with_properties,
 };
 use beegate_wire::sbe::ExecuteCommandResponse;
 use beegate_wire::sbe::stream::{PushStreamRequest, PushStreamResponse};
@@ -23,6 +23,8 @@ use harness::broker::{
 };
 use tokio::sync::watch;
 
+use super::Setup;
+use super::records::{batch_of_8_9, job_of_8_9};
 use super::request::PUSHED_PREFIX;
 
 /// Number of jobs in the response to a poll.
@@ -58,15 +60,15 @@ impl Stall {
 }
 
 impl Stub {
-    /// Starts a broker whose jobs have these variables.
-    pub(super) async fn start(partitions: u16, variables: &str) -> Result<Self> {
+    pub(super) async fn start(setup: Setup<'_>) -> Result<Self> {
+        let Setup { partitions, variables, is_older, .. } = setup;
         let (added, streams) = watch::channel(Streams::new());
         let stall = Stall::default();
-        let job = job(variables)?;
-        let responses = Responses::new(&job, variables)?;
+        let responses = Responses::new(&variables.json(), is_older)?;
         let (member, mut joining) = Member::bind(CLUSTER).await;
-        joining.handlers = handlers(partitions, job, responses, added, stall.clone());
-        Seat { node: 0, brokers: 1, partitions }.take(&member, joining);
+        joining.handlers = handlers(partitions, responses, added, stall.clone());
+        let version = if is_older { "8.6.0" } else { "8.9.0" };
+        Seat { node: 0, brokers: 1, partitions, version }.take(&member, joining);
         let Member { address, messenger, .. } = member.clone();
         Ok(Self { address, stall, messenger, streams, _member: member })
     }
@@ -122,6 +124,7 @@ pub(super) struct Seat {
     pub node: u16,
     pub brokers: u16,
     pub partitions: u16,
+    pub version: &'static str,
 }
 
 impl Seat {
@@ -135,6 +138,7 @@ impl Seat {
         let info = BrokerInfo {
             partitions_count: self.partitions.into(),
             cluster_size: self.brokers.into(),
+            version: self.version.to_owned(),
             ..info(self.node.into(), &member.address, &self.led())
         };
         // A gateway under valgrind responds slowly.
@@ -145,12 +149,11 @@ impl Seat {
 
 fn handlers(
     partitions: u16,
-    job: JobRecord,
     responses: Responses,
     added: watch::Sender<Streams>,
     stall: Stall,
 ) -> Handlers {
-    let mut handlers = Handlers::new();
+    let (mut handlers, payload) = (Handlers::new(), responses.push.clone());
     on_commands(&mut handlers, "", &Vec::from_iter(1..=partitions), move |arrived| {
         let response = encoded(&responses.event(&arrived));
         if arrived.partition == partitions
@@ -160,7 +163,6 @@ fn handlers(
         }
         arrived.responder.reply(response);
     });
-    let payload = JobPush { key: KEY.0, record: job }.to_bytes();
     on_streams(&mut handlers, "", move |change| {
         if let StreamChange::Added(gateway, stream) = change {
             let push = encoded(&PushStreamRequest { id: stream.id, payload: payload.clone() });
@@ -170,16 +172,18 @@ fn handlers(
     handlers
 }
 
-/// The records that the stub responds with, instead of echoing a command's.
+/// The records that the stub pushes, or responds with instead of echoing a command's.
 #[derive(Clone)]
 struct Responses {
     batch: Bytes,
+    push: Bytes,
     /// An instance's result, with as many variables as a batch.
     result: Bytes,
 }
 
 impl Responses {
-    fn new(job: &JobRecord, variables: &str) -> Result<Self> {
+    fn new(variables: &str, is_older: bool) -> Result<Self> {
+        let job = job(variables)?;
         let batch = JobBatchRecord {
             job_keys: vec![KEY.0; BATCH],
             jobs: vec![job.clone(); BATCH],
@@ -190,7 +194,12 @@ impl Responses {
             variables: document_from_json(&orders, JsonDialect::Lenient)?,
             ..Default::default()
         };
-        Ok(Self { batch: batch.to_bytes(), result: result.to_bytes() })
+        let push = JobPush { key: KEY.0, record: job.clone() }.to_bytes();
+        if is_older {
+            return Ok(Self { batch: batch.to_bytes(), push, result: result.to_bytes() });
+        }
+        let push = with_properties(&push, &[("record", job_of_8_9(&job)?)])?;
+        Ok(Self { batch: batch_of_8_9(batch)?, push, result: result.to_bytes() })
     }
 
     /// The event that follows a command.
@@ -224,4 +233,21 @@ pub(super) fn job(variables: &str) -> Result<JobRecord> {
         element_instance_key: KEY.0,
         ..Default::default()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_records_of_8_9_have_the_newer_properties() {
+        let has_result = |record: &[u8]| record.windows(7).any(|name| name == b"\xa6result");
+        for (is_older, root_key) in [(true, -1), (false, KEY.0)] {
+            let Responses { batch, push, .. } = Responses::new("{}", is_older).unwrap();
+            let expected = JobRecord { root_process_instance_key: root_key, ..job("{}").unwrap() };
+            assert_eq!(JobPush::from_bytes(&push).unwrap().record, expected);
+            assert_eq!(JobBatchRecord::from_bytes(&batch).unwrap().jobs, vec![expected; BATCH]);
+            assert_eq!([has_result(&batch), has_result(&push)], [!is_older; 2]);
+        }
+    }
 }

@@ -1,18 +1,21 @@
 //! The gateway's CPU time per call: with and without TLS and a token, and beside the references.
 
 use anyhow::Result;
-use xtask::load::{Call, JsonServer, Load, Rig, Security, Setup, Variables, search_result};
+use xtask::load::{Call, JsonServer, Load, Mode, Rig, Security, Setup, Variables, search_result};
 
 use super::cost::row;
 use crate::references::Reference;
 use crate::run::Run;
 
+const OIDC_TO_HAPROXY: &str = "the same in mode `oidc`, to HAProxy";
+
 /// Calls with TLS and a token, beside the same calls without them and beside proxies that only
-/// end TLS.
+/// end TLS. The mode is `cluster`, unless a row names another.
 pub fn tls(run: &Run) -> Result<Vec<String>> {
-    let security = Security::new()?;
+    let (security, keys) = (Security::new(Mode::Cluster)?, Security::new(Mode::Oidc)?);
     let plain = Rig::start(&run.binary, Setup::default())?;
     let secured = Rig::start(&run.binary, Setup { security: Some(&security), ..Setup::default() })?;
+    let oidc = Rig::start(&run.binary, Setup { security: Some(&keys), ..Setup::default() })?;
     let upstream = Reference::hop(None, None)?;
     let nginx = Reference::nginx_for_grpc(upstream.port, &security)?;
     let haproxy = Reference::haproxy_for_grpc(upstream.port, &security)?;
@@ -21,14 +24,16 @@ pub fn tls(run: &Run) -> Result<Vec<String>> {
     let sides = [
         plain.clients(load)?,
         secured.clients(load)?,
+        oidc.clients(load)?,
         haproxy.clients(load)?,
         nginx.clients(load)?,
     ];
-    let [without, with, haproxy, nginx] = run.costs(sides, None)?;
+    let [without, with, with_oidc, haproxy, nginx] = run.costs(sides, None)?;
     let mut rows = vec![
         row("gRPC creation with TLS and token, to plain", &with, &without),
         row("the same, to HAProxy", &with, &haproxy),
         row("the same, to nginx", &with, &nginx),
+        row(OIDC_TO_HAPROXY, &with_oidc, &haproxy),
     ];
     for (call, name) in
         [(Call::RestCreate, "REST creation"), (Call::RestActivate, "REST activation of 32 jobs")]
@@ -37,13 +42,15 @@ pub fn tls(run: &Run) -> Result<Vec<String>> {
         let mut clients = plain.clients(load)?;
         let upstream = JsonServer::start(" ".repeat(clients.response_bytes()?))?;
         let haproxy = Reference::haproxy_for_rest(upstream.port, &security)?;
-        let sides = [clients, secured.clients(load)?, haproxy.clients(load)?];
-        let [without, with, haproxy] = run.costs(sides, None)?;
+        let sides = [clients, secured.clients(load)?, oidc.clients(load)?, haproxy.clients(load)?];
+        let [without, with, with_oidc, haproxy] = run.costs(sides, None)?;
         rows.push(row(&format!("{name} with TLS and token, to plain"), &with, &without));
         rows.push(row("the same, to HAProxy", &with, &haproxy));
+        rows.push(row(OIDC_TO_HAPROXY, &with_oidc, &haproxy));
     }
     plain.stop()?;
     secured.stop()?;
+    oidc.stop()?;
     Ok(rows)
 }
 

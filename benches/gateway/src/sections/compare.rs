@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use xtask::load::{Call, JsonServer, Load, Rig, Security, Setup, search_result};
+use xtask::load::{Call, JsonServer, Load, Mode, Rig, Security, Setup, search_result};
 
 use super::broker::{Generator, instance_cost};
 use crate::run::{Run, median, ratios, rounded, spread};
@@ -14,14 +14,16 @@ const HEADER: &str = "\
 
 /// Measures each typical call under full load, creations also at a low rate, and whole instances.
 pub fn table(run: &Run, other: &Path) -> Result<String> {
-    let (security, upstream) = (Security::new()?, JsonServer::start(search_result())?);
+    let (cluster, oidc) = (Security::new(Mode::Cluster)?, Security::new(Mode::Oidc)?);
+    let upstream = JsonServer::start(search_result())?;
     let plain = Setup::default();
-    let secured = Setup { security: Some(&security), ..plain };
+    let [cluster, oidc] = [&cluster, &oidc].map(|it| Setup { security: Some(it), ..plain });
     let forwarding = Setup { settings: &[&upstream.reads_from()], ..plain };
     let mut lines = vec![HEADER.to_owned()];
     for (calls, setup, rate, suffix) in [
         (&Call::TYPICAL[..], plain, None, ""),
-        (&[Call::Create, Call::RestCreate, Call::RestActivate], secured, None, ", TLS and token"),
+        (&[Call::Create, Call::RestCreate, Call::RestActivate], cluster, None, ", TLS, cluster"),
+        (&[Call::Create, Call::RestCreate], oidc, None, ", TLS, oidc"),
         (&[Call::Search], forwarding, None, ""),
         (&[Call::Create], plain, Some(500), ", 500 a second"),
     ] {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use xtask::load::{Call, Clients, Load, Rig, Security, Setup, Stub, Variables};
+use xtask::load::{Call, Clients, Load, Mode, Rig, Security, Setup, Stub, Variables};
 
 use crate::references::Reference;
 use crate::run::{Run, median, percentile, ratios, rounded, spread};
@@ -39,7 +39,7 @@ fn setup(security: &Security) -> Setup<'_> {
 
 /// Payloads to a second gateway show what the shared cores and the broker contribute.
 pub fn neighbours(run: &Run) -> Result<Vec<String>> {
-    let security = Security::new()?;
+    let security = Security::new(Mode::Cluster)?;
     let setup = setup(&security);
     let rig = Rig::start(&run.binary, setup)?;
     let second = rig.with_another_gateway(&run.binary, setup)?;
@@ -71,7 +71,7 @@ pub fn neighbours(run: &Run) -> Result<Vec<String>> {
 
 /// Creations beside large responses, and beside large REST requests.
 pub fn payloads(run: &Run) -> Result<Vec<String>> {
-    let security = Security::new()?;
+    let security = Security::new(Mode::Cluster)?;
     let rig = Rig::start(&run.binary, setup(&security))?;
     let second = rig.with_another_gateway(&run.binary, setup(&security))?;
     let creations = rig.clients(Load::full(Call::Create))?;
@@ -104,7 +104,7 @@ pub fn payloads(run: &Run) -> Result<Vec<String>> {
 
 /// The paragraph below the table.
 pub fn stall(run: &Run) -> Result<Vec<String>> {
-    let security = Security::new()?;
+    let security = Security::new(Mode::Cluster)?;
     let rig = Rig::start(&run.binary, setup(&security))?;
     let text = creations_during_a_stall(run, &rig.clients(Load::full(Call::Create))?, &rig.stub)?;
     rig.stop()?;

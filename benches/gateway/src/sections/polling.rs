@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use xtask::gateway::{Backend, Gateway};
-use xtask::load::{Cluster, Security, usage};
+use xtask::load::{Cluster, Mode, Security, usage};
 
 use crate::plain_gateway::PlainGateway;
 use crate::run::{Run, median, rounded};
@@ -97,7 +97,7 @@ struct Stage<'a> {
 type PickUp = Result<(i64, Instant)>;
 
 pub fn rows(run: &Run) -> Result<Vec<String>> {
-    let (logs, security, mut rows) = (TempDir::new()?, Security::new()?, Vec::new());
+    let (logs, security, mut rows) = (TempDir::new()?, Security::new(Mode::Cluster)?, Vec::new());
     for (partitions, brokers) in SIZES {
         let runtime = tokio::runtime::Runtime::new()?;
         let [fastest, slowest] = RESPONSE_SECONDS.map(|seconds| run.seconds(seconds));
@@ -116,7 +116,10 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
             security: &security,
             single: start("gateway", &["threads.data=16"])?,
             fleet: fleet.collect::<Result<_>>()?,
-            with_tokens: start("tokens", &token_settings.each_ref().map(String::as_str))?,
+            with_tokens: start(
+                "tokens",
+                &Vec::from_iter(token_settings.iter().map(String::as_str)),
+            )?,
         };
         let mut lines = runtime.block_on(stage.compare_all())?;
         let Stage { cluster, single, fleet, with_tokens, .. } = stage;

@@ -17,7 +17,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
-use xtask::load::Security;
+use xtask::load::{Mode, Security};
 
 use super::libraries;
 use super::load::Load;
@@ -77,7 +77,7 @@ pub fn run(binary: &Path, cluster: &Cluster) -> Result<()> {
     let mut node = Command::new("node");
     node.arg(node_folder.join("restarts.js"));
 
-    let security = Security::new()?;
+    let security = Security::new(Mode::Oidc)?;
     let java_tokens = security.token_endpoint(JAVA_TOKEN_LIFETIME, Duration::from_secs(3_600))?;
     let node_tokens = security.token_endpoint(NODE_TOKEN_LIFETIME, NODE_TOKEN_LIFETIME)?;
     let token_cache = TempDir::new()?;

@@ -62,7 +62,12 @@ impl Broker {
                 this.state().streams.insert(stream.stream_type.clone(), stream);
             }
         });
-        let seat = Seat { node: partition - 1, brokers: PARTITIONS, partitions: PARTITIONS };
+        let seat = Seat {
+            node: partition - 1,
+            brokers: PARTITIONS,
+            partitions: PARTITIONS,
+            version: "8.6.0",
+        };
         seat.take(&broker.member, joining);
         broker
     }
