@@ -25,10 +25,13 @@ pub struct Options {
     /// Save the counts as the new baseline.
     #[arg(long)]
     keep: bool,
+    /// Count only complete calls. With `BEEGATE_BINARY`, this builds nothing.
+    #[arg(long, conflicts_with_all = ["guard", "keep"])]
+    calls: bool,
 }
 
 /// Measures the counts and prints their deviation from the baseline.
-pub fn run(Options { guard, keep }: Options) -> Result<()> {
+pub fn run(Options { guard, keep, calls: only_calls }: Options) -> Result<()> {
     let valgrind = Command::new("valgrind").arg("--version").output().context("no valgrind");
     if skipped(valgrind)? {
         return Ok(());
@@ -37,19 +40,13 @@ pub fn run(Options { guard, keep }: Options) -> Result<()> {
         println!("skipped: {BASELINE} is for {ARCHITECTURE}");
         return Ok(());
     }
-    // Build together with the gateway, so that both use the same compiled crates.
-    let binaries = xtask::dist::build_for_tests(&["beegate", "benches"])?;
-    let mut bench = Command::new(binaries.join("counts"));
-    bench.stderr(std::process::Stdio::inherit());
-    let output = bench.current_dir(root()).output().context("cannot run the bench")?;
-    ensure!(output.status.success(), "the bench ended with {}", output.status);
-    let output = String::from_utf8(output.stdout).context("the bench prints text")?;
+    let output = if only_calls { String::new() } else { count_parts()? };
     let path = root().join(BASELINE);
     let baseline = std::fs::read_to_string(&path).unwrap_or_default();
     let baseline: Vec<_> = baseline.lines().filter_map(parse_count).collect();
     let (mut report, mut grown) = (String::new(), Vec::new());
     let mut per_call = calls::count(&gateway::build()?)?;
-    if !guard {
+    if !guard && !only_calls {
         // Valgrind intercepts `memcpy` only in a shared C library, which `release` uses.
         per_call.extend(calls::copies(&crate::bench::release_binary()?)?);
     }
@@ -58,11 +55,11 @@ pub fn run(Options { guard, keep }: Options) -> Result<()> {
     for ((name, count), guarded) in
         output.lines().filter_map(parse_count).map(|row| (row, true)).chain(per_call)
     {
-        writeln!(report, "{name:<62} {count:>10}")?;
+        writeln!(report, "{name:<68} {count:>10}")?;
         let before = baseline.iter().find(|(baseline, _)| *baseline == name);
         let change = before.map(|(_, before)| (count - before) / before.max(1.0) * 100.0);
         let delta = change.map_or("new".to_owned(), |change| format!("{change:+.1} %"));
-        println!("{name:<62} {count:>10} {delta:>8}");
+        println!("{name:<68} {count:>10} {delta:>8}");
         if guarded && change.is_none_or(|change| change > GROWTH_MAX) {
             grown.push(name);
         }
@@ -74,6 +71,17 @@ pub fn run(Options { guard, keep }: Options) -> Result<()> {
     let accept = "if that is worth it, `cargo xtask counts --keep` accepts it";
     ensure!(!guard || grown.is_empty(), "grown by more than {GROWTH_MAX} %: {grown:?}; {accept}");
     Ok(())
+}
+
+/// Builds and runs the program that counts the codecs and the engine. Returns its output.
+fn count_parts() -> Result<String> {
+    // Build together with the gateway, so that both use the same compiled crates.
+    let binaries = xtask::dist::build_for_tests(&["beegate", "benches"])?;
+    let mut bench = Command::new(binaries.join("counts"));
+    bench.stderr(std::process::Stdio::inherit());
+    let output = bench.current_dir(root()).output().context("cannot run the bench")?;
+    ensure!(output.status.success(), "the bench ended with {}", output.status);
+    String::from_utf8(output.stdout).context("the bench prints text")
 }
 
 /// Splits a line into a name and a trailing number.
