@@ -10,12 +10,13 @@ use crate::sections::polling::{PER_SECOND, RESPONSE_SECONDS};
 
 /// Lines of the table, by their partitions and load, each with the two lines of its label. They
 /// include those that beegate loses.
-const LOADS: [(&str, Load, [&str; 2]); 6] = [
+const LOADS: [(&str, Load, [&str; 2]); 7] = [
     ("30", loads::LIGHT_MIX, ["20 jobs a second", "30 job types"]),
     ("30", loads::BUSY_MIX, ["1,000 jobs a second", "30 job types"]),
     ("30", loads::MANY_WORKERS, ["1 job a second", "20 Java workers"]),
     ("3", loads::BURSTS, ["Bursts of 20 slow jobs", "1 Java worker"]),
     ("3", loads::SLOW_JOBS, ["120 slow jobs a second", "10 Java workers"]),
+    ("30", loads::FEW_SLOW_JOBS, ["12 jobs a second, 1 % take 10 s", "1 Java worker"]),
     ("30", loads::IDLE_MIX, ["No jobs", "30 job types"]),
 ];
 
@@ -32,7 +33,7 @@ type Pair = [f64; 2];
 /// The figures of a line of the table.
 struct Line {
     commands: Pair,
-    /// `None` for a load without jobs.
+    /// The mean, because a median hides stalls. `None` for a load without jobs.
     pick_up: Option<Pair>,
 }
 
@@ -64,7 +65,7 @@ fn find(table: &str, partitions: &str, load: &str) -> Result<Line> {
     let mut size = "";
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let ["", own_size, name, ours, model, _, our_ms, model_ms, _, ""] = cells[..] else {
+        let ["", own_size, name, ours, model, _, _, _, _, our_ms, model_ms, ..] = cells[..] else {
             continue;
         };
         // Only the first line of a cluster has its size.
@@ -101,7 +102,7 @@ fn frame(rows: &str) -> String {
     let end = FIRST_ROW + LOADS.len() * ROW_HEIGHT;
     let height = end + 52;
     let [fastest, slowest] = RESPONSE_SECONDS.map(|seconds| seconds * 1e3);
-    let title = "Polling for jobs: load on the brokers, and time until a worker has its job";
+    let title = "Polling for jobs: load on the brokers, and time until a worker starts a job";
     let setting = format!(
         "Measured with simulated workers, and stub brokers that respond in {fastest:.0} to \
          {slowest:.0} ms. Each pair of bars has its own scale."
@@ -113,8 +114,8 @@ fn frame(rows: &str) -> String {
         bar("model", 120, 48, 24, "a model of the JVM gateway"),
         text("name", COLUMNS[0], FIRST_ROW - 26, "Commands to brokers per job"),
         text("note", COLUMNS[0], FIRST_ROW - 10, "fewer is better"),
-        text("name", COLUMNS[1], FIRST_ROW - 26, "Time until a worker has the job"),
-        text("note", COLUMNS[1], FIRST_ROW - 10, "median, shorter is better"),
+        text("name", COLUMNS[1], FIRST_ROW - 26, "Time until a worker starts the job"),
+        text("note", COLUMNS[1], FIRST_ROW - 10, "mean, shorter is better"),
         text("note", 20, end + 20, &setting),
         text("note", 20, end + 37, model),
     ]
@@ -144,9 +145,13 @@ mod tests {
 
     /// A table in which every load has these cells for beegate and the model.
     fn table(size: &str, commands: &str) -> String {
-        let mut table = format!("| {size} | the mix, idle | 270/s | 135/s | 2.00 | | | |\n");
-        for (_, load, _) in &LOADS[..5] {
-            table += &format!("| | {} | {commands} | | 55.0 | 1100 | 0.05 |\n", load.name);
+        let mut table =
+            format!("| {size} | the mix, idle | 270/s | 135/s | 2.00 |{}\n", " |".repeat(9));
+        for (_, load, _) in &LOADS[..6] {
+            table += &format!(
+                "| | {} | {commands} | | 1 | 2 | | 55.0 | 1100 | | 3 | 4 | |\n",
+                load.name
+            );
         }
         table
     }
@@ -160,7 +165,7 @@ mod tests {
             ("model", 240, 146, 160, "10.0"),
             ("model", 505, 146, 160, "1100 ms"),
             ("ours", 240, 284, 160, "7.00"),
-            ("model", 240, 406, 80, "135 a second"),
+            ("model", 240, 458, 80, "135 a second"),
         ] {
             assert!(chart.contains(&bar(class, x, y, length, label)), "{label} in {chart}");
         }

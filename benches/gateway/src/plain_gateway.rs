@@ -42,13 +42,14 @@ impl PlainGateway {
         self.wake_ups.send_replace(());
     }
 
+    /// Returns the key of each job, and when it was sent: as soon as its partition had responded.
     pub async fn poll(
         &self,
         cluster: &Cluster,
         job_type: &str,
         max_jobs: usize,
         wait: Duration,
-    ) -> Vec<i64> {
+    ) -> Vec<(i64, Instant)> {
         let (mut wake_ups, mut deadline, mut jobs) = (self.wake_ups.subscribe(), None, Vec::new());
         loop {
             let start = self.cursor.fetch_add(1, Relaxed);
@@ -58,7 +59,9 @@ impl PlainGateway {
                 if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                     return jobs;
                 }
-                jobs.extend(cluster.activate(job_type, partition, max_jobs - jobs.len()).await);
+                for key in cluster.activate(job_type, partition, max_jobs - jobs.len()).await {
+                    jobs.push((key, Instant::now()));
+                }
                 if jobs.len() == max_jobs {
                     break;
                 }

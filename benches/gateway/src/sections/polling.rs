@@ -22,13 +22,14 @@ use xtask::gateway::{Backend, Gateway};
 use xtask::load::{Cluster, Mode, Security, usage};
 
 use crate::plain_gateway::PlainGateway;
-use crate::run::{Run, median, rounded};
-use loads::{Load, MIX_GATEWAYS, Setup};
+use crate::run::{Run, median, percentile, rounded};
+use loads::{Load, MIX_GATEWAYS, OUTLIER_SECONDS, Setup};
 use worker::{MAX_JOBS, Worker};
 
 pub const HEADER: &str = "\
-| partitions | workers and load | commands per job | model | ratio | pick-up, ms | model | ratio |
-|---|---|---:|---:|---:|---:|---:|---:|";
+| partitions | workers and load | commands per job | model | ratio | median pick-up, ms | model | ratio \
+| mean | model | ratio | p99 | model | ratio |
+|---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|";
 
 /// Marks the commands of a load without jobs.
 pub const PER_SECOND: &str = "/s";
@@ -41,8 +42,6 @@ const SIZES: [(u16, u16); 3] = [(3, 3), (30, 10), (120, 10)];
 /// delay the earlier ones.
 const PHASES: [(&[Load], f64); 3] =
     [(&loads::LIGHT, 40.0), (&loads::BUSY, 20.0), (&[loads::BUSY_MIX], 15.0)];
-/// Each median is of at least this many jobs or bursts.
-const ARRIVALS_MIN: usize = 160;
 /// The Java client's default, which is also the gateway's probe interval.
 const WAIT_SECONDS: f64 = 10.0;
 const JOB_BYTES: usize = 11_000;
@@ -93,7 +92,7 @@ struct Stage<'a> {
     with_tokens: Gateway,
 }
 
-/// The key of a job, and when its poll ended.
+/// The key of a job, and when its worker started it.
 type PickUp = Result<(i64, Instant)>;
 
 pub fn rows(run: &Run) -> Result<Vec<String>> {
@@ -128,7 +127,8 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         }
         runtime.block_on(drain_backlog(run, &cluster, &single))?;
         let peak = usage::peak(single.pid())? / f64::from(1 << 20);
-        lines.push(format!("{}: peak memory {peak:.0} MiB | | | | | |", loads::BACKLOG.name));
+        let (name, empty_cells) = (loads::BACKLOG.name, " |".repeat(12));
+        lines.push(format!("{name}: peak memory {peak:.0} MiB{empty_cells}"));
         single.stop()?;
         let mut size = format!(" {partitions}");
         rows.extend(lines.iter().map(|line| format!("|{} | {line} |", std::mem::take(&mut size))));
@@ -174,7 +174,7 @@ impl Stage<'_> {
             }
         }
         let mut comparison = Comparison::default();
-        let job_types = load.job_types(self.run.count(ARRIVALS_MIN), seconds);
+        let job_types = load.job_types(self.run.count(load.arrivals_min), seconds);
         for (number, load) in job_types.into_iter().enumerate() {
             let queue = |side: &str, fronts| Queue {
                 cluster: Arc::clone(&self.cluster),
@@ -212,11 +212,13 @@ fn line(load: &str, seconds: f64, ours: &Measured, plain: &Measured) -> String {
     let sides = [ours, plain];
     if ours.pick_ups.is_empty() {
         let commands = sides.map(|side| side.activations as f64 / seconds);
-        return format!("{load} | {} | | |", cells(commands, PER_SECOND));
+        return format!("{load} | {}{}", cells(commands, PER_SECOND), " |".repeat(9));
     }
     let commands = sides.map(|side| side.activations as f64 / side.pick_ups.len() as f64);
-    let pick_up = sides.map(|side| median(&side.pick_ups));
-    format!("{load} | {} | {}", cells(commands, ""), cells(pick_up, ""))
+    let medians = sides.map(|side| median(&side.pick_ups));
+    let means = sides.map(|side| side.pick_ups.iter().sum::<f64>() / side.pick_ups.len() as f64);
+    let p99s = sides.map(|side| percentile(&side.pick_ups, 0.99));
+    format!("{load} | {}", [commands, medians, means, p99s].map(|pair| cells(pair, "")).join(" | "))
 }
 
 /// Lets each worker take a full batch. Ten share a connection.
@@ -348,21 +350,33 @@ impl Queue {
     /// Polls until nobody listens. Like a real worker, it polls again if the gateway sheds load.
     async fn work(self, number: usize, report: mpsc::UnboundedSender<PickUp>) -> Result<()> {
         let is_overload = |status: &tonic::Status| status.code() == tonic::Code::ResourceExhausted;
-        let job_time = self.second.mul_f64(self.load.job_seconds);
-        let mut worker = Worker::new(self.load.library, job_time, self.second, Instant::now());
+        let mut worker = Worker::new(self.load.library, self.second, Instant::now());
+        let mut started_jobs = 0;
         loop {
-            let keys = match self.poll(number, worker.capacity(Instant::now())).await {
-                Ok(keys) => keys,
+            let jobs = match self.poll(number, worker.capacity(Instant::now())).await {
+                Ok(jobs) => jobs,
                 Err(error) if error.downcast_ref().is_some_and(is_overload) => Vec::new(),
                 Err(error) => return Ok(report.send(Err(error))?),
             };
             let now = Instant::now();
-            keys.iter().try_for_each(|key| report.send(Ok((*key, now))))?;
-            sleep_until(worker.start_jobs(keys.len(), now)).await;
+            for (key, arrival) in jobs {
+                let start = self.load.library.pick_up(arrival, now);
+                report.send(Ok((key, start)))?;
+                worker.run_job(start + self.job_time(started_jobs));
+                started_jobs += 1;
+            }
+            sleep_until(worker.next_poll(now)).await;
         }
     }
 
-    async fn poll(&self, worker: usize, max_jobs: usize) -> Result<Vec<i64>> {
+    /// How long a worker's nth job takes.
+    fn job_time(&self, number: usize) -> Duration {
+        let is_outlier = self.draw("outlier", number) < self.load.outliers;
+        self.second.mul_f64(if is_outlier { OUTLIER_SECONDS } else { self.load.job_seconds })
+    }
+
+    /// Returns the key of each job, with the time of its arrival.
+    async fn poll(&self, worker: usize, max_jobs: usize) -> Result<Vec<(i64, Instant)>> {
         let channel = match &self.fronts[worker % self.fronts.len()] {
             Front::Beegate { channel, .. } => channel.clone(),
             Front::Plain(gateway) => {
@@ -383,10 +397,10 @@ impl Queue {
             request.metadata_mut().insert("authorization", token.clone());
         }
         let mut response = GatewayClient::new(channel).activate_jobs(request).await?.into_inner();
-        let mut keys = Vec::new();
+        let mut jobs = Vec::new();
         while let Some(batch) = response.message().await? {
-            keys.extend(batch.jobs.iter().map(|job| job.key));
+            jobs.extend(batch.jobs.iter().map(|job| (job.key, Instant::now())));
         }
-        Ok(keys)
+        Ok(jobs)
     }
 }

@@ -5,6 +5,8 @@ use super::worker::Library;
 /// The mix has this many job types, each with one worker at each gateway.
 const MIX_TYPES: usize = 30;
 pub const MIX_GATEWAYS: u32 = 3;
+/// How long a job takes that is much slower than the others of its type.
+pub const OUTLIER_SECONDS: f64 = 10.0;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Setup {
@@ -24,11 +26,25 @@ pub struct Load {
     /// This many jobs appear at once.
     pub burst: usize,
     pub job_seconds: f64,
+    /// The share of jobs that take [`OUTLIER_SECONDS`] instead.
+    pub outliers: f64,
+    /// The figures are of at least this many jobs or bursts.
+    pub arrivals_min: usize,
 }
 
 const fn load(name: &'static str, workers: u32, library: Library, jobs_per_second: f64) -> Load {
     let setup = Setup::OneGateway;
-    Load { name, setup, library, workers, jobs_per_second, burst: 1, job_seconds: 0.02 }
+    Load {
+        name,
+        setup,
+        library,
+        workers,
+        jobs_per_second,
+        burst: 1,
+        job_seconds: 0.02,
+        outliers: 0.0,
+        arrivals_min: 160,
+    }
 }
 
 const fn mix(name: &'static str, jobs_per_second: f64) -> Load {
@@ -46,6 +62,12 @@ pub const BURSTS: Load = Load {
 };
 pub const SLOW_JOBS: Load =
     Load { job_seconds: 1.0, ..load("10 Java, 120 slow jobs/s", 10, Library::Java, 120.0) };
+/// Its mean and p99 depend on the outliers alone, so it needs enough jobs to have dozens of them.
+pub const FEW_SLOW_JOBS: Load = Load {
+    outliers: 0.01,
+    arrivals_min: 2_400,
+    ..load("1 Java, 12 jobs/s, 1 % take 10 s", 1, Library::Java, 12.0)
+};
 pub const BACKLOG: Load = load("1,000 Java, backlog", 1_000, Library::Java, 0.0);
 
 pub const LIGHT: [Load; 7] = [
@@ -58,7 +80,7 @@ pub const LIGHT: [Load; 7] = [
     BURSTS,
 ];
 
-pub const BUSY: [Load; 5] = [
+pub const BUSY: [Load; 6] = [
     load("1 Java, 12 jobs/s", 1, Library::Java, 12.0),
     load("1 Node, 12 jobs/s", 1, Library::Node, 12.0),
     load("1 Python, 12 jobs/s", 1, Library::Python, 12.0),
@@ -67,6 +89,7 @@ pub const BUSY: [Load; 5] = [
         ..load("20 Java with own tokens, 100 jobs/s", 20, Library::Java, 100.0)
     },
     SLOW_JOBS,
+    FEW_SLOW_JOBS,
 ];
 
 impl Load {
