@@ -91,6 +91,18 @@ fn filter_text(body: &Value) -> String {
     )
 }
 
+/// Leaves out what beegate appends to Camunda's texts unless `compatibility.exact` is set.
+fn without_explanation(mut response: Response) -> Response {
+    for recorded in ["Failed to read request", "' is not present."] {
+        if let Some(start) = response.body.find(recorded)
+            && let Some(end) = response.body.rfind(r#"","instance":"#)
+        {
+            response.body.replace_range(start + recorded.len()..end, "");
+        }
+    }
+    response
+}
+
 fn check(name: &str, sent: &Request, response: &Response, expected: &Value) {
     let status = expected["status"].as_u64().expect("a status");
     assert_eq!(u64::from(response.status), status, "{name}: {response:?}");
@@ -144,7 +156,10 @@ async fn replay(config: beegate::config::Config, deviations: &'static [&'static 
                 continue;
             }
             let sent = request(&step);
-            let response = sent.send(fixture.rest).await;
+            let mut response = sent.send(fixture.rest).await;
+            if !fixture.config.compatibility.exact {
+                response = without_explanation(response);
+            }
             check(&format!("{file}: {name}"), &sent, &response, &step["expect"]);
             checked += 1;
         }

@@ -175,6 +175,7 @@ ADDED = {
     "expiresAt": "the licence reports its expiry, as in 8.8",
     "isCommercial": "the licence reports whether it is commercial, as in 8.8",
     "camunda.document.type": "documents also have their type under its 8.7 name",
+    "message": "a wrong media type names the right one",
     "contentHash": "documents carry their hash, as in 8.7",
 }
 
@@ -193,6 +194,10 @@ TEXTS: list = [
         r"^(Cannot invoke \".*|[\w.\[\]]+ must not be null)$",
         "(a member is null)",
     ),
+    ("an unreadable body is explained", r"(?<=^Failed to read request): .*$", ""),
+    ("a missing part is explained", r"(?<=' is not present\.) It must be a file: .*$", ""),
+    ("a timeout of an awaited result is explained", r"\. The instance may have started, .*$", ""),
+    ("a gateway without brokers says so", r"[:;] this gateway knows no broker\. .*$", ""),
     ("topics of brokers have a prefix, as in 8.10", r"(?<=Request )default-(?=command-api)", ""),
     (
         "a timeout names the partition",
