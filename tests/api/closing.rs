@@ -203,15 +203,53 @@ async fn a_client_that_repeats_after_502_gets_500_unless_its_key_is_honoured() {
     }
 }
 
-#[tokio::test]
-async fn such_a_client_gets_500_for_a_forwarded_creation_too() {
-    let cluster = Cluster::start("8.99.0", |config| {
+/// A newer cluster, whose REST API gets the commands with unknown fields, and those of browsers.
+async fn forwarding_to(api: String) -> Cluster {
+    let configure = |config: &mut Config| {
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (false, false);
         config.authentication.mode = AuthenticationMode::None;
-        config.rest.reads_from = vec![mock::serve(|_| mock::Response::new(502))];
+        config.rest.reads_from = vec![api];
+        config.rest.reads_timeout = Duration::from_secs(3600);
         config.rest.forward_paths = vec!["/operate".to_owned().try_into().expect("a path")];
-    })
+        config.drain.timeout = Duration::ZERO;
+    };
+    Cluster::start("8.99.0", configure).await
+}
+
+#[tokio::test]
+async fn the_end_of_a_drain_interrupts_forwarded_creations() {
+    let (arrival, mut arrivals) = tokio::sync::mpsc::unbounded_channel();
+    let cluster = forwarding_to(mock::serve(move |request| {
+        if request.method == "POST" {
+            arrival.send(()).expect("the test waits");
+        }
+        mock::Response::new(200).set_delay(Duration::from_secs(3600))
+    }))
     .await;
+    let rows = [
+        (REPEATING[0], "other=1", 500),
+        ("curl/8", "other=1", 502),
+        ("curl/8", "camunda-session=1", 502),
+    ];
+    let calls = join_all(rows.map(async |(agent, cookie, status)| {
+        let order = json!({"processDefinitionId": "p", "processDefinitionVersionTag": "v1"});
+        let request = crate::http::Request::new("POST", "/v2/process-instances");
+        let request = request.header("User-Agent", agent).header("Cookie", cookie);
+        let response = request.json(&order.to_string()).send(cluster.fixture.rest).await;
+        assert_eq!((response.status, &response.json()["detail"]), (status, &json!(INTERRUPTED)));
+    }));
+    let drain = async {
+        for _ in rows {
+            arrivals.recv().await.expect("a creation");
+        }
+        cluster.fixture.frontends.drain().await;
+    };
+    soon(async { tokio::join!(calls, drain) }).await;
+}
+
+#[tokio::test]
+async fn such_a_client_gets_500_for_a_forwarded_creation_too() {
+    let cluster = forwarding_to(mock::serve(|_| mock::Response::new(502))).await;
     let status = async |agent, path, field: &str, cookie| {
         let body = json!({"processDefinitionId": "p", "signalName": "s", field: "1"});
         let request = crate::http::Request::new("POST", path).header("User-Agent", agent);
