@@ -33,6 +33,7 @@ mod rest;
 mod rest_broker;
 mod rest_documents;
 mod rest_jobs;
+mod rest_panic;
 mod setup;
 mod tls;
 mod twins;
