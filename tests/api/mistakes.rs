@@ -121,6 +121,17 @@ async fn a_gateway_without_brokers_says_so() {
         let signal = pb::BroadcastSignalRequest { signal_name: "s".into(), ..Default::default() };
         let (_, message) = refused(fixture.client().await.broadcast_signal(signal).await);
         assert_eq!(message.contains("this gateway knows no broker"), !exact, "{message}");
+
+        // A newcomer's first call is a deployment, whose error blames partition 1.
+        let model = task_process("p", "t");
+        let request = upload("/v2/deployments", "resources", "p.bpmn", &model);
+        let over_rest = detail(&request.send(fixture.rest).await);
+        let resource = pb::Resource { name: "p.bpmn".into(), content: model.into() };
+        let request = pb::DeployResourceRequest { resources: vec![resource], ..Default::default() };
+        let (_, over_grpc) = refused(fixture.client().await.deploy_resource(request).await);
+        for text in [over_rest, over_grpc] {
+            assert_eq!(text.contains(": this gateway knows no broker. "), !exact, "{text}");
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use super::caller::Caller;
 use super::name_limit::NameLimit;
 use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
 use beegate_auth::Lease;
-use beegate_error::GatewayError;
+use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::{
     ActivateJobs, Command, CommandKind, ErrorCode, RejectionType, Reply, StreamJobs, ValueType,
 };
@@ -93,6 +93,17 @@ fn explained(mut error: GatewayError, kind: CommandKind, gateway: &Gateway) -> G
         );
     }
     error
+}
+
+/// What to add to an error of [`execute()`] that blames a partition, although no broker is known.
+#[cold]
+pub(crate) fn missing_broker_hint(error: &GatewayError, gateway: &Gateway) -> Option<&'static str> {
+    let is_misleading =
+        matches!(error, GatewayError::PartitionNotFound(_)) && gateway.view().brokers.is_empty();
+    if is_misleading && !gateway.config().compatibility.exact {
+        return Some(ConnectCause::NO_BROKER_HINT);
+    }
+    None
 }
 
 /// Polls for jobs, at most until the caller loses its access.

@@ -38,7 +38,9 @@ mod user_task;
 mod versioned;
 
 pub(crate) use caller::{Caller, is_blank};
-pub(crate) use execute::{Context, IDEMPOTENCY_HEADERS, execute, poll, stream};
+pub(crate) use execute::{
+    Context, IDEMPOTENCY_HEADERS, execute, missing_broker_hint, poll, stream,
+};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
 pub(crate) use large::{

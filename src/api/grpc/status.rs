@@ -39,6 +39,15 @@ const DOMAIN: &str = "beegate";
 /// (gateway-behaviour §2).
 #[must_use]
 pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
+    explained_status(error, None, compatibility)
+}
+
+/// Like [`status`], with beegate's explanation after Camunda's text.
+pub(super) fn explained_status(
+    error: &GatewayError,
+    explanation: Option<&str>,
+    compatibility: Compatibility,
+) -> Status {
     let attempts = match error {
         GatewayError::AllPartitionsFailed { attempts } => attempts.iter().map(attempt).collect(),
         _ => Vec::new(),
@@ -63,7 +72,11 @@ pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
             code = Code::Unknown;
         }
     }
-    bounded(code, error.grpc_message(), attempts, reasons)
+    let mut message = error.grpc_message();
+    if let Some(explanation) = explanation {
+        message = format!("{message}: {explanation}");
+    }
+    bounded(code, message, attempts, reasons)
 }
 
 /// The status of a message over the size limit; `size` is unknown for compressed ones. The JVM

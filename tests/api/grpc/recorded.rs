@@ -105,7 +105,11 @@ async fn check(stage: &Stage, file: &str, exact: bool) -> usize {
             continue;
         }
         assert_eq!(i64::from(failed.code() as i32), expected["code_number"], "{name}: {failed}");
-        assert_eq!(without_position(failed.message()), without_position(text), "{name}");
+        let mut message = failed.message();
+        if !exact {
+            message = message.split(": this gateway knows no broker.").next().unwrap();
+        }
+        assert_eq!(without_position(message), without_position(text), "{name}");
         // Not recorded for streaming rpcs, where they are sent, too.
         if expected["status_details"].is_object() {
             let details = tonic_types::Status::decode(failed.details()).unwrap();
