@@ -8,6 +8,7 @@ mod behaviours;
 mod closing;
 mod deliveries;
 mod embedded_api;
+mod error_texts;
 mod explanations;
 mod fields;
 mod fixture;
@@ -19,7 +20,6 @@ mod http;
 mod idempotency;
 mod identity;
 mod management;
-mod mistakes;
 mod monitoring;
 mod openapi;
 #[cfg(feature = "otlp")]

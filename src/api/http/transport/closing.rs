@@ -1,4 +1,4 @@
-//! Tells a client that its connection closes after a response.
+//! Announces that a connection closes after a response.
 
 use actix_web::http::{ConnectionType, StatusCode, Version};
 use actix_web::{HttpRequest, HttpResponse};

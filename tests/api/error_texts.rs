@@ -1,4 +1,4 @@
-//! An ordinary mistake gets its cause and a next step, and the manual lists its text.
+//! A common error names its cause and a next step, and the manual lists its text.
 
 use std::time::Duration;
 
