@@ -5,6 +5,7 @@ pub mod cluster;
 mod forwarded;
 mod journals;
 mod records;
+pub mod responses;
 mod table;
 mod unknown;
 mod validation;
@@ -27,7 +28,7 @@ use table::Table;
 const KEY: i64 = (2 << 51) + 9;
 
 impl Cluster {
-    async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
+    pub async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
         Request::new(method, path).json(&body.to_string()).send(self.fixture.rest).await
     }
 }

@@ -34,7 +34,7 @@ pub fn check(document: &Value, operation: &Value, status: u16, body: &str) {
     assert!(!response.is_null(), "{at} is not described");
     let Ok(body) = body.parse::<Value>() else { return };
     let content = &response["content"];
-    let is_problem = body["type"] == "about:blank";
+    let is_problem = body["type"] == "about:blank" && body["timestamp"].is_null();
     let media =
         content.get(if is_problem { "application/problem+json" } else { "application/json" });
     let media = media.or(content.get("application/octet-stream"));

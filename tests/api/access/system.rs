@@ -47,7 +47,7 @@ fn load(text: &str, config: &mut Config) {
     config.idempotency.enabled = loaded.idempotency.enabled;
     (config.quotas, config.workers, config.audit_log) =
         (loaded.quotas, loaded.workers, loaded.audit_log);
-    config.rest.reads_from = loaded.rest.reads_from;
+    (config.rest.reads_from, config.rest.keys) = (loaded.rest.reads_from, loaded.rest.keys);
 }
 
 /// A gateway and the connections of its callers.
@@ -149,6 +149,9 @@ impl Client<'_> {
         let response = self.system.rest.execute(request).await.expect("a response");
         let (status, body) = (response.status().as_u16(), response.text().await.expect("a body"));
         crate::openapi::check(method.as_str(), &path, status, &body).await;
+        if self.system.fixture.config.rest.keys == beegate::config::Keys::String {
+            crate::fields::responses::check(method.as_str(), &path, status, &body);
+        }
         Outcome { status, body }
     }
 

@@ -96,7 +96,9 @@ async fn not_even_an_administrator_outside_the_tenant() {
 /// Otherwise the comparison would pass for requests that are merely wrong.
 #[tokio::test]
 async fn the_same_requests_work_for_the_owner() {
-    let (full, empty) = (System::start(&configured()).await, System::start(&configured()).await);
+    // With these keys, each response is also compared with Camunda's definitions.
+    let config = configured() + "[rest]\nkeys = \"string\"\n";
+    let (full, empty) = (System::start(&config).await, System::start(&config).await);
     let ann = full.user("ann");
     let mut values = Values::create(&ann).await;
     let (reads, changes): (Vec<_>, Vec<_>) = of_tenants().into_iter().partition(Route::is_read);

@@ -20,6 +20,7 @@ use harness::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
 use crate::embedded_api::embedded;
+use crate::fields::responses;
 use crate::fixture::process_with;
 use crate::http::{Request, deploy, post, upload};
 
@@ -117,6 +118,7 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
     loop {
         let response = request.send(to).await;
         crate::openapi::check(&request.method, &path, response.status, &response.body).await;
+        responses::check(&request.method, &path, response.status, &response.body);
         let is_expected = response.status.to_string() == status
             && if expected.starts_with(['{', '[']) {
                 matches(&serde_json::from_str(expected).expect("JSON"), &response.json(), keys)

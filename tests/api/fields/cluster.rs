@@ -8,8 +8,9 @@ use beegate::model::{BrokerId, ValueType};
 use beegate::net::Handlers;
 use beegate::wire::msgpack::{Kind, Reader};
 use beegate::wire::record::{
-    Binary, EvaluatedDecision, EvaluatedOutput, JobRecord, MatchedRule, SecretReference,
-    property_bytes, with_properties,
+    Binary, DecisionMetadata, DecisionRequirementsMetadata, EvaluatedDecision, EvaluatedInput,
+    EvaluatedOutput, FormMetadata, JobRecord, MatchedRule, ProcessMetadata, Property,
+    ResourceMetadata, SecretReference, StartedProcessInstance, property_bytes, with_properties,
 };
 use beegate::wire::sbe::ExecuteCommandResponse;
 use bytes::Bytes;
@@ -121,6 +122,8 @@ fn decode(reader: &mut Reader<'_>) -> Value {
             .map(|_| (reader.str().unwrap().to_owned(), decode(reader)))
             .collect(),
         Kind::Bin => match reader.bin().unwrap() {
+            // It may be nested too deeply for this recursion.
+            long if long.len() > 2000 => json!(long.len()),
             map if matches!(map.first(), Some(0x80..=0x8f)) => decode(&mut Reader::new(&map)),
             other => json!(String::from_utf8_lossy(&other)),
         },
@@ -139,20 +142,35 @@ fn reply(arrived: &Arrived, idle: bool) -> Option<ExecuteCommandResponse> {
             (!idle).then(Vec::new)?
         }
         ValueType::JobBatch if !idle => {
-            let job = JobRecord { business_id: "order".to_owned(), ..JobRecord::default() };
+            let (business_id, job_kind) = ("order".to_owned(), "TASK_LISTENER".into());
+            let job = JobRecord { business_id, job_kind, ..JobRecord::default() };
             vec![("jobKeys", property_bytes(&vec![key])), ("jobs", property_bytes(&vec![job]))]
         }
         ValueType::DecisionEvaluation => {
             let output = EvaluatedOutput { output_value: Binary::nil(), ..Default::default() };
             let rule = MatchedRule { evaluated_outputs: vec![output], ..Default::default() };
-            let (decision_output, matched_rules) = (Binary::nil(), vec![rule]);
-            let decision =
-                EvaluatedDecision { decision_output, matched_rules, ..Default::default() };
+            let input = EvaluatedInput { input_value: Binary::nil(), ..Default::default() };
+            let decision = EvaluatedDecision {
+                decision_output: Binary::nil(),
+                matched_rules: vec![rule],
+                evaluated_inputs: vec![input],
+                ..Default::default()
+            };
             vec![("evaluatedDecisions", property_bytes(&vec![decision]))]
+        }
+        ValueType::Deployment => vec![
+            ("processesMetadata", one::<ProcessMetadata>()),
+            ("decisionsMetadata", one::<DecisionMetadata>()),
+            ("decisionRequirementsMetadata", one::<DecisionRequirementsMetadata>()),
+            ("formMetadata", one::<FormMetadata>()),
+            ("resourceMetadata", one::<ResourceMetadata>()),
+        ],
+        ValueType::ConditionalEvaluation => {
+            vec![("startedProcessInstances", one::<StartedProcessInstance>())]
         }
         ValueType::Expression => vec![
             ("warnings", property_bytes(&vec!["careful".to_owned()])),
-            ("referencedSecrets", property_bytes(&vec![SecretReference::default()])),
+            ("referencedSecrets", one::<SecretReference>()),
         ],
         ValueType::ResourceDeletion => vec![
             ("batchOperationKey", property_bytes(&7_i64)),
@@ -169,6 +187,11 @@ fn reply(arrived: &Arrived, idle: bool) -> Option<ExecuteCommandResponse> {
     };
     let value = with_properties(&request.value, &added).unwrap();
     Some(ExecuteCommandResponse { key, value_type, value, ..arrived.event() })
+}
+
+/// A list with one default item.
+fn one<T: Property + Default>() -> Bytes {
+    property_bytes(&vec![T::default()])
 }
 
 /// Responds to everything with an empty 200. Returns its URL.

@@ -6,6 +6,7 @@
 
 The tables hold only names, numbers and types. A type is a scalar, `[element]`, `one|other` or a name
 in `types`, where an array lists an enum's values and `?` marks a field that may be absent.
+`null` comes last among the variants of a field that may be null.
 """
 
 import ast
@@ -15,7 +16,7 @@ import sys
 from pathlib import Path
 
 SCALARS = {"str": "string", "int": "int", "float": "int", "bool": "bool", "Any": "object",
-           "datetime.datetime": "date", "File": "file"}
+           "datetime.datetime": "date", "File": "file", "None": "null"}
 # The criteria of searches and batch operations are large, and beegate forwards them unread.
 OPAQUE = {"filter", "sort", "page"}
 
@@ -28,11 +29,12 @@ def rest(sdk):
 
     def type_of(node):
         if isinstance(node, ast.BinOp):
-            return "|".join(filter(None, [type_of(node.left), type_of(node.right)]))
+            variants = "|".join(filter(None, [type_of(node.left), type_of(node.right)])).split("|")
+            return "|".join(sorted(variants, key=lambda variant: variant == "null"))
         if isinstance(node, ast.Subscript):
             return f"[{type_of(node.slice)}]" if ast.unparse(node.value) == "list" else "object"
         name = ast.unparse(node)
-        if name in ("None", "Unset"):
+        if name == "Unset":
             return None
         if name in SCALARS or name.endswith("Key") and name not in classes or name == "ElementInstanceKey":
             return SCALARS.get(name, "key")
@@ -55,7 +57,8 @@ def rest(sdk):
                 # The SDK types the tag of a union as a string, and gives its value as the example.
                 tag = re.search(rf"^ +{member.target.id} \(str[^\n]*Example: (\w+)\.", source, re.M)
                 is_tag = tag and re.search("JobResult|Instruction", name) and re.search("[tT]ype$", field)
-                kind = f"={tag[1]}" if is_tag else "object" if field in OPAQUE else type_of(member.annotation)
+                is_opaque = field in OPAQUE and "Response" not in ast.unparse(member.annotation)
+                kind = f"={tag[1]}" if is_tag else "object" if is_opaque else type_of(member.annotation)
                 fields[field + ("" if required else "?")] = kind
         return name
 
@@ -71,10 +74,10 @@ def rest(sdk):
         if query := re.findall(r'params\["(\w+)"\]', source):
             operation["query"] = query
         response = re.search(r"response_20[01] = (\w+)\.from_dict", source)
-        lookup = '"method": "get"' in source and not re.search("/v2/(resources|topology|license)", path)
-        if response and not lookup and not re.search("search|statistics|^/cluster/", path):
+        if response and not path.startswith("/cluster/"):
             operation["response"] = model(response[1])
         operations[re.search(r'"method": "(\w+)"', source)[1].upper() + " " + path] = operation
+    model("ProblemDetail")
     return "camunda-orchestration-sdk 10.0.1 (PyPI), generated from the REST API of 8.10", operations, types
 
 

@@ -32,6 +32,7 @@ impl Table {
     /// A value of this type with every field set. Scalars derive from their path, so that two fields
     /// cannot be swapped unnoticed. `round` selects union variants, enum values and flags.
     pub fn sample(&self, kind: &str, path: &str, round: usize) -> Value {
+        let kind = kind.trim_end_matches("|null");
         if let Some(element) = element_of(kind) {
             return json!([self.sample(element, path, round)]);
         }
@@ -48,7 +49,7 @@ impl Table {
                 let fields = fields.map(|(index, (name, kind))| {
                     let name = name.trim_end_matches('?');
                     let value = match kind.as_str().or(kind[1].as_str()).expect("a type") {
-                        "bool" => json!((index + round / 3).is_multiple_of(2)),
+                        "bool" | "bool|null" => json!((index + round / 3).is_multiple_of(2)),
                         kind => self.sample(kind, &format!("{path}.{name}"), round),
                     };
                     (name.to_owned(), value)
@@ -57,37 +58,9 @@ impl Table {
             }
         }
     }
-
-    /// Asserts that a REST response has every required field, and that no field has the wrong type.
-    pub fn check_response(&self, kind: &str, value: &Value, path: &str) {
-        if value.is_null() {
-            return;
-        }
-        if let Some(element) = element_of(kind) {
-            let items = value.as_array().unwrap_or_else(|| panic!("{path} is not an array"));
-            return items.iter().for_each(|item| self.check_response(element, item, path));
-        }
-        let valid = match (self.types().get(kind), kind) {
-            (Some(Value::Object(fields)), _) => {
-                for (field, kind) in fields {
-                    let name = field.trim_end_matches('?');
-                    assert!(name != field || value.get(name).is_some(), "{path}.{name} is missing");
-                    let kind = kind.as_str().expect("a type");
-                    self.check_response(kind, &value[name], &format!("{path}.{name}"));
-                }
-                value.is_object()
-            }
-            (Some(values), _) => values.as_array().expect("an enum").contains(value),
-            (None, "int") => value.is_number(),
-            (None, "bool") => value.is_boolean(),
-            (None, "object") => true,
-            (None, _) => value.is_string(),
-        };
-        assert!(valid, "{path} is {value}, which is not a {kind}");
-    }
 }
 
-fn element_of(kind: &str) -> Option<&str> {
+pub fn element_of(kind: &str) -> Option<&str> {
     kind.strip_prefix('[')?.strip_suffix(']')
 }
 

@@ -112,6 +112,19 @@ async fn errors_have_the_form_of_the_release() {
         );
         let unknown = cluster.rest("POST", "/nothing", json!({})).await;
         assert_eq!((unknown.status, unknown.json()["detail"].as_str()), (404, not_found));
+        for (request, detail) in [
+            (Request::new("PUT", "/v1/topology"), "Method 'PUT' is not supported."),
+            (
+                Request::new("PUT", "/v2/clock").body("a/b", ""),
+                "Content-Type 'a/b' is not supported.",
+            ),
+        ] {
+            let error = request.send(cluster.fixture.rest).await.json();
+            assert_eq!(error["detail"].as_str(), not_found.and(Some(detail)));
+            assert_eq!(error["path"], request.path);
+            let strict = request.header("User-Agent", "OpenAPI-Generator/1.0.0/go");
+            assert_eq!(strict.send(cluster.fixture.rest).await.json().get("detail"), None);
+        }
         let actors = cluster.rest("GET", "/actors", json!({})).await.json().to_string();
         assert_eq!(actors.contains("The admin port has this path"), not_found.is_some());
         let path = format!("/v2/jobs/{}/completion", 4_i64 << 51);

@@ -10,6 +10,7 @@ use tonic::Code;
 
 use super::cluster::Cluster;
 use super::records::arrived;
+use super::responses::check;
 use super::table::{CONTENT, ROUNDS, Table, leaves, remove, scalar};
 use crate::grpc::Raw;
 use crate::http::Request;
@@ -167,9 +168,7 @@ async fn send_rest(cluster: &Cluster, table: &Table, name: &str, body: &Value) -
         status => assert_eq!(status, operation["status"], "{name}: {}", response.body),
     }
     assert!(operation["query"].is_null(), "{name} ignores its query");
-    if let Some(kind) = operation["response"].as_str().filter(|kind| *kind != "object") {
-        table.check_response(kind, &response.json(), name);
-    }
+    check(method, &target, response.status, &response.body);
     Outcome::Served(path_fields)
 }
 
@@ -192,7 +191,7 @@ pub fn fill(template: &str) -> (String, Vec<(String, Value)>) {
 }
 
 /// A body with a file is multipart; any other is JSON.
-fn with_body(request: Request, body: &Value) -> Request {
+pub fn with_body(request: Request, body: &Value) -> Request {
     let Value::Object(fields) = body else { return request };
     let file =
         |value: &Value| value.get(0).unwrap_or(value).get("content") == Some(&json!(CONTENT));
@@ -200,14 +199,12 @@ fn with_body(request: Request, body: &Value) -> Request {
         return request.json(&body.to_string());
     }
     let parts = fields.iter().map(|(name, value)| {
-        let (file_name, content) = match value {
+        let (more, content) = match value {
             _ if file(value) => ("; filename=\"sample.bpmn\"", CONTENT.to_owned()),
             Value::String(string) => ("", string.clone()),
-            json => ("", json.to_string()),
+            json => ("\r\nContent-Type: application/json", json.to_string()),
         };
-        format!(
-            "--b\r\nContent-Disposition: form-data; name=\"{name}\"{file_name}\r\n\r\n{content}\r\n"
-        )
+        format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"{more}\r\n\r\n{content}\r\n")
     });
     let body = Some((parts.collect::<String>() + "--b--\r\n").into_bytes());
     Request { body, ..request.header("Content-Type", "multipart/form-data; boundary=b") }
