@@ -118,6 +118,14 @@ pub async fn exchange(to: SocketAddr, request: &[u8]) -> Response {
     parse(&response)
 }
 
+/// Opens a connection with HTTP/2.
+pub async fn http2(to: SocketAddr) -> h2::client::SendRequest<bytes::Bytes> {
+    let stream = TcpStream::connect(to).await.expect("connects");
+    let (client, connection) = h2::client::handshake(stream).await.expect("a handshake");
+    tokio::spawn(connection);
+    client
+}
+
 fn parse(response: &[u8]) -> Response {
     let text = String::from_utf8(response.to_vec()).expect("text");
     let (head, body) = text.split_once("\r\n\r\n").expect("a head");

@@ -183,7 +183,7 @@ async fn the_scheme_and_the_key_id_are_optional() {
 }
 
 #[tokio::test]
-async fn a_token_may_be_as_long_as_the_headers_allow() {
+async fn a_token_may_have_32_kib() {
     let (fixture, provider) = guarded(oidc).await;
     let mut claims = claims("good");
     claims["iss"] = json!(format!("{}/realm", provider.url));
@@ -193,6 +193,16 @@ async fn a_token_may_be_as_long_as_the_headers_allow() {
     assert!(token.len() > 30_000, "{}", token.len());
     fixture.topology(&token).await.expect("passes");
     assert_eq!(fixture.activation(&token, &json!(["t1"])).await.status, 200);
+
+    // Base64 skips some lengths, so take the closest token on each side of 32 KiB.
+    let padded = |bytes| {
+        let mut claims = claims.clone();
+        claims["padding"] = json!("x".repeat(bytes));
+        signer().token(&claims)
+    };
+    let too_many = Vec::from_iter(0..4096).partition_point(|&it| padded(it).len() <= 32 * 1024);
+    assert_eq!(fixture.get("/v2/topology", &padded(too_many - 1)).await.status, 200);
+    assert_eq!(fixture.get("/v2/topology", &padded(too_many)).await.status, 401);
 }
 
 #[tokio::test]

@@ -19,6 +19,7 @@ mod health;
 mod http;
 mod idempotency;
 mod identity;
+mod limits;
 mod management;
 mod monitoring;
 mod openapi;

@@ -108,7 +108,10 @@ async fn documents_over_a_limit_are_refused() {
         let large = send(5001).await;
         assert_eq!((large.status, &large.json()["status"]), (413, &json!(413)), "{large:?}");
         assert_eq!(send(2_000_000).await.status, 413);
-        let full = send(3000).await;
+        // Each document also counts 512 bytes, its id, its name and its type.
+        let room = 8000 - 5000 - 2 * (512 + 36 + "a".len() + "text/plain".len());
+        let full = send(room + 1).await;
+        assert_eq!(send(room).await.status, 201);
         assert_eq!(full.status, 507, "{full:?}");
         let detail = full.json()["detail"].to_string();
         assert!(detail.contains("documents.max_total_size"), "{detail}");

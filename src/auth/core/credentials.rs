@@ -117,4 +117,11 @@ mod tests {
             drop(parsed(&[b"Basic ", &value[..]].concat()));
         }
     }
+
+    #[test]
+    fn a_header_may_have_2_kib() {
+        let header = |bytes| format!("{:bytes$}", "Basic YTpi");
+        assert!(parsed(header(2048).as_bytes()).is_ok());
+        assert_eq!(parsed(header(2049).as_bytes()).err(), Some(Refusal::Malformed("too long")));
+    }
 }

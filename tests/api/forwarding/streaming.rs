@@ -224,3 +224,16 @@ async fn http_1_0_and_websocket_offers_get_bodies_that_they_can_read() {
         }
     }
 }
+
+#[actix_rt::test]
+async fn the_head_of_a_response_may_have_32_kib() {
+    // hyper checks the size only between two reads, so a somewhat larger head may pass.
+    for (bytes, of_write, of_read) in [(32 * 1024, 200, 200), (96 * 1024, 502, 503)] {
+        let start = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\nX: ";
+        let head = format!("{start}{}\r\n\r\n", "x".repeat(bytes - start.len() - 4));
+        let cluster = Cluster::with(move |_| Some(head.clone())).await;
+        let fixture = gateway(forwarding_to(&[cluster.base()]));
+        assert_eq!(request("DELETE /v2/new").send(fixture.rest).await.status, of_write);
+        assert_eq!(search().send(fixture.rest).await.status, of_read);
+    }
+}

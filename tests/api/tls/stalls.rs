@@ -233,7 +233,15 @@ async fn every_stall_ends() {
             }
             clients.push(async move {
                 let limit = Duration::from_secs(seconds + MARGIN);
+                let began = std::time::Instant::now();
                 let ended = tokio::time::timeout(limit, gateway.stall(port, protocol, stall)).await;
+                if matches!(port, Grpc | Rest) && !matches!(stall, RefusedBody | RefusedChunkedBody)
+                {
+                    // The clock of actix-http lags on a busy machine.
+                    let is_coarse = protocol == Http1 && HEADS_1.contains(&stall);
+                    let waited = began.elapsed().as_secs();
+                    assert!(is_coarse || waited >= seconds, "{port:?} {protocol:?} {stall:?}");
+                }
                 ended.map_err(|_| (port, protocol, stall, gateway.has_tls()))
             });
         }

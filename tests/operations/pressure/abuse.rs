@@ -319,18 +319,18 @@ async fn each_request_head_has_its_own_timeout() {
     assert_eq!(ended(&process, "grpc", &["slow_headers"]).await, 1);
 }
 
-/// Opens gRPC connections until `limit` refuses one, and checks that the first is still served.
-async fn fill(process: &Process, limit: &str) -> (GatewayClient<Channel>, Vec<Raw>) {
+/// Checks that `limit` admits `most` gRPC connections, and refuses only the next one.
+async fn fill(process: &Process, limit: &str, most: usize) -> (GatewayClient<Channel>, Vec<Raw>) {
     let mut client = process.client().await;
     client.topology(pb::TopologyRequest {}).await.expect("is admitted");
     let mut held = Vec::new();
-    while process.metric(&series("grpc", limit)).await == 0 {
-        assert!(held.len() < 10, "the limit is not enforced");
+    for number in 2..=most + 1 {
         let mut raw = Raw::greeted(&process.grpc).await;
         // The kernel completes a connection before the gateway has admitted or refused it.
-        raw.read_some().await;
+        assert_eq!(raw.read_some().await.is_empty(), number > most, "connection {number}");
         held.push(raw);
     }
+    assert_eq!(process.metric(&series("grpc", limit)).await, 1);
     client.topology(pb::TopologyRequest {}).await.expect("existing connections stay open");
     (client, held)
 }
@@ -339,7 +339,7 @@ async fn fill(process: &Process, limit: &str) -> (GatewayClient<Channel>, Vec<Ra
 async fn connections_and_calls_have_limits() {
     let settings = ["limits.connections=4", "limits.calls_per_connection=3", "threads.http=1"];
     let process = Process::start(&settings).await;
-    let held = fill(&process, "limits.connections").await;
+    let held = fill(&process, "limits.connections", 4).await;
     drop(held);
     // REST responds with an error.
     let rest = format!("{}/v2/topology", process.rest);
@@ -382,7 +382,7 @@ async fn connections_and_calls_have_limits() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn connections_per_address_are_limited() {
     let process = Process::start(&["limits.connections_per_address=3", "threads.http=1"]).await;
-    let _held = fill(&process, "limits.connections_per_address").await;
+    let _held = fill(&process, "limits.connections_per_address", 3).await;
     let mut other = Raw::connect_from([127, 0, 0, 2], &process.grpc).await;
     assert!(other.send(&[PREFACE, &frame(SETTINGS, 0, 0, &[])].concat()).await);
     assert_eq!(frames(&other.read_some().await)[0].0, SETTINGS, "another address is served");

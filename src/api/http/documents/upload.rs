@@ -22,8 +22,6 @@ use super::failure::Failure;
 use super::metadata::{ClientMetadata, Metadata};
 use super::store::{Draft, Store};
 
-/// How long a client may pause in the middle of an upload.
-const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// How long a whole upload may take.
 const TIME_MAX: Duration = Duration::from_secs(600);
 /// The largest metadata of one document, in bytes.
@@ -54,8 +52,9 @@ pub(super) async fn one(
     headers: &HeaderMap,
     payload: Payload,
     store: &Store,
+    body_timeout: Duration,
 ) -> Result<(Draft, Metadata), Failure> {
-    let body = body(payload, store.document_max() + OVERHEAD_MAX);
+    let body = body(payload, store.document_max() + OVERHEAD_MAX, body_timeout);
     let read = async {
         let mut parts = form(headers, body);
         let (mut file, mut given) = (None, None);
@@ -90,8 +89,9 @@ pub(super) async fn many(
     headers: &HeaderMap,
     payload: Payload,
     store: &Store,
+    body_timeout: Duration,
 ) -> Result<Vec<(Uploaded, Metadata)>, Failure> {
-    let body = body(payload, store.total_max().saturating_add(OVERHEAD_MAX));
+    let body = body(payload, store.total_max().saturating_add(OVERHEAD_MAX), body_timeout);
     let read = async {
         let mut parts = form(headers, body);
         let (mut files, mut list, mut header_bytes) = (Vec::new(), None, 0);
@@ -139,11 +139,16 @@ pub(super) async fn many(
 }
 
 /// The body in chunks that the parser accepts, up to `limit` bytes.
-fn body(payload: Payload, limit: u64) -> impl Stream<Item = Result<Bytes, PayloadError>> {
-    stream::unfold(Some((payload, Bytes::new(), limit)), |state| async {
+fn body(
+    payload: Payload,
+    limit: u64,
+    body_timeout: Duration,
+) -> impl Stream<Item = Result<Bytes, PayloadError>> {
+    let pause_max = if body_timeout.is_zero() { TIME_MAX } else { body_timeout };
+    stream::unfold(Some((payload, Bytes::new(), limit)), move |state| async move {
         let (mut payload, mut rest, mut left) = state?;
         if rest.is_empty() {
-            rest = match tokio::time::timeout(PAUSE_MAX, payload.next()).await {
+            rest = match tokio::time::timeout(pause_max, payload.next()).await {
                 Ok(None) => return None,
                 Ok(Some(Ok(chunk))) => chunk,
                 Ok(Some(Err(error))) => return Some((Err(error), None)),
@@ -249,4 +254,36 @@ pub(super) fn unreadable(error: &MultipartError, limit: u64) -> Problem {
 /// Whether `Content-Length` already exceeds the limit.
 pub(super) fn announces_more_than(headers: &HeaderMap, limit: u64) -> bool {
     announced_length(headers).is_some_and(|length| length > limit + OVERHEAD_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use actix_web::test::TestRequest;
+    use actix_web::{FromRequest as _, dev};
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upload_may_pause_for_the_body_timeout_and_last_ten_minutes() {
+        let store = Store::open(&beegate_config::Config::defaults().documents, None).unwrap();
+        let media_type = ("content-type", "multipart/form-data; boundary=b");
+        let request = TestRequest::post().insert_header(media_type).to_http_request();
+        let silence = || {
+            let mut body: dev::Payload =
+                dev::Payload::Stream { payload: Box::pin(stream::pending()) };
+            Payload::from_request(&request, &mut body).into_inner().unwrap()
+        };
+        for (setting, seconds) in [(5, 5), (90, 90), (0, 600), (700, 600)] {
+            let (began, timeout) = (Instant::now(), Duration::from_secs(setting));
+            let single = one(request.headers(), silence(), &store, timeout).await.unwrap_err();
+            let batch = many(request.headers(), silence(), &store, timeout).await.unwrap_err();
+            assert_eq!(began.elapsed().as_secs(), 2 * seconds);
+            for failure in [single, batch] {
+                assert!(
+                    matches!(failure, Failure::Upload(it) if unreadable(&it, 0).status() == 408)
+                );
+            }
+        }
+    }
 }

@@ -41,10 +41,14 @@ async fn a_refusal_waits_until_the_upload_ends_or_exceeds_a_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refusal_waits_for_no_body_that_is_withheld_or_too_long() {
-    for header in [("expect", "100-continue"), ("content-length", "40000000")] {
+    for (header, seconds) in [
+        (("expect", "100-continue".to_owned()), 0),
+        (("content-length", (36 * MIB).to_string()), 5),
+        (("content-length", (36 * MIB + 1).to_string()), 0),
+    ] {
         let (upload, _) = upload(5, SECOND);
-        let request = TestRequest::post().insert_header(header);
-        assert_eq!(wait(upload, request, &Semaphore::new(1)).await, Duration::ZERO, "{header:?}");
+        let request = TestRequest::post().insert_header(header.clone());
+        assert_eq!(wait(upload, request, &Semaphore::new(1)).await, SECOND * seconds, "{header:?}");
     }
 }
 
