@@ -151,12 +151,16 @@ impl Fleet {
         lines.into_iter().flat_map(|line| [line, "\n"]).collect()
     }
 
-    /// The gateways to advertise to a client. Suspect ones are omitted unless no other remains.
+    /// The gateways to advertise to a client.
     fn named<'v>(&self, view: &'v FleetView, fleet_query: &FleetQuery) -> Vec<&'v FleetMember> {
         if !self.internal {
             return view.own().into_iter().collect();
         }
-        let mut named = candidates(view, fleet_query.rack());
+        Self::without_suspects(candidates(view, fleet_query.rack()))
+    }
+
+    /// Suspect gateways stay only if no other remains.
+    fn without_suspects(mut named: Vec<&FleetMember>) -> Vec<&FleetMember> {
         if named.iter().any(|one| !one.suspect) {
             named.retain(|one| !one.suspect);
         }
@@ -231,5 +235,19 @@ mod tests {
         assert!(FleetQuery::parse("format=xml").is_err());
         assert!(FleetQuery::parse("client=a&client=b").is_err());
         assert!(FleetQuery::parse(&format!("rack={}", "r".repeat(257))).is_err());
+    }
+
+    #[test]
+    fn a_suspect_gateway_is_advertised_only_as_a_last_resort() {
+        let [suspect, healthy] = [true, false].map(|suspect| FleetMember {
+            announcement: Default::default(),
+            gossip_id: beegate_model::MemberId::new("a"),
+            own: false,
+            suspect,
+            authenticated: true,
+            updated_at: beegate_model::Millis(0),
+        });
+        assert_eq!(Fleet::without_suspects(vec![&suspect, &healthy]), [&healthy]);
+        assert_eq!(Fleet::without_suspects(vec![&suspect]), [&suspect]);
     }
 }

@@ -32,7 +32,8 @@ async fn mcp_tools_call_the_rest_api() {
     let to = fixture.rest;
     deploy(to, &task_process("p", "t")).await;
     let call = async |name, arguments| tool(name, arguments).send(to).await.json()["result"].take();
-    let created = call("createProcessInstance", json!({"processDefinitionId": "p"})).await;
+    let creation = json!({"processDefinitionId": "p", "variables": {"long": "x".repeat(9000)}});
+    let created = call("createProcessInstance", creation).await;
     let key = created["structuredContent"]["processInstanceKey"].as_str().expect("a string");
     let search = json!({
         "filter": {"state": "ACTIVE", "startDate": {"from": "2020-01-01T00:00:00Z"}, "endDate": null},
@@ -40,6 +41,13 @@ async fn mcp_tools_call_the_rest_api() {
     });
     let found = call("searchProcessInstances", search).await;
     assert_eq!(found["structuredContent"]["items"][0]["processInstanceKey"], key, "{found}");
+    let earlier = json!({"filter": {"startDate": {"to": "2020-01-01T00:00:00Z"}}});
+    assert_eq!(
+        call("searchProcessInstances", earlier).await["structuredContent"]["items"],
+        json!([])
+    );
+    let whole = call("searchVariables", json!({"truncateValues": false})).await;
+    assert_eq!(whole["structuredContent"]["items"][0]["isTruncated"], false);
     let number: i64 = key.parse().expect("a key");
     let one = call("getProcessInstance", json!({"processInstanceKey": number})).await;
     let text: Value = one["content"][0]["text"].as_str().expect("text").parse().expect("JSON");
@@ -69,6 +77,22 @@ async fn mcp_follows_its_transport_and_json_rpc() {
     let initialized = json!({"jsonrpc": "2.0", "method": "notifications/initialized"});
     assert_eq!(post(to, "/mcp/cluster", initialized).await.status, 202);
     assert_eq!(get(to, "/mcp/cluster").await.status, 405);
+    assert_eq!(Request::new("POST", "/mcp/cluster").body("a/b", "{}").send(to).await.status, 415);
+    assert_eq!(rpc("ping", json!({"a": vec![0; 50_000]})).send(to).await.status, 400);
+    let tools = rpc("tools/list", json!({})).send(to).await.json()["result"]["tools"].take();
+    for unsupported in ["$ref", "$or", "anyOf"] {
+        assert!(!tools.to_string().contains(&format!(r#""{unsupported}":"#)), "{unsupported}");
+    }
+    for (name, argument, kind) in [
+        ("getProcessInstance", "processInstanceKey", Some("string")),
+        ("searchVariables", "truncateValues", Some("boolean")),
+        ("searchVariables", "filter/properties/name", Some("string")),
+        ("assignUserTask", "assignmentOptions/properties/assignee", None),
+    ] {
+        let tool = tools.as_array().unwrap().iter().find(|it| it["name"] == name).expect(name);
+        let found = tool.pointer(&format!("/inputSchema/properties/{argument}/type"));
+        assert_eq!(found.and_then(Value::as_str), kind, "{argument}");
+    }
     for (request, status, code) in [
         (rpc("resources/list", json!({})), 200, -32601),
         (tool("other", json!({})), 200, -32602),

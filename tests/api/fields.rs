@@ -261,7 +261,8 @@ async fn both_topologies_report_version_cluster_id_and_zone() {
             is_broker: true,
             last_seen: Millis(1),
         };
-        let (members, cluster_id) = (vec![member], Some("c-1".into()));
+        let other = MemberView { id: MemberId::new("1"), address: "a:1".into(), ..member.clone() };
+        let (members, cluster_id) = (vec![other, member], Some("c-1".into()));
         cluster.fixture.gateway.publish(ClusterView { version: 2, members, cluster_id, ..view });
 
         let rest = Request::new("GET", "/v2/topology").send(cluster.fixture.rest).await.json();

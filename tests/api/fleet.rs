@@ -2,6 +2,7 @@
 
 use beegate::actors::Gateway;
 use beegate::actors::gateway::{Effect, RuleRequest, Scope};
+use beegate::broker::BrokerHandle;
 use beegate::config::{Config, TopologyAddresses};
 use beegate::model::DEFAULT_GROUP;
 use harness::eventually;
@@ -113,9 +114,8 @@ async fn topology_lists_brokers_unless_configured_to_list_gateways() {
     assert_eq!(get(rest, "/cluster/gateways").await.status, 404);
 }
 
-#[tokio::test]
-async fn a_command_that_another_one_undoes_names_it() {
-    let mut config = config();
+/// The gateways `g0` and `g1` of one fleet, and their broker.
+async fn two_members(mut config: Config) -> (Fixture, Fixture, BrokerHandle) {
     config.fleet.cluster_id = "rules".to_owned();
     config.fleet.secret =
         serde_json::from_value(json!("the secret of this fleet")).expect("a secret");
@@ -126,10 +126,33 @@ async fn a_command_that_another_one_undoes_names_it() {
         member.gateway.fleet().serve(member.grpc.port(), None);
         member
     };
-    let members = (member("g0").await, member("g1").await);
-    let (first, second) = (&members.0.gateway, &members.1.gateway);
+    let (first, second) = (member("g0").await, member("g1").await);
     let sees_both = |gateway: &Gateway| gateway.fleet().view().members.len() == 2;
-    eventually("a fleet", || sees_both(first) && sees_both(second)).await;
+    eventually("a fleet", || sees_both(&first.gateway) && sees_both(&second.gateway)).await;
+    (first, second, broker)
+}
+
+#[tokio::test]
+async fn behind_a_balancer_a_gateway_names_no_other_member() {
+    let mut config = config();
+    config.fleet.internal_load_balancing = false;
+    config.fleet.advertised_listener = "lb.example:443".to_owned();
+    config.fleet.topology_addresses = TopologyAddresses::Gateways;
+    let members = two_members(config).await;
+    for (member, other) in [(&members.0, "g1"), (&members.1, "g0")] {
+        let fleet = get(member.rest, "/cluster/gateways").await;
+        assert!(fleet.status == 200 && !fleet.body.contains(other), "{fleet:?}");
+        // It announces no address for REST.
+        let topology = get(member.rest, "/v2/topology").await.json();
+        assert_eq!(broker_of(&topology), (&json!("lb.example"), &json!(443)));
+        assert_eq!(fleet.header("cache-control"), Some("no-store"));
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_another_one_undoes_names_it() {
+    let members = two_members(config()).await;
+    let (first, second) = (&members.0.gateway, &members.1.gateway);
     let request = |remove| RuleRequest {
         scope: Scope {
             physical_tenant: DEFAULT_GROUP.to_owned(),

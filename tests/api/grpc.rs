@@ -29,6 +29,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
 use crate::fixture::Fixture;
+use crate::http::http2;
 use crate::setup::{config, with_unused_ports};
 use broker::{RecordedBroker, exchanges, vectors};
 
@@ -281,11 +282,34 @@ async fn a_call_ends_at_the_clients_deadline() {
     // Longer than `soon` waits, so only the client's deadline can end the call.
     let stage = stage(|config| config.cluster.request_timeout = TEST_TIMEOUT * 2).await;
     let _unanswered = stage.broker.fake.hold();
-    let mut request =
-        Request::new(pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() });
-    request.set_timeout(Duration::from_millis(200));
-    let status = harness::soon(stage.client().complete_job(request)).await.unwrap_err();
-    assert!(matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled), "{status}");
+    // Without tonic, which would end the call by itself.
+    let request = raw_request("PublishMessage").header("grpc-timeout", "200m").body(()).unwrap();
+    let (response, mut body) =
+        http2(stage.fixture.grpc).await.send_request(request, false).unwrap();
+    body.send_data(vec![0; 5].into(), true).unwrap();
+    assert_eq!(harness::soon(response).await.unwrap().headers()["grpc-status"], "4");
+}
+
+fn raw_request(rpc: &str) -> http::request::Builder {
+    let request = http::Request::post(format!("http://a/gateway_protocol.Gateway/{rpc}"));
+    request.header("content-type", "application/grpc")
+}
+
+#[tokio::test]
+async fn a_steady_upload_outlasts_the_body_timeout() {
+    let stage = stage(|config| config.abuse.body_timeout = Duration::from_secs(5)).await;
+    let request = raw_request("Topology").body(()).unwrap();
+    let (response, mut body) =
+        http2(stage.fixture.grpc).await.send_request(request, false).unwrap();
+    for byte in 1..=5 {
+        tokio::time::sleep(Duration::from_millis(1100)).await;
+        body.send_data(vec![0].into(), byte == 5).expect("the call is open");
+    }
+    let response = harness::soon(response).await.unwrap();
+    assert_eq!(response.headers().get("grpc-status"), None);
+    // Unlike tonic, other libraries refuse a response without this type.
+    assert_eq!(response.headers()["content-type"], "application/grpc");
+    assert_eq!(response.headers()["grpc-accept-encoding"], "gzip");
 }
 
 fn activation(request_timeout: i64) -> pb::ActivateJobsRequest {
@@ -326,6 +350,10 @@ async fn a_poll_gets_one_message_per_partition_with_jobs() {
     };
     let messages = poll(&stage, activation(-1)).await.unwrap();
     assert_eq!(messages.len(), 2);
+    let labels = r#"grpc_type="SERVER_STREAMING",grpc_service="gateway_protocol.Gateway",grpc_method="ActivateJobs""#;
+    stage.fixture.metric_reaches(&format!("grpc_server_msg_sent_total{{{labels}}}"), 2).await;
+    let handled = format!(r#"grpc_server_handled_total{{{labels},code="OK",grpc_code="OK"}}"#);
+    stage.fixture.metric_reaches(&handled, 1).await;
     let mut delivered: Vec<i64> =
         messages.iter().flat_map(|message| message.jobs.iter().map(|job| job.key)).collect();
     delivered.sort_unstable();

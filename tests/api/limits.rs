@@ -153,7 +153,10 @@ async fn grpc_requests_are_accepted_up_to_each_limit() {
     check_rpc(10_000, invalid("10000 levels"), call).await;
     let request = |n| pb::ModifyProcessInstanceRequest {
         process_instance_key: 1 << 51,
-        terminate_instructions: vec![Default::default(); n],
+        activate_instructions: vec![pb::modify_process_instance_request::ActivateInstruction {
+            variable_instructions: vec![Default::default(); n - 1],
+            ..Default::default()
+        }],
         ..Default::default()
     };
     let call = async |n| client.modify_process_instance(request(n)).await;
@@ -238,6 +241,8 @@ async fn both_frontends_share_the_limit_on_sessions_and_rest_has_that_on_calls()
         body.send_data(r#"{"signalName":"s"}"#.into(), true).expect("sends");
         assert_eq!(soon(response).await.expect("a response").status(), status);
     }
+    let failures = fixture.gateway.failures().recent(fixture.gateway.now());
+    assert!(failures.iter().any(|it| it.subject == "limits.calls_per_connection"));
     let third = Request::new("GET", "/v2/topology").send(fixture.rest).await;
     assert!(third.status == 503 && third.body.contains("limits.sessions"), "{third:?}");
 }

@@ -312,3 +312,33 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
     drop(client);
     fixture.stop_with_clients_connected().await;
 }
+
+#[tokio::test]
+async fn an_entry_has_the_client_the_size_the_key_and_the_status_on_every_path() {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    let fixture = Fixture::with_searches(|config| {
+        config.access_log.file = file.path().display().to_string();
+        (config.access_log.enabled, config.access_log.format) = (true, LogFormat::Json);
+        config.proxies.trusted = vec!["127.0.0.1/32".to_owned()];
+    })
+    .await;
+    let mut call = tonic::Request::new(pb::TopologyRequest {});
+    call.metadata_mut().insert("x-forwarded-for", "10.0.0.1".parse().expect("ASCII"));
+    fixture.client().await.topology(call).await.expect("a topology");
+    fixture.post("/v2/jobs/search", b"{ }").await;
+    fixture.post("/page/incidents/7/resolution", b"").await;
+    let tool = br#"{"jsonrpc": "2.0", "id": "a", "method": "tools/call",
+        "params": {"name": "createProcessInstance", "arguments": {"processDefinitionId": "p"}}}"#;
+    fixture.post("/mcp/cluster", tool).await;
+    let log = || std::fs::read_to_string(file.path()).expect("readable");
+    for (method, field) in [
+        ("Topology", r#""forwarded_for":"10.0.0.1""#),
+        ("POST /v2/jobs/search", r#""request_bytes":3,"#),
+        ("POST /page/incidents/", r#""key":"7""#),
+        ("POST /v2/process-instances", r#""status":"404""#),
+    ] {
+        eventually(method, || log().lines().any(|it| it.contains(method) && it.contains(field)))
+            .await;
+    }
+    assert!(!log().contains("GET /v2/incidents"), "the gateway's own reads have no entry");
+}

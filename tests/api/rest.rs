@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use beegate::model::{PartitionHealth, PartitionRole};
+
 use crate::fixture::Fixture;
 use crate::http::{Request, Response};
 use crate::setup::config;
@@ -107,7 +109,12 @@ async fn pages_of_other_sites_are_refused_unless_allowed() {
     let allowed = from("https://ops.example", "cross-site").send(to).await;
     assert_eq!(allowed.status, 400, "it reaches validation: {allowed:?}");
     let origin = allowed.header("access-control-allow-origin");
-    assert_eq!(origin, Some("https://ops.example"));
+    assert_eq!((origin, allowed.header("vary")), (Some("https://ops.example"), Some("Origin")));
+    assert_eq!(allowed.header("access-control-expose-headers"), Some("*"));
+    let options = Request::new("OPTIONS", "/v2/topology").header("Origin", "https://ops.example");
+    let options = options.send(to).await;
+    assert_eq!((options.status, options.header("allow")), (200, Some("GET,HEAD,OPTIONS")));
+    assert_eq!(options.header("accept-patch"), Some(""));
     let preflight = Request::new("OPTIONS", "/v2/process-instances")
         .header("Origin", "https://ops.example")
         .header("Access-Control-Request-Method", "POST")
@@ -119,6 +126,11 @@ async fn pages_of_other_sites_are_refused_unless_allowed() {
     // DNS rebinding: a public name that points to loopback.
     let rebound = b"GET /v2/topology HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
     assert_eq!(crate::http::exchange(to, rebound).await.status, 421);
+    // Mode `auto` may turn out to be open.
+    let mut config = fixture.config.clone();
+    config.rest.reads_from = vec![format!("http://{}", harness::ports::address())];
+    let undecided = Fixture::without_brokers(config);
+    assert_eq!(crate::http::exchange(undecided.rest, rebound).await.status, 421);
 }
 
 #[tokio::test]
@@ -132,4 +144,21 @@ async fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
         beegate::api::grpc::serve(&config, fixture.gateway.clone(), shutdown).expect_err("taken");
     let (text, port) = (error.to_string(), config.grpc.port.to_string());
     assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");
+}
+
+#[tokio::test]
+async fn the_status_needs_the_configuration_and_a_healthy_leader() {
+    for (awaits_configuration, role, health, status) in [
+        (false, PartitionRole::Leader, PartitionHealth::Healthy, 204),
+        (true, PartitionRole::Leader, PartitionHealth::Healthy, 503),
+        (false, PartitionRole::Follower, PartitionHealth::Healthy, 503),
+        (false, PartitionRole::Leader, PartitionHealth::Dead, 503),
+    ] {
+        let mut view = harness::views::one_broker(1, "127.0.0.1:1");
+        let replica = &mut view.brokers[0].replicas[0];
+        (replica.role, replica.health) = (role, health);
+        view.awaits_configuration = awaits_configuration;
+        let fixture = Fixture::detached(config(), view);
+        assert_eq!(Request::new("GET", "/v2/status").send(fixture.rest).await.status, status);
+    }
 }

@@ -46,7 +46,7 @@ async fn documents_are_stored_read_and_deleted() {
     let (fixtures, _folder) = stores(|_| {});
     for to in fixtures.iter().map(|fixture| fixture.rest) {
         let content = "0123456789".repeat(20_000);
-        let about = r#"{"contentType":"text/x","expiresAt":"9999-12-31T23:59:00Z","n":1}"#;
+        let about = r#"{"contentType":"text/x","expiresAt":"9999-12-31T23:59:00Z","n":1,"o":null}"#;
         let request = upload(
             "/v2/documents?documentId=a%2Fb",
             &[metadata("metadata", about), file("file", "ü x.txt", &content)],
@@ -164,6 +164,9 @@ async fn batches_report_failed_documents() {
         let response = upload("/v2/documents/batch", &[part.to_owned()]).send(to).await;
         assert_eq!(response.status, 201, "{response:?}");
         assert_eq!(response.json()["createdDocuments"][0]["metadata"]["fileName"], "b");
+        let untyped = [file("files", "1", "one"), file("metadataList", "a", "[{}]")];
+        let refused = upload("/v2/documents/batch", &untyped).send(to).await;
+        assert_eq!((refused.status, refused.header("accept")), (415, Some("application/json")));
         let uneven = [file("files", "1", "one"), metadata("metadataList", "[]")];
         assert_eq!(upload("/v2/documents/batch", &uneven).send(to).await.status, 400);
         assert_eq!(upload("/v2/documents/batch", &[]).send(to).await.status, 400);

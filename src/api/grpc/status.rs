@@ -325,4 +325,11 @@ mod tests {
         assert!(headers(&all) <= MAX_HEADERS + 2);
         assert!(details(&all).len() > 5);
     }
+
+    #[test]
+    fn a_message_without_details_keeps_3_kib() {
+        let sent = |bytes| bounded(Code::Internal, "x".repeat(bytes), Vec::new(), Vec::new());
+        assert_eq!(sent(3072).message(), "x".repeat(3072));
+        assert_eq!(sent(3073).message(), "x".repeat(3072 - on_wire(TRUNCATED)) + TRUNCATED);
+    }
 }

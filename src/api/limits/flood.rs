@@ -360,4 +360,14 @@ mod tests {
         let taken = (0..100_000u64).filter(|n| bucket.take(Duration::from_micros(n * 500))).count();
         assert!((29_990..=30_010).contains(&taken), "{taken}: 5,000 and 50 s of 500");
     }
+
+    #[test]
+    fn a_call_becomes_old_although_newer_ones_keep_arriving() {
+        let mut ages = Ages::default();
+        for (stream, ms) in [(1, 0), (3, 1000), (5, 2000), (7, 2100), (1, 2100)] {
+            ages.open(stream, Duration::from_millis(ms));
+        }
+        let is_old = [1, 3, 5, 7, 1].map(|stream| ages.reset(stream, Duration::from_millis(2100)));
+        assert_eq!(is_old, [true, false, false, false, false]);
+    }
 }

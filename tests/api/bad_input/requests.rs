@@ -4,7 +4,7 @@ use ::http::{Request, Response, header};
 use bytes::Bytes;
 use harness::eventually;
 use http_body::Frame;
-use http_body_util::StreamBody;
+use http_body_util::{BodyExt as _, StreamBody};
 use tonic::Code;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
@@ -108,8 +108,9 @@ async fn broken_grpc_framing_gets_the_recorded_status() {
     let response = send(&mut channel, html).await;
     assert_eq!(response.status(), 415);
     let text = "Content-Type 'text/html' is not supported".to_owned();
-    assert_eq!(status(&response), (13, text));
-    drop(response);
+    assert_eq!(status(&response), (13, text.clone()));
+    assert_eq!(response.headers()[header::CONTENT_TYPE], "text/plain; charset=utf-8");
+    assert_eq!(response.collect().await.expect("a body").to_bytes(), text);
     // The connection is still usable.
     let two = framed(0, 0, b"");
     assert_eq!(send(&mut channel, post("Topology", two)).await.status(), 200);

@@ -78,10 +78,13 @@ async fn a_pushed_job_that_fits_no_message_fails_too() {
     let fixture = Fixture::start(|config| config.grpc.max_message_size = 64 * 1024).await;
     let model = task_process("p", "t").replace(r#"retries="3""#, r#"retries="1""#);
     fixture.deploy(&model).await.expect("deploys");
-    let _stream = fixture.client().await.stream_activated_jobs(open("t")).await.expect("opens");
+    let stream = fixture.client().await.stream_activated_jobs(open("t")).await.expect("opens");
     registered(&fixture, 1).await;
     create(&fixture, "p", 100_000).await;
     eventually("an incident", || fixture.count("incidents") == 1).await;
+    create(&fixture, "p", 10).await;
+    let next = harness::soon(stream.into_inner().message()).await.expect("the stream is intact");
+    assert_eq!(next.expect("the small job").r#type, "t");
 }
 
 /// Polls until it has this many jobs.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::raw::{DATA, END_HEADERS, END_STREAM, HEADERS, Raw, frame, headers};
 use harness::{TEST_TIMEOUT, eventually};
 use serde_json::json;
 use tonic::transport::Channel;
@@ -175,4 +176,23 @@ async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
         assert_eq!(end.map_err(|status| status.to_string()), Ok(true), "an empty OK");
     }
     tokio::time::timeout(TEST_TIMEOUT, stopped).await.expect("stops").expect("no panic");
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only there can TCP watch the host instead")]
+async fn only_the_stream_of_a_node_worker_outlasts_a_missed_ping() {
+    let fixture = Fixture::start(|_| ()).await;
+    let request = prost::Message::encode_to_vec(&open("t"));
+    let message = [&[0, 0, 0, 0, request.len() as u8], &request[..]].concat();
+    let mut clients = Vec::new();
+    for agent in [b"grpc-node", b"grpc-java"] {
+        let head = [&headers("StreamActivatedJobs")[..], b"\0\x0auser-agent\x09", agent].concat();
+        let mut client = Raw::greeted(&fixture.grpc.to_string()).await;
+        assert!(client.send(&frame(HEADERS, END_HEADERS, 1, &head)).await);
+        assert!(client.send(&frame(DATA, END_STREAM, 1, &message)).await);
+        clients.push(client);
+        registered(&fixture, clients.len()).await;
+    }
+    clients[1].ended().await;
+    registered(&fixture, 1).await;
 }

@@ -100,7 +100,7 @@ async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
 async fn errors_have_the_form_of_the_release() {
     for (version, timeout, not_found) in [
         ("8.6.0", "java.util.concurrent.TimeoutException", None),
-        ("8.9.0", "DEADLINE_EXCEEDED", Some("No endpoint POST /nothing.")),
+        ("8.8.0", "DEADLINE_EXCEEDED", Some("No endpoint POST /nothing.")),
     ] {
         let cluster = Cluster::start(version, transparent).await;
         cluster.received.lock().unwrap().idle = true;

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::KEY;
 use super::cluster::Cluster;
+use crate::http::Request;
 
 /// A valid authorization, except that it names no resource.
 pub fn authorization() -> Value {
@@ -63,6 +64,18 @@ fn invalid_requests() -> Vec<(&'static str, String, Value, &'static str)> {
         ("POST", "/v2/authorizations".into(), authorization_with("permissionTypes", json!(["X"])), "permissionTypes is 'X'"),
         ("POST", "/v2/expression/evaluation".into(), json!({"expression": "=1", "tenantId": "ä"}), "illegal characters"),
         ("POST", format!("{instance}/business-id-assignment"), json!({"businessId": long}), "businessId exceeds the limit of 256"),
+        ("POST", "/v2/authorizations".into(), authorization_with("resourceType", json!("X")), "resourceType is 'X'"),
+        ("POST", "/v2/authorizations".into(), authorization_with("ownerType", none.clone()), "No ownerType provided"),
+        ("POST", "/v2/authorizations".into(), authorization_with("ownerId", json!("a b")), "ownerId contains illegal"),
+        ("POST", "/v2/authorizations".into(), authorization_with("permissionTypes", json!([])), "No permissionTypes provided"),
+        ("POST", "/v2/authorizations".into(), json!({"resourcePropertyName": "a b"}), "resourcePropertyName contains illegal"),
+        ("POST", format!("/v2/element-instances/ad-hoc-activities/{KEY}/activation"), json!({}), "No elements provided"),
+        ("POST", "/v2/expression/evaluation".into(), json!({"expression": " "}), "No expression provided"),
+        ("POST", "/v2/jobs/activation".into(), json!({"tenantFilter": "X"}), "tenantFilter is 'X'"),
+        ("POST", format!("{instance}/migration"), json!({"operationReference": 0}), "operationReference is '0'"),
+        ("POST", format!("{instance}/modification"), json!({"operationReference": 0}), "operationReference is '0'"),
+        ("POST", format!("{instance}/modification"), json!({"terminateInstructions": [{}]}), "No elementInstanceKey provided"),
+        ("POST", format!("{instance}/modification"), moved(json!({"sourceType": "byKey"}), none.clone()), "No sourceElementInstanceKey"),
         ("POST", completion.clone(), json!({"businessId": ""}), "No businessId provided"),
         ("POST", completion, json!({"result": {"type": "X"}}), "result.type is 'X'"),
         ("POST", format!("{instance}/modification"), moved(json!({"sourceType": "X"}), none), "sourceType is 'X'"),
@@ -168,5 +181,31 @@ async fn names_up_to_the_limit_and_all_names_for_older_brokers_are_sent() {
             cluster.rest(method, &path, body).await;
             assert_eq!(cluster.take_commands().len(), 1, "{version} {path}");
         }
+    }
+}
+
+#[tokio::test]
+async fn unusual_but_valid_requests_reach_the_broker() {
+    let cluster = Cluster::start("8.10.0", |config| config.limits.name_length = 4).await;
+    let by_id =
+        json!({"sourceElementInstruction": {"sourceElementId": "s"}, "targetElementId": "t"});
+    let modification = format!("/v2/process-instances/{KEY}/modification");
+    let task = format!("/v2/user-tasks/{KEY}");
+    for (method, path, body) in [
+        ("PUT", "/v2/clock", json!({"timestamp": 0})),
+        ("PUT", "/v2/roles/r", json!({"name": "n", "description": "x".repeat(257)})),
+        ("PATCH", &task, json!({"changeset": {"candidateUsers": ["a"]}})),
+        ("POST", &modification, json!({"moveInstructions": [by_id]})),
+        (
+            "POST",
+            "/v2/expression/evaluation",
+            json!({"expression": "=1", "variables": {"abcde": 1}}),
+        ),
+        ("POST", "/v2/process-instances", json!({"processDefinitionId": "p", "tenantId": "a"})),
+    ] {
+        // This client gets another status for some failures, but not for a success.
+        let request = Request::new(method, path).header("User-Agent", "OpenAPI-Generator/1.0.0/go");
+        let response = request.json(&body.to_string()).send(cluster.fixture.rest).await;
+        assert!(response.status < 300 && !cluster.take_commands().is_empty(), "{response:?}");
     }
 }

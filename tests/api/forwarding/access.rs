@@ -24,6 +24,9 @@ async fn protected_cluster() -> Cluster {
     const CHALLENGE: &str = "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Bearer realm=cluster\r\n\
                              Connection: close\r\nContent-Length: 0\r\n\r\n";
     Cluster::with(|request| {
+        if request.contains("/v2/drop") {
+            return Some(String::new());
+        }
         let known = request.contains("authorization:") || request.contains("camunda-session");
         Some(if known { FOUND } else { CHALLENGE }.to_owned())
     })
@@ -41,6 +44,20 @@ async fn the_licence_is_the_clusters_and_needs_no_credentials() {
         assert_eq!(request(line).send(to).await.status, 401, "{line}");
     }
     assert_eq!(cluster.count(), 1);
+}
+
+#[actix_rt::test]
+async fn the_upstreams_in_use_decide_whether_the_cluster_checks_a_session() {
+    let open = Cluster::start(FOUND).await;
+    let failing = protected_cluster().await;
+    for (others, status) in [(vec![open.base()], 401), (vec![], 200)] {
+        let mut config = guarded(&failing);
+        config.rest.reads_from.extend(others);
+        let fixture = gateway(config);
+        let dropped = request("POST /v2/drop").header("Authorization", DEMO);
+        assert_eq!(dropped.send(fixture.rest).await.status, 502);
+        assert_eq!(search().header("Cookie", SESSION).send(fixture.rest).await.status, status);
+    }
 }
 
 #[actix_rt::test]

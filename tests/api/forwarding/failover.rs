@@ -5,7 +5,7 @@ use std::time::Duration;
 use beegate::config::AuthenticationMode;
 use harness::{Retry, eventually};
 use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 
 use super::{Cluster, FOUND, forwarding_to, gateway, request, search, send};
 
@@ -41,6 +41,35 @@ async fn a_request_moves_to_the_next_upstream_unless_it_may_have_changed_somethi
     assert_eq!((dropping.count(), found.count()), (1, 1));
     assert_eq!(send(forwarding_to(&addresses), search()).await.status, 200);
     assert_eq!(found.count(), 2);
+}
+
+#[actix_rt::test]
+async fn only_reads_are_repeated_and_an_upstream_that_drops_them_leaves_the_rotation() {
+    let found = Cluster::start(FOUND).await;
+    for (line, status, attempts) in [
+        ("GET /v2/new", 200, 2),
+        ("POST /v2/new/search", 200, 2),
+        ("PUT /v2/new/search", 502, 1),
+        ("POST /v2/new", 502, 1),
+    ] {
+        let dropping = Cluster::start("").await;
+        let fixture = gateway(forwarding_to(&[dropping.base(), found.base()]));
+        for expected in [status, 200, 200] {
+            assert_eq!(request(line).send(fixture.rest).await.status, expected, "{line}");
+        }
+        assert_eq!(dropping.count(), attempts, "{line}");
+    }
+}
+
+#[actix_rt::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a full backlog that ignores connections")]
+async fn an_upstream_that_accepts_no_connection_is_skipped() {
+    let (socket, address) = (TcpSocket::new_v4().expect("a socket"), harness::ports::address());
+    socket.set_reuseaddr(true).expect("an option");
+    socket.bind(address).expect("a free port");
+    let _full = (socket.listen(0).expect("listens"), TcpStream::connect(address).await.unwrap());
+    let addresses = [format!("http://{address}"), Cluster::start(FOUND).await.base()];
+    assert_eq!(send(forwarding_to(&addresses), search()).await.status, 200);
 }
 
 #[actix_rt::test]

@@ -20,6 +20,7 @@ async fn everything_unserved_under_the_api_prefixes_is_forwarded() {
         "POST /v2/users",
         "POST /v2/authorizations/1",
         "GET /v2/groups/%2fsales",
+        "GET /v2/users/a%2540b",
         "OPTIONS /mcp/cluster",
         "PATCH /cluster/v2/mode",
         "POST /mcp/cluster",
@@ -32,6 +33,8 @@ async fn everything_unserved_under_the_api_prefixes_is_forwarded() {
         assert_eq!((response.status, response.body.as_str()), (200, r#"{"items":[]}"#), "{line}");
         assert!(cluster.last().starts_with(&format!("{} http", line.to_lowercase())), "{line}");
     }
+    let labels = r#"{method="PATCH",outcome="SUCCESS",status="200",uri="/cluster/v2/**"}"#;
+    fixture.metric_reaches(&format!("http_server_requests_seconds_count{labels}"), 1).await;
 }
 
 #[actix_rt::test]
@@ -234,8 +237,18 @@ async fn an_allowed_origin_may_call_forwarded_paths() {
     let preflight = request("OPTIONS /mcp/cluster")
         .header("Origin", "https://ops.example")
         .header("Access-Control-Request-Method", "DELETE");
-    let response = send(config.clone(), preflight).await;
-    assert!(response.header("access-control-allow-methods").expect("methods").contains("DELETE"));
+    for (path, is_embedded, is_allowed) in [
+        ("/mcp/cluster", true, true),
+        ("/v2/new", true, false),
+        ("/v2/new", false, true),
+        ("/actuator", false, false),
+    ] {
+        config.rest.reads_embedded = is_embedded;
+        let preflight = Request { path: path.to_owned(), ..preflight.clone() };
+        let response = send(config.clone(), preflight).await;
+        let methods = response.header("access-control-allow-methods").unwrap_or_default();
+        assert_eq!(methods.contains("DELETE"), is_allowed, "{path}");
+    }
     let foreign = request("POST /mcp/cluster").header("Origin", "https://other.example");
     assert_eq!((send(config, foreign).await.status, cluster.count()), (403, 0));
 }
@@ -254,4 +267,25 @@ async fn without_an_upstream_the_error_names_the_key() {
     exact.compatibility.exact = true;
     let fixture = Fixture::without_brokers(exact);
     assert_eq!(search().send(fixture.rest).await.status, 404);
+}
+
+#[actix_rt::test]
+async fn a_response_that_the_gateway_reads_or_edits_is_not_compressed() {
+    let cluster = Cluster::start(FOUND).await;
+    let fixture = gateway(forwarding_to(&[cluster.base()]));
+    for (line, accept, is_compressed) in [
+        ("GET /v2/variables/1", "*/*", true),
+        ("GET /mcp/cluster", "text/event-stream", false),
+        ("GET /.well-known/oauth-protected-resource", "*/*", false),
+        ("GET /page/instances/1/rerun-plan", "*/*", false),
+    ] {
+        let request = request(line).header("Accept", accept).header("Accept-Encoding", "gzip");
+        request.send(fixture.rest).await;
+        assert_eq!(cluster.last().contains("gzip"), is_compressed, "{line}");
+    }
+    let own = cluster.last();
+    assert!(
+        own.contains("content-type: application/json") && !own.contains("accept: */*"),
+        "{own}"
+    );
 }

@@ -125,7 +125,8 @@ async fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
     read_until(&mut listening, "data: 1\n\n").await;
 
     let (mut reading, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
-    write(&mut stalling, &format!("{CHUNKED}\r\n3\r\n<a>\r\n")).await;
+    // It stalls after a whole line, where an event stream may be silent.
+    write(&mut stalling, &format!("{CHUNKED}\r\n4\r\n<a>\n\r\n")).await;
     read_until(&mut reading, "<a>").await;
     let full = search().send(to).await;
     assert_eq!((full.status, full.header("retry-after")), (503, Some("1")));
@@ -236,4 +237,16 @@ async fn the_head_of_a_response_may_have_32_kib() {
         assert_eq!(request("DELETE /v2/new").send(fixture.rest).await.status, of_write);
         assert_eq!(search().send(fixture.rest).await.status, of_read);
     }
+}
+
+#[actix_rt::test]
+async fn a_response_that_its_client_does_not_read_is_cut_off() {
+    let (listener, address) = listen().await;
+    let mut config = forwarding_to(&[format!("http://{address}")]);
+    config.rest.reads_timeout = Duration::from_secs(5);
+    let fixture = gateway(config);
+    let get = "GET /v2/documents/a HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    let (_client, mut upstream) = open(fixture.rest, &listener, get, "\r\n\r\n").await;
+    write(&mut upstream, "HTTP/1.1 200 OK\r\n\r\n").await;
+    soon(tokio::io::copy(&mut tokio::io::repeat(0), &mut upstream)).await.expect_err("closed");
 }

@@ -1,5 +1,6 @@
 //! Optional gRPC features, and the size of errors.
 
+use futures::StreamExt as _;
 use tonic_reflection::pb::{v1, v1alpha};
 
 use super::*;
@@ -39,11 +40,13 @@ async fn reflection_lists_the_services_when_enabled() {
         use v1alpha::server_reflection_response::MessageResponse;
         let mut client = ServerReflectionClient::new(stage.channel.clone());
         let query = v1alpha::ServerReflectionRequest {
-            host: String::new(),
+            host: "x".repeat(16_000),
             message_request: Some(MessageRequest::ListServices(String::new())),
         };
-        let opened = client.server_reflection_info(tokio_stream::iter([query])).await;
-        let listed = opened.unwrap().into_inner().message().await.unwrap().unwrap();
+        // Together, these requests exceed the stream's window.
+        let opened = client.server_reflection_info(tokio_stream::iter(vec![query; 70])).await;
+        let mut last = opened.unwrap().into_inner().skip(69);
+        let listed = harness::soon(last.next()).await.unwrap().unwrap();
         let Some(MessageResponse::ListServicesResponse(listed)) = listed.message_response else {
             panic!("{listed:?}")
         };

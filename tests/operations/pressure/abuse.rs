@@ -156,6 +156,17 @@ async fn the_strict_ping_policy_matches_the_jvm_gateway() {
         assert_eq!(one.goaway, Some((ENHANCE_YOUR_CALM, "too_many_pings".to_owned())), "{one:?}");
         assert!(one.graceful, "the client can read the GOAWAY");
     }
+    // Each response forgives the pings before it.
+    let (mut raw, mut received) = (Raw::greeted(&process.grpc).await, Vec::new());
+    for stream in (1..20).step_by(2) {
+        let call = frame(HEADERS, END_HEADERS | END_STREAM, stream, &headers("Topology"));
+        assert!(raw.send(&[frame(PING, 0, 0, &[7; 8]), call].concat()).await);
+        while !frames(&received).contains(&(HEADERS, stream)) {
+            let bytes = raw.read_some().await;
+            assert!(!bytes.is_empty(), "closed before call {stream}");
+            received.extend(bytes);
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

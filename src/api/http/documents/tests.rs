@@ -264,3 +264,19 @@ fn clearing_deletes_all_documents_and_frees_their_space() {
         put(&store, "d", &text, "{}").await.expect("stored");
     });
 }
+
+#[tokio::test]
+async fn a_reopened_store_counts_its_documents_and_keeps_no_other_files() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
+    let (store, text) = (Store::open(&config, None).expect("a store"), "x".repeat(9_000));
+    // The last one needs the space of the expired one.
+    for (id, year) in [("1", 2999), ("2", 2020), ("3", 2999), ("4", 2999)] {
+        let metadata = format!(r#"{{"expiresAt":"{year}-01-01T00:00:00Z"}}"#);
+        put(&store, id, &text, &metadata).await.expect("stored");
+    }
+    let store = Store::open(&config, None).expect("a store");
+    assert!(matches!(put(&store, "5", &text, "{}").await, Err(StoreError::Full(_))));
+    let entries = || std::fs::read_dir(folder.path()).expect("readable").count();
+    harness::eventually("only three documents remain", || entries() == 3).await;
+}

@@ -123,3 +123,21 @@ fn recorded_responses_are_described() {
     }
     assert!(checked >= 150, "only {checked} responses");
 }
+
+#[test]
+fn generated_clients_find_parameters_encodings_and_constraints() {
+    let (paths, schemas) = (&document()["paths"], &document()["components"]["schemas"]);
+    let resource = &paths["/v2/resources/{resourceKey}"]["get"];
+    assert_eq!(resource["parameters"][0]["schema"]["format"], "int64");
+    assert_eq!(resource["summary"], "Get the metadata of a deployed resource (8.7).");
+    let names = |object: &Value| Vec::from_iter(object.as_object().unwrap().keys().cloned());
+    assert_eq!(names(&resource["responses"]["200"]["content"]), ["application/json"]);
+    assert_eq!(names(&paths["/v2/topology"]["get"]["responses"]["200"]["content"]).len(), 3);
+    let batch = &paths["/v2/documents/batch"]["post"]["requestBody"]["content"];
+    assert_eq!(names(&batch["multipart/form-data"]["encoding"]), ["metadataList"]);
+    assert_eq!(names(&schemas["ChangeClusterVariable"]["properties"]), ["metadata", "value"]);
+    let listener = &schemas["GlobalListener"]["properties"];
+    assert_eq!(listener["source"]["readOnly"], true);
+    assert_eq!(names(&listener["id"]), ["type"]);
+    assert_eq!(schemas["ActivateJobs"]["properties"]["type"]["minLength"], 1);
+}
