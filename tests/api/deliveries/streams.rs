@@ -194,5 +194,13 @@ async fn only_the_stream_of_a_node_worker_outlasts_a_missed_ping() {
         registered(&fixture, clients.len()).await;
     }
     clients[1].ended().await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     registered(&fixture, 1).await;
+    fixture.client().await.create_process_instance(creation("p", "{}")).await.expect("creates");
+    let mut received = Vec::new();
+    while !harness::raw::frames(&received).contains(&(DATA, 1)) {
+        let bytes = clients[0].read_some().await;
+        assert!(!bytes.is_empty(), "the stream ended without the job");
+        received.extend(bytes);
+    }
 }

@@ -115,12 +115,17 @@ async fn errors_have_the_form_of_the_release() {
         for (request, detail) in [
             (Request::new("PUT", "/v1/topology"), "Method 'PUT' is not supported."),
             (
+                Request::new("GET", "/v1/topology").header("Accept", "a/b+json"),
+                "Acceptable representations: [application/json",
+            ),
+            (
                 Request::new("PUT", "/v2/clock").body("a/b", ""),
                 "Content-Type 'a/b' is not supported.",
             ),
         ] {
             let error = request.send(cluster.fixture.rest).await.json();
-            assert_eq!(error["detail"].as_str(), not_found.and(Some(detail)));
+            let is_expected = error["detail"].as_str().map(|it| it.starts_with(detail));
+            assert_eq!(is_expected, not_found.and(Some(true)), "{error}");
             assert_eq!(error["path"], request.path);
             let strict = request.header("User-Agent", "OpenAPI-Generator/1.0.0/go");
             assert_eq!(strict.send(cluster.fixture.rest).await.json().get("detail"), None);
