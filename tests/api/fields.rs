@@ -245,6 +245,9 @@ async fn responses_have_the_values_that_8_9_and_8_10_added() {
     let batch = deleted.batch_operation.expect("a batch operation");
     assert_eq!((deleted.resource_key, &*batch.batch_operation_key), (KEY.to_string(), "7"));
     assert_eq!(batch.batch_operation_type().as_str_name(), "DELETE_PROCESS_INSTANCE");
+    let exact = Cluster::start("8.10.0", |config| config.compatibility.exact = true).await;
+    let deleted = exact.fixture.client().await.delete_resource(deletion).await.unwrap();
+    assert_eq!(deleted.into_inner(), pb::DeleteResourceResponse::default());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -112,6 +112,8 @@ async fn rest_requests_are_accepted_up_to_each_limit() {
     for &(largest, status, reason, request) in REST {
         let passed = request(largest).send(cluster.fixture.rest).await;
         assert!(matches!(passed.status, 200 | 201 | 204), "{largest}, {reason}: {passed:?}");
+        let Request { method, path, .. } = request(largest);
+        crate::openapi::check(&method, &path, passed.status, &passed.body).await;
         cluster.take_commands();
         let refused = request(largest + 1).send(cluster.fixture.rest).await;
         assert_eq!(refused.status, status, "{largest}, {reason}");

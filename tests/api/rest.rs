@@ -41,6 +41,9 @@ async fn every_malformed_body_gets_a_response() {
         assert_eq!(response.json()["detail"], detail);
         assert_eq!(response.header("content-type"), Some("application/problem+json"));
     }
+    let untyped =
+        Request { body: Some(b"{}".into()), ..Request::new("POST", "/v2/jobs/1/failure") };
+    assert_eq!(untyped.send(to).await.status, 415);
 }
 
 #[tokio::test]

@@ -182,6 +182,14 @@ async fn a_half_closed_client_still_receives_jobs() {
     drop(client);
     create(&fixture, 1, &json!({})).await;
     assert_eq!(collect(&fixture, 1).await.remove(0)["retries"], 3);
+
+    // A client of HTTP/1.0 cannot be probed, so its poll ends.
+    let poll = String::from_utf8(activation(1, 600_000).bytes()).expect("text");
+    let mut client = tokio::net::TcpStream::connect(fixture.rest).await.expect("connects");
+    client.write_all(poll.replace("HTTP/1.1", "HTTP/1.0").as_bytes()).await.expect("writes");
+    client.shutdown().await.expect("half-closes");
+    harness::soon(client.read_to_string(&mut response)).await.expect("reads");
+    assert!(response.ends_with(r#"{"jobs":[]}"#), "{response}");
 }
 
 #[tokio::test]

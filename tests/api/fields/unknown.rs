@@ -28,6 +28,10 @@ async fn an_unknown_field_is_counted_if_it_cannot_be_forwarded() {
         let mut metrics = Exposition::default();
         cluster.fixture.gateway.metrics().expose(&mut metrics);
         assert!(metrics.finish().contains("\nbeegate_rest_unknown_fields_total 1"));
+        // Unlike a job's command, this one goes to a newer cluster that checks the same.
+        let signal = json!({"signalName": "s", "tenantId": "<default>", "new": 1});
+        cluster.rest("POST", "/v2/signals/broadcast", signal).await;
+        assert_eq!(cluster.take_commands().len(), 1);
     }
 }
 

@@ -289,3 +289,11 @@ async fn a_response_that_the_gateway_reads_or_edits_is_not_compressed() {
         "{own}"
     );
 }
+
+#[actix_rt::test]
+async fn an_sdk_gets_every_member_of_the_clusters_response() {
+    let variable = "HTTP/1.1 200 OK\r\nContent-Length: 20\r\n\r\n{\"isTruncated\":true}";
+    let config = forwarding_to(&[Cluster::start(variable).await.base()]);
+    let lookup = request("GET /v2/variables/1").header("User-Agent", "camunda-client-java/8.9.0");
+    assert_eq!(send(config, lookup).await.json()["isTruncated"], true);
+}

@@ -118,8 +118,11 @@ async fn a_stream_that_waits_for_a_token_keeps_its_place_in_the_limits() {
             let second = fixture.stream(&signer().token(&other), TEST_TIMEOUT).await;
             let refused = second.expect("an end").expect_err("an error");
             assert!(refused.message().contains(key), "{refused}");
+            let clients = || fixture.observed("job-streams")["clients"].take();
+            harness::eventually("it gets no jobs", || clients() == 0).await;
             fixture.topology(&short(&provider, 3600)).await.expect("valid");
             tokio::time::sleep(Duration::from_millis(500)).await;
+            harness::eventually("it gets jobs again", || clients() == 1).await;
         };
         tokio::select! {
             end = fixture.stream(&token, TEST_TIMEOUT) => panic!("{key}: it has ended: {end:?}"),
