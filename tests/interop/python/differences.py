@@ -179,6 +179,12 @@ ADDED = {
     "contentHash": "documents carry their hash, as in 8.7",
 }
 
+# The same for 405, 406 and 415 only, because other bodies have fields of these names.
+ADDED_TO_ROUTING_ERRORS = {
+    name: f"routing errors have the {name} of a problem, as in 8.8"
+    for name in ("type", "title", "detail", "instance")
+}
+
 # Matches the embedded broker's errors for unsupported features.
 EMBEDDED_LACKS = r"[Tt]he embedded broker|currently not supported"
 

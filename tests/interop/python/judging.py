@@ -4,7 +4,7 @@ import copy
 import json
 import re
 
-from differences import ADDED, EMBEDDED_LACKS, INTENDED_DIFFERENCES, TEXTS
+from differences import ADDED, ADDED_TO_ROUTING_ERRORS, EMBEDDED_LACKS, INTENDED_DIFFERENCES, TEXTS
 from recordings import fill, masked, match, unnamed
 
 # How far the duration of a timed request may differ from the recording.
@@ -101,7 +101,10 @@ def check_intended(where: str, form: dict, wrong: list | bool, tally: Tally) -> 
 def without_gateway_specifics(response: dict, expected: dict) -> tuple:
     """Masks gateway-specific content; returns the reasons and both masked responses."""
     reasons = []
-    for name, reason in ADDED.items():
+    added = ADDED
+    if expected.get("status") in (405, 406, 415):
+        added = ADDED | ADDED_TO_ROUTING_ERRORS
+    for name, reason in added.items():
         bare = without_field(response, name)
         if bare != response and without_field(expected, name) == expected:
             response = bare
