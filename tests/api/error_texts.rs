@@ -82,7 +82,11 @@ async fn a_wrong_media_type_names_the_right_one() {
         ("/v2/deployments", as_form, "multipart/form-data. With curl, write -F resources=@FILE"),
         ("/v2/deployments", "application/json", "-F resources=@FILE"),
         ("/v2/documents", "application/pdf", "multipart/form-data. With curl, write -F file=@FILE"),
-        ("/v2/process-instances", as_form, "form. For JSON, send the header"),
+        (
+            "/v2/process-instances",
+            as_form,
+            "form. For JSON, send the header 'Content-Type: application/json'",
+        ),
         ("/v2/process-instances", "text/plain", "Content-Type: application/json"),
     ] {
         let request = Request::new("POST", path).body(given, "text");

@@ -28,7 +28,7 @@ use table::Table;
 const KEY: i64 = (2 << 51) + 9;
 
 impl Cluster {
-    pub async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
+    async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
         Request::new(method, path).json(&body.to_string()).send(self.fixture.rest).await
     }
 }

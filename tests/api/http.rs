@@ -121,6 +121,7 @@ pub async fn exchange(to: SocketAddr, request: &[u8]) -> Response {
 /// Opens a connection with HTTP/2.
 pub async fn http2(to: SocketAddr) -> h2::client::SendRequest<bytes::Bytes> {
     let stream = TcpStream::connect(to).await.expect("connects");
+    stream.set_nodelay(true).expect("a socket option");
     let (client, connection) = h2::client::handshake(stream).await.expect("a handshake");
     tokio::spawn(connection);
     client

@@ -28,7 +28,7 @@ async fn an_unknown_field_is_counted_if_it_cannot_be_forwarded() {
         let mut metrics = Exposition::default();
         cluster.fixture.gateway.metrics().expose(&mut metrics);
         assert!(metrics.finish().contains("\nbeegate_rest_unknown_fields_total 1"));
-        // Unlike a job's command, this one goes to a newer cluster that checks the same.
+        // A signal could be forwarded, but 8.10 is not newer, and 8.12 would skip the tenant check.
         let signal = json!({"signalName": "s", "tenantId": "<default>", "new": 1});
         cluster.rest("POST", "/v2/signals/broadcast", signal).await;
         assert_eq!(cluster.take_commands().len(), 1);
@@ -105,6 +105,7 @@ async fn errors_have_the_form_of_the_release() {
     for (version, timeout, not_found) in [
         ("8.6.0", "java.util.concurrent.TimeoutException", None),
         ("8.8.0", "DEADLINE_EXCEEDED", Some("No endpoint POST /nothing.")),
+        ("8.9.0", "DEADLINE_EXCEEDED", Some("No endpoint POST /nothing.")),
     ] {
         let cluster = Cluster::start(version, transparent).await;
         cluster.received.lock().unwrap().idle = true;

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use futures::future::poll_fn;
 use harness::soon;
 use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpStream;
 
 use super::{forwarding_to, gateway, listen, read_until};
 use crate::setup::{config, demo_user};
@@ -19,10 +18,7 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 
 /// Uploads over HTTP/2, where an early response resets the stream, and returns the status.
 async fn upload(to: SocketAddr, path: &str, (name, value): (&str, &str)) -> u16 {
-    let socket = TcpStream::connect(to).await.expect("connects");
-    socket.set_nodelay(true).expect("a socket option");
-    let (mut client, connection) = h2::client::handshake(socket).await.expect("a handshake");
-    tokio::spawn(connection);
+    let mut client = crate::http::http2(to).await;
     let request = ::http::Request::post(format!("http://localhost{path}")).header(name, value);
     let request = request.body(()).expect("a request");
     let (response, mut body) = client.send_request(request, false).expect("sends");

@@ -238,6 +238,7 @@ async fn an_allowed_origin_may_call_forwarded_paths() {
         .header("Origin", "https://ops.example")
         .header("Access-Control-Request-Method", "DELETE");
     for (path, is_embedded, is_allowed) in [
+        ("/mcp/cluster", false, true),
         ("/mcp/cluster", true, true),
         ("/v2/new", true, false),
         ("/v2/new", false, true),

@@ -38,6 +38,8 @@ enum Stall {
     LaterHead,
     Body,
     ChunkedBody,
+    Document,
+    DocumentBatch,
     /// The request is refused without its body being read.
     RefusedBody,
     RefusedChunkedBody,
@@ -56,6 +58,7 @@ const LIMITS: &[(&[Port], Protocol, &[Stall], u64)] = &[
     (&[Grpc, Rest], Http2, &[Body], CONFIGURED),
     (&[Rest], Http1, HEADS_1, CONFIGURED),
     (&[Rest], Http1, BODIES_1, CONFIGURED),
+    (&[Rest], Http1, &[Document, DocumentBatch], CONFIGURED),
     (&[Monitoring, Admin], Http2, HEADS_2, 10),
     (&[Monitoring, Admin], Http2, &[Body], 10),
     (&[Monitoring, Admin], Http1, HEADS_1, 5),
@@ -168,7 +171,10 @@ async fn stall_http1(mut stream: Stream, port: Port, stall: Stall) {
         stream.write_all(first.as_bytes()).await.expect("writes");
         stream.read_u8().await.expect("a response");
     }
+    let upload = |path| post(path, SIZED).replace("application/json", crate::http::FORM);
     let (request, status) = match stall {
+        Document => (upload("/v2/documents"), 408),
+        DocumentBatch => (upload("/v2/documents/batch"), 408),
         Body => (post(port.path(), SIZED), 408),
         ChunkedBody => (post(port.path(), CHUNKED), 408),
         RefusedBody => (post("/nothing", SIZED), port.refusal()),
