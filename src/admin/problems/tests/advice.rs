@@ -14,6 +14,24 @@ fn a_refused_handshake_brings_its_own_next_step() {
 fn a_gateway_without_brokers_names_the_port_of_a_contact_point() {
     let problems = Gateway::new().after(15, |stage| stage.lose_brokers());
     assert!(problems[0].next_step.contains("their internal port (26502 by default)"));
+    assert!(problems[0].next_step.contains("both of a broker's ports, 26501 and 26502"));
+    assert!(problems[0].next_step.contains("that cluster.name matches theirs"));
+}
+
+#[test]
+fn a_restart_is_advised_only_once_a_broker_has_sent_the_configuration() {
+    let mut gateway = Gateway::new();
+    let problems = gateway.after(15, |stage| {
+        stage.view().awaits_configuration = true;
+        stage.freeze_broker();
+    });
+    assert_eq!(kinds(&problems), ["broker_unresponsive"]);
+    assert!(problems[0].next_step.contains("cannot reach the address that it announces"));
+    assert!(!problems[0].next_step.contains("restart"));
+
+    let problems = gateway.after(15, |stage| stage.freeze_broker());
+    assert_eq!(kinds(&problems), ["broker_unresponsive"]);
+    assert!(problems[0].next_step.ends_with("If it is frozen, restart it."));
 }
 
 #[test]
