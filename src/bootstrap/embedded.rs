@@ -1,13 +1,16 @@
-//! The embedded broker's part in the life of the process, with its seed and `beegate dev`.
+//! What the feature `broker` adds to the life of the process: the embedded broker, its seed, and
+//! `beegate dev`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::dev::{Dev, DevError};
+use super::member::Member;
 use super::seed::{Seed, SeedError};
-use beegate_actors::gateway::{Gateway, MemberOptions};
+use beegate_actors::gateway::{Gateway, MemberOptions, StartError};
 use beegate_admin::{
-    BrokerProblem, ClockNotice, Components, EVENTS, Lifecycle, Observation, TestBroker, Time,
+    BrokerProblem, ClockNotice, Components, Diagnosis, EVENTS, Lifecycle, Observation, TestBroker,
+    Time,
 };
 use beegate_api::command_path::CommandPath;
 use beegate_api::http::DocumentStore;
@@ -33,35 +36,45 @@ pub enum EmbeddedError {
     Dev(#[from] DevError),
 }
 
-/// A running embedded broker.
-pub(super) struct Embedded {
-    broker: BrokerHandle,
+/// The parts that serve development. In front of a real cluster all are absent, and the methods
+/// add nothing to the start.
+pub(super) struct Development {
+    broker: Option<BrokerHandle>,
     seed: Option<Seed>,
     dev: Option<Dev>,
+    /// Set in each process of `beegate dev --brokers N`, also in a gateway without a broker.
+    member: Option<Member>,
 }
 
-impl Embedded {
+impl Development {
     /// Starts the broker if the configuration asks for it, and points the configuration at it.
     pub(super) fn start(
         config: &mut Config,
         dev: Option<&DevArguments>,
-    ) -> Result<Option<Self>, EmbeddedError> {
+    ) -> Result<Self, EmbeddedError> {
+        let mut member = None;
+        if dev.is_some_and(DevArguments::is_member) {
+            member = Some(Member::attach().map_err(DevError::Signals)?);
+        }
         let seed = Seed::read(config)?;
         if !config.embedded_broker() {
-            return Ok(None);
+            return Ok(Self { broker: None, seed: None, dev: None, member });
         }
         let dev = dev.map(|dev| Dev::new(dev, config)).transpose()?;
         let broker = broker::start(&config.broker, &config.cluster)?;
         if let Some(reads) = broker.reads() {
             config.use_embedded_broker(reads);
         }
-        Ok(Some(Self { broker, seed, dev }))
+        Ok(Self { broker: Some(broker), seed, dev, member })
     }
 
-    /// The gateway's membership settings. The broker occupies the well-known ports, so the gateway
-    /// uses a free one.
-    pub(super) fn member_options(&self) -> MemberOptions {
-        MemberOptions::for_embedded_broker(self.broker.internal_address())
+    /// The gateway's membership settings. An embedded broker occupies the well-known ports, so the
+    /// gateway then uses a free one.
+    pub(super) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {
+        match &self.broker {
+            Some(broker) => Ok(MemberOptions::for_embedded_broker(broker.internal_address())),
+            None => MemberOptions::configured(config),
+        }
     }
 
     /// Applies the seed and deploys the watched models, before any client can connect.
@@ -70,13 +83,14 @@ impl Embedded {
         config: &Config,
         gateway: &Gateway,
     ) -> Result<(), EmbeddedError> {
+        let Some(broker) = &mut self.broker else { return Ok(()) };
         if config.broker.starts_alone() {
             wait_for_leaders(gateway, config.broker.partitions).await;
         }
         if let Some(seed) = self.seed.take() {
             seed.apply(gateway).await?;
         }
-        self.broker.seeded()?;
+        broker.seeded()?;
         if let Some(dev) = &mut self.dev {
             dev.prepare(config, gateway).await?;
         }
@@ -89,27 +103,31 @@ impl Embedded {
         config: &Config,
         addresses: Addresses,
         gateway: &Gateway,
+        diagnosis: &Arc<Diagnosis>,
         lifecycle: &Lifecycle,
     ) {
+        if let Some(member) = self.member.take() {
+            let node = self.broker.as_ref().map(BrokerHandle::node);
+            let notice = self.broker.as_ref().map(clock_notice);
+            member.start(config, addresses, gateway.clone(), Arc::clone(diagnosis), node, notice);
+        }
+        let Some(broker) = &self.broker else { return };
+        diagnosis.set_clock_notice(clock_notice(broker));
         if let Some(dev) = self.dev.take() {
-            dev.start(config, addresses, gateway, &self.broker, lifecycle.clone());
+            dev.start(config, addresses, gateway, broker, lifecycle.clone());
         }
     }
 
-    /// The broker as a member of its cluster.
-    pub(super) fn node(&self) -> Arc<broker::Node> {
-        self.broker.node()
-    }
-
     /// The broker's controls for process tests, served on the monitoring port.
-    pub(super) fn test_broker(&self, documents: Option<Arc<DocumentStore>>) -> TestBroker {
-        let for_time = self.broker.controls();
-        let for_purge = self.broker.controls();
-        let for_health = self.broker.controls();
-        let for_schedule = self.broker.controls();
-        let next_due = self.broker.next_due();
-        let export_loss = self.broker.export_loss();
-        TestBroker {
+    pub(super) fn test_broker(&self, documents: Option<Arc<DocumentStore>>) -> Option<TestBroker> {
+        let broker = self.broker.as_ref()?;
+        let for_time = broker.controls();
+        let for_purge = broker.controls();
+        let for_health = broker.controls();
+        let for_schedule = broker.controls();
+        let next_due = broker.next_due();
+        let export_loss = broker.export_loss();
+        Some(TestBroker {
             time: Box::new(move |change| {
                 let controls = for_time.clone();
                 Box::pin(async move {
@@ -123,7 +141,8 @@ impl Embedded {
                 })
             }),
             purge: Box::new(move || {
-                let (controls, documents) = (for_purge.clone(), documents.clone());
+                let controls = for_purge.clone();
+                let documents = documents.clone();
                 let clear = async move {
                     let Some(documents) = documents else { return Ok(()) };
                     let cleared = documents.clear().await;
@@ -132,17 +151,19 @@ impl Embedded {
                 Box::pin(async move { controls.purge_with(clear).await })
             }),
             schedule: Box::new(move || (for_schedule.now(), next_due())),
-            streams: Box::new(self.broker.job_streams()),
+            streams: Box::new(broker.job_streams()),
             problem: Box::new(move || {
                 let reason = for_health.problem().or_else(&export_loss)?;
                 Some(BrokerProblem { reason, is_outage: for_health.refuses_all() })
             }),
-        }
+        })
     }
 
     /// What the diagnosis needs to know about the broker.
     pub(super) fn components(&self, config: &Config) -> Components {
-        let (controls, status) = (self.broker.controls(), self.broker.observer());
+        let Some(broker) = &self.broker else { return Components::default() };
+        let controls = broker.controls();
+        let status = broker.observer();
         let exports = !config.broker.export_to.is_empty();
         let export_failure = move || {
             exports.then(&status)?["exporters"].as_array()?.iter().find_map(|exporter| {
@@ -157,32 +178,36 @@ impl Embedded {
         Components { broker: Some(fault), is_dev: self.dev.is_some(), ..Components::default() }
     }
 
-    pub(super) fn clock_notice(&self) -> ClockNotice {
-        let controls = self.broker.controls();
-        Box::new(move || controls.stopped_clock())
-    }
-
     /// The broker's endpoints on the admin port.
     pub(super) fn observations(&self, config: &Config) -> Vec<Observation> {
+        let Some(broker) = &self.broker else { return Vec::new() };
         let description = "the embedded broker: partitions, their engines, open incidents";
-        let mut observations =
-            vec![Observation::new("/broker", description, self.broker.observer())];
+        let mut observations = vec![Observation::new("/broker", description, broker.observer())];
         if config.broker.records_events() {
             let description = "the embedded broker's events, live, as JSON lines";
-            observations.push(Observation::live(EVENTS, description, self.broker.events()));
+            observations.push(Observation::live(EVENTS, description, broker.events()));
         }
         observations
     }
 
     /// Stops the broker.
     pub(super) fn stop(self) {
-        self.broker.stop();
+        if let Some(broker) = self.broker {
+            broker.stop();
+        }
     }
 
     /// Stops the broker after a failed start, and removes a data directory that this start created.
     pub(super) fn abandon(self) {
-        self.broker.abandon();
+        if let Some(broker) = self.broker {
+            broker.abandon();
+        }
     }
+}
+
+fn clock_notice(broker: &BrokerHandle) -> ClockNotice {
+    let controls = broker.controls();
+    Box::new(move || controls.stopped_clock())
 }
 
 /// Waits until the gateway reaches the embedded broker's partitions, so that it starts ready.

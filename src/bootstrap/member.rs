@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-use super::embedded::Embedded;
 use beegate_actors::gateway::Gateway;
-use beegate_admin::Diagnosis;
+use beegate_admin::{ClockNotice, Diagnosis};
 use beegate_broker::Node;
 use beegate_config::Config;
 use beegate_model::{BrokerId, PartitionId};
@@ -42,10 +41,9 @@ impl Member {
         addresses: Addresses,
         gateway: Gateway,
         diagnosis: Arc<Diagnosis>,
-        embedded: Option<&Embedded>,
+        broker: Option<Arc<Node>>,
+        clock_notice: Option<ClockNotice>,
     ) {
-        let broker = embedded.map(Embedded::node);
-        let clock_notice = embedded.map(Embedded::clock_notice);
         let mut report = listeners(config, addresses, broker.as_deref());
         actix_rt::spawn(async move {
             let mut reported = Report::default();

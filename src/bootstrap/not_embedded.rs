@@ -1,10 +1,9 @@
 //! Takes the place of `embedded.rs` in a build without the feature `broker`.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
-use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_admin::{ClockNotice, Components, Lifecycle, Observation, TestBroker};
+use beegate_actors::gateway::{Gateway, MemberOptions, StartError};
+use beegate_admin::{Components, Diagnosis, Lifecycle, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
 use beegate_config::Config;
 use beegate_tools::dev::{Addresses, DevArguments};
@@ -14,51 +13,49 @@ use beegate_tools::dev::{Addresses, DevArguments};
 #[error("{0}")]
 pub struct EmbeddedError(String);
 
-/// Has no values, because there is no broker to start.
-pub(super) struct Embedded(Infallible);
+/// Does nothing, because there is no broker to start.
+pub(super) struct Development;
 
-impl Embedded {
+impl Development {
     pub(super) fn start(
         config: &mut Config,
         dev: Option<&DevArguments>,
-    ) -> Result<Option<Self>, EmbeddedError> {
+    ) -> Result<Self, EmbeddedError> {
         beegate_tools::features::check(config, dev.is_some()).map_err(EmbeddedError)?;
-        Ok(None)
+        Ok(Self)
     }
 
-    pub(super) fn member_options(&self) -> MemberOptions {
-        match self.0 {}
+    pub(super) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {
+        MemberOptions::configured(config)
     }
 
     pub(super) async fn prepare(&mut self, _: &Config, _: &Gateway) -> Result<(), EmbeddedError> {
-        match self.0 {}
+        Ok(())
     }
 
-    pub(super) fn announce(&mut self, _: &Config, _: Addresses, _: &Gateway, _: &Lifecycle) {
-        match self.0 {}
+    pub(super) fn announce(
+        &mut self,
+        _: &Config,
+        _: Addresses,
+        _: &Gateway,
+        _: &Arc<Diagnosis>,
+        _: &Lifecycle,
+    ) {
     }
 
-    pub(super) fn test_broker(&self, _: Option<Arc<DocumentStore>>) -> TestBroker {
-        match self.0 {}
+    pub(super) fn test_broker(&self, _: Option<Arc<DocumentStore>>) -> Option<TestBroker> {
+        None
     }
 
     pub(super) fn components(&self, _: &Config) -> Components {
-        match self.0 {}
-    }
-
-    pub(super) fn clock_notice(&self) -> ClockNotice {
-        match self.0 {}
+        Components::default()
     }
 
     pub(super) fn observations(&self, _: &Config) -> Vec<Observation> {
-        match self.0 {}
+        Vec::new()
     }
 
-    pub(super) fn stop(self) {
-        match self.0 {}
-    }
+    pub(super) fn stop(self) {}
 
-    pub(super) fn abandon(self) {
-        match self.0 {}
-    }
+    pub(super) fn abandon(self) {}
 }
