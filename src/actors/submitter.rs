@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::dispatcher::{Dispatch, Dispatcher};
 use crate::runtime::mailbox::Mailbox;
 use crate::shared::Shared;
-use crate::ticket::{Holder, ReplyTo, Ticket};
+use crate::ticket::{Owner, ReplyTo, Ticket};
 use beegate_limits::permits::Permits;
 use beegate_model::Command;
 use beegate_runtime::clock::instant;
@@ -48,7 +48,7 @@ impl Submitter {
     pub(super) fn submit_on(&self, thread: usize, command: Command, reply: ReplyTo) {
         let permits = self.shared.admission().admit_internal(Ticket::bytes_of(&command));
         let mut ticket = self.ticket(command, permits, reply);
-        ticket.held_by(Holder::Dispatcher);
+        ticket.set_owner(Owner::Dispatcher);
         self.dispatcher(thread).send(Dispatch(ticket));
     }
 

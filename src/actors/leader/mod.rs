@@ -35,7 +35,7 @@ use crate::runtime::policy::LEADER_CONNECTION;
 use crate::runtime::spawner::of_thread;
 use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
-use crate::ticket::{Holder, Ticket};
+use crate::ticket::{Owner, Ticket};
 use beegate_error::{ConnectCause, GatewayError, Limit};
 use beegate_limits::budget::Budget;
 use beegate_model::{Millis, PartitionId};
@@ -53,7 +53,7 @@ pub use target::Target;
 use target::is_suspected;
 
 /// The kind of this actor.
-pub const KIND: &str = Holder::LeaderConnection.name();
+pub const KIND: &str = Owner::LeaderConnection.name();
 
 /// How often a busy connection removes abandoned requests and publishes its statistics.
 const SWEEP: Millis = Millis(1_000);
