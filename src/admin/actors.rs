@@ -51,23 +51,3 @@ fn not_found(request: &HttpRequest, reason: &str) -> HttpResponse {
     let detail = format!("{reason}; /actors?kind=KIND lists one of these: {}", KINDS.join(", "));
     problem(request.path(), StatusCode::NOT_FOUND, "Not Found", detail)
 }
-
-/// Percent-decodes a path segment; `None` if it is empty or not UTF-8.
-pub(super) fn decoded(segment: &str) -> Option<String> {
-    let name = percent_encoding::percent_decode_str(segment).decode_utf8().ok()?;
-    (!name.is_empty()).then(|| name.into_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_percent_decoded() {
-        let name = decoded("leader-connection%5Bpartition=3%5d");
-        assert_eq!(name.as_deref(), Some("leader-connection[partition=3]"));
-        for invalid in ["", "%ff"] {
-            assert_eq!(decoded(invalid), None, "{invalid}");
-        }
-    }
-}

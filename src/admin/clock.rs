@@ -7,49 +7,52 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::management::{Refused, body};
-use super::responses::{ACTUATOR, path};
-use super::testing::{Pending, Time, not_stored};
+use super::responses::{ACTUATOR, wrong_method};
+use super::testing::{Pending, TestBroker, Time, not_stored};
 use beegate_api::http::Miss;
 use beegate_model::{Millis, UtcTime};
 
-const PATH: &str = "/actuator/clock";
 /// The accepted media types, as the JVM gateway lists them.
 const MEDIA_TYPES: &str = "application/vnd.spring-boot.actuator.v3+json, \
                      application/vnd.spring-boot.actuator.v2+json, application/json";
 
-/// Applies an operation to the clock and returns the time; `None` if the clock is immutable.
-type Clock<'a> = &'a dyn Fn(Time) -> Option<Pending<Millis>>;
+/// `/actuator/clock`. Without a `broker` that the caller may control, the clock is immutable.
+pub(super) async fn read_or_reset(
+    request: &HttpRequest,
+    broker: Option<&TestBroker>,
+) -> HttpResponse {
+    match *request.method() {
+        Method::GET | Method::HEAD => match apply(broker, Time::Read) {
+            Some(now) => now.await.map_or_else(|reason| not_stored(&reason), time_response),
+            None => time_response(beegate_runtime::clock::wall()),
+        },
+        Method::DELETE => {
+            let message = "Expected to reset the clock, but the clock is immutable";
+            time_or_forbidden(apply(broker, Time::Reset), message).await
+        }
+        _ => Miss::Method { allowed: vec![Method::DELETE, Method::GET] }.response(request),
+    }
+}
 
-/// Handles a request for the clock, or returns the payload for any other path.
-pub(super) async fn handle(
+/// `POST /actuator/clock/{operation}`, where the operation is `pin` or `add`.
+pub(super) async fn change(
     request: &HttpRequest,
     payload: Payload,
-    time: Clock<'_>,
-) -> Result<HttpResponse, Payload> {
-    let Some(rest) = path(request).and_then(|path| path.strip_prefix(PATH)) else {
-        return Err(payload);
-    };
-    let operation = match rest.strip_prefix('/') {
-        None if rest.is_empty() => None,
-        Some(operation) if !operation.contains('/') => Some(operation),
-        _ => return Err(payload),
-    };
-    Ok(match (operation, request.method().clone()) {
-        (None, Method::GET | Method::HEAD) => time_or_forbidden(time(Time::Read), "").await,
-        (None, Method::DELETE) => {
-            time_or_forbidden(
-                time(Time::Reset),
-                "Expected to reset the clock, but the clock is immutable",
-            )
-            .await
-        }
-        (None, _) => Miss::Method { allowed: vec![Method::DELETE, Method::GET] }.response(request),
-        (Some(operation), Method::POST) => match change(request, payload, operation, time).await {
-            Ok(response) => response,
-            Err(refused) => refused.response(request),
-        },
-        (Some(_), _) => Miss::Method { allowed: vec![Method::POST] }.response(request),
-    })
+    broker: Option<&TestBroker>,
+    operation: &str,
+) -> HttpResponse {
+    if request.method() != Method::POST {
+        return wrong_method(request, Method::POST);
+    }
+    match try_change(request, payload, broker, operation).await {
+        Ok(response) => response,
+        Err(refused) => refused.response(request),
+    }
+}
+
+/// Applies an operation to the broker's clock and returns the time; `None` without a broker.
+fn apply(broker: Option<&TestBroker>, operation: Time) -> Option<Pending<Millis>> {
+    broker.map(|broker| (broker.time)(operation))
 }
 
 /// The time after a change, or 403 if the clock is immutable.
@@ -84,11 +87,11 @@ fn error_response(status: StatusCode, message: &str) -> HttpResponse {
     response.content_type(ACTUATOR).body(message.to_owned())
 }
 
-async fn change(
+async fn try_change(
     request: &HttpRequest,
     payload: Payload,
+    broker: Option<&TestBroker>,
     operation: &str,
-    time: Clock<'_>,
 ) -> Result<HttpResponse, Refused> {
     let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok());
     let media_type = media_type.and_then(|value| value.split(';').next()).map(str::trim);
@@ -112,7 +115,7 @@ async fn change(
         }
         ("pin", Some(at), _) => {
             let message = "Expected to pin the clock to the given time, but it is immutable";
-            move_clock(time(Time::Pin(Millis(at))), Millis(at), message).await
+            move_clock(apply(broker, Time::Pin(Millis(at))), Millis(at), message).await
         }
         ("add", _, None) => {
             let message = "Expected to add `offsetMilli` to the clock, but none given";
@@ -120,11 +123,14 @@ async fn change(
         }
         ("add", _, Some(offset)) => {
             let message = "Expected to add time to the clock, but it is immutable";
-            let Some(read) = time(Time::Read) else {
+            let Some(read) = apply(broker, Time::Read) else {
                 return Ok(error_response(StatusCode::FORBIDDEN, message));
             };
             match read.await {
-                Ok(now) => move_clock(time(Time::Add(offset)), now + Millis(offset), message).await,
+                Ok(now) => {
+                    move_clock(apply(broker, Time::Add(offset)), now + Millis(offset), message)
+                        .await
+                }
                 Err(reason) => not_stored(&reason),
             }
         }

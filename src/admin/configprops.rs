@@ -9,7 +9,7 @@ use actix_web::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use actix_web::{HttpResponse, http::StatusCode};
 use serde_json::{Map, Value, json};
 
-use super::responses::{actuator, path};
+use super::responses::actuator;
 use beegate_config::{Config, LiveConfig};
 use beegate_runtime::clock::iso_duration;
 
@@ -284,16 +284,11 @@ fn properties_of(live: &LiveConfig, start: &str) -> Value {
     json!({ "contexts": { "application": { "beans": beans } } })
 }
 
-/// Handles `/actuator/configprops` and its prefix form; `None` for any other path.
-pub(super) fn respond(request: &HttpRequest, live: &LiveConfig) -> Option<HttpResponse> {
-    let rest = path(request)?.strip_prefix("/actuator/configprops")?;
-    let prefix = match rest {
-        "" => "",
-        rest => rest.strip_prefix('/').filter(|prefix| !prefix.contains('/'))?,
-    };
+/// The options whose prefix begins with `prefix`.
+pub(super) fn respond(request: &HttpRequest, live: &LiveConfig, prefix: &str) -> HttpResponse {
     let body = properties_of(live, prefix);
     if body["contexts"]["application"]["beans"].as_object().is_none_or(Map::is_empty) {
-        return Some(HttpResponse::NotFound().finish());
+        return HttpResponse::NotFound().finish();
     }
     let mut response = actuator(request, StatusCode::OK, body.to_string());
     // Spring Boot adds this header when the path seems to have a file extension.
@@ -301,7 +296,7 @@ pub(super) fn respond(request: &HttpRequest, live: &LiveConfig) -> Option<HttpRe
         let inline = HeaderValue::from_static("inline;filename=f.txt");
         response.headers_mut().insert(CONTENT_DISPOSITION, inline);
     }
-    Some(response)
+    response
 }
 
 #[cfg(test)]

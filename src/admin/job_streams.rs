@@ -3,46 +3,45 @@
 
 use std::time::Duration;
 
+use actix_web::HttpResponse;
 use actix_web::http::header;
-use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::responses::path;
 use super::testing::TestBroker;
 use beegate_actors::gateway::{Gateway, ListedStream, StreamsStatus};
 use beegate_runtime::clock::iso_duration;
 
-const PATH: &str = "/actuator/jobstreams";
 const JSON: &str = "application/json";
 /// Maximum number of clients listed per stream.
 const CLIENTS_MAX: usize = 100;
 
-/// The response, or `None` for any other path.
-pub(super) fn respond(
-    request: &HttpRequest,
-    gateway: &Gateway,
-    broker: Option<&TestBroker>,
-) -> Option<HttpResponse> {
-    let kind = path(request)?.strip_prefix(PATH)?;
-    // Remote streams exist only on brokers.
-    let remote = || broker.map(|broker| (broker.streams)()).unwrap_or_default();
-    let body = match kind {
-        "" => json!({ "remote": remote(), "client": clients(gateway) }),
-        "/client" => clients(gateway).into(),
-        "/remote" => remote().into(),
-        other => {
-            let other = other.strip_prefix('/').filter(|other| !other.contains('/'))?;
-            let error =
-                format!("No known stream type '{other}'; should be one of [client, remote]");
-            return Some(
-                HttpResponse::BadRequest()
-                    .insert_header((header::CONNECTION, "close"))
-                    .content_type(JSON)
-                    .body(json!({ "error": error }).to_string()),
-            );
+/// The streams of both types.
+pub(super) fn all(gateway: &Gateway, broker: Option<&TestBroker>) -> HttpResponse {
+    respond(&json!({ "remote": remote(broker), "client": clients(gateway) }))
+}
+
+/// The streams of one type.
+pub(super) fn of_type(gateway: &Gateway, broker: Option<&TestBroker>, name: &str) -> HttpResponse {
+    match name {
+        "client" => respond(&clients(gateway).into()),
+        "remote" => respond(&remote(broker).into()),
+        _ => {
+            let error = format!("No known stream type '{name}'; should be one of [client, remote]");
+            HttpResponse::BadRequest()
+                .insert_header((header::CONNECTION, "close"))
+                .content_type(JSON)
+                .body(json!({ "error": error }).to_string())
         }
-    };
-    Some(HttpResponse::Ok().content_type(JSON).body(body.to_string()))
+    }
+}
+
+fn respond(body: &Value) -> HttpResponse {
+    HttpResponse::Ok().content_type(JSON).body(body.to_string())
+}
+
+/// Remote streams exist only on brokers.
+fn remote(broker: Option<&TestBroker>) -> Vec<Value> {
+    broker.map(|broker| (broker.streams)()).unwrap_or_default()
 }
 
 /// One entry per client, from the snapshots of the job stream actors.

@@ -8,12 +8,10 @@ use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::{Deserialize, Serialize};
 
-use super::actors::decoded;
 use super::backlog::{Backlog, Count, State};
 use super::listing::{Listing, job_type_of, type_name};
-use super::responses::{json, path, problem};
+use super::responses::{bad_request, json, problem, reads, wrong_method};
 use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport};
-use beegate_api::http::Miss;
 use beegate_config::JobRule;
 use beegate_rest_model::admin::{JobType, Member, RuleReport};
 
@@ -42,40 +40,35 @@ struct Details {
     warning: Option<String>,
 }
 
-/// The type that a request names, or its error response. `None` for any other path.
+/// The type that a request names, with its physical tenant.
 fn requested(
     request: &HttpRequest,
     gateway: &Gateway,
-) -> Option<Result<JobTypeName, Box<HttpResponse>>> {
-    let encoded = path(request)?.strip_prefix("/job-types/").filter(|rest| !rest.contains('/'))?;
-    let job_type = decoded(encoded)?;
-    if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        return Some(Err(Miss::Method { allowed: vec![Method::GET] }.response(request).into()));
-    }
-    let invalid = |detail| problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", detail);
-    Some(name(job_type, request.query_string(), gateway).map_err(|detail| invalid(detail).into()))
-}
-
-fn name(job_type: String, query: &str, gateway: &Gateway) -> Result<JobTypeName, String> {
+    job_type: &str,
+) -> Result<JobTypeName, String> {
     let Query(Parameters { physical_tenant }) =
-        Query::from_query(query).map_err(|error| error.to_string())?;
-    let name = type_name(&job_type, physical_tenant.as_deref());
-    JobRule { job_type, physical_tenant, ..JobRule::default() }.check()?;
+        Query::from_query(request.query_string()).map_err(|error| error.to_string())?;
+    let name = type_name(job_type, physical_tenant.as_deref());
+    JobRule { job_type: job_type.to_owned(), physical_tenant, ..JobRule::default() }.check()?;
     if !gateway.physical_tenants().iter().any(|known| **known == name.physical_tenant) {
         return Err(format!("the physical tenant '{}' is unknown", name.physical_tenant));
     }
     Ok(name)
 }
 
-/// The response of the admin port; `None` for another path.
+/// The response of the admin port.
 pub(super) async fn details(
     request: &HttpRequest,
     gateway: &Gateway,
     backlog: &Backlog,
-) -> Option<HttpResponse> {
-    let name = match requested(request, gateway)? {
+    job_type: &str,
+) -> HttpResponse {
+    if !reads(request) {
+        return wrong_method(request, Method::GET);
+    }
+    let name = match requested(request, gateway, job_type) {
         Ok(name) => name,
-        Err(response) => return Some(*response),
+        Err(detail) => return bad_request(request, &detail),
     };
     let listing = Listing::read(gateway, backlog, true).await;
     let warning = listing.warning(&name);
@@ -85,32 +78,33 @@ pub(super) async fn details(
         job_type_of(report, &gateway.workers().rules(), backlog);
     let count =
         if backlog.omits(&report.name) { backlog.count_alone(&report.name).await } else { count };
-    Some(json(&Details {
+    json(&Details {
         counted: Counted { name: report.name, count },
         in_progress: report.jobs.in_progress,
         state,
         rules,
         gateways: listing.gateways,
         warning,
-    }))
+    })
 }
 
-/// The response of the monitoring port; `None` for another path. Without a current count it fails,
-/// because an autoscaler would act on any number.
+/// The response of the monitoring port. Without a current count it fails, because an autoscaler
+/// would act on any number.
 pub(super) async fn count(
     request: &HttpRequest,
     gateway: &Gateway,
     backlog: &Backlog,
-) -> Option<HttpResponse> {
-    let name = match requested(request, gateway)? {
+    job_type: &str,
+) -> HttpResponse {
+    let name = match requested(request, gateway, job_type) {
         Ok(name) => name,
-        Err(response) => return Some(*response),
+        Err(detail) => return bad_request(request, &detail),
     };
     let count = backlog.count_alone(&name).await;
-    Some(match count.error {
+    match count.error {
         Some(detail) => {
             problem(request.path(), StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable", detail)
         }
         None => json(&Counted { name, count }),
-    })
+    }
 }

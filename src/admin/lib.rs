@@ -4,7 +4,8 @@
 //! They read the snapshots that actors publish and never wait for an actor. The exception is the
 //! management operations under `/actuator`, which have their own deadlines, as do the
 //! requests to other gateways about workers and job rules, and the count of open jobs.
-//! `docs/reference/admin.md` describes the JSON.
+//! `routes` and `monitoring::routes` list the endpoints, and `docs/reference/admin.md` describes the
+//! JSON.
 
 mod access;
 mod actors;
@@ -31,10 +32,12 @@ mod monitoring;
 mod overview;
 mod page;
 mod partitions;
+mod pattern;
 mod problems;
 mod process;
 mod requests;
 mod responses;
+mod routes;
 mod sessions;
 mod tap;
 mod testing;
@@ -63,13 +66,15 @@ pub use testing::{BrokerProblem, Pending, TestBroker, Time};
 
 use aliases::with_aliases;
 use beegate_actors::gateway::{Gateway, Reloadable};
+use beegate_api::assets::{self, File};
 use beegate_api::fleet::Fleet;
 use beegate_api::handshakes::HttpTls;
 use beegate_api::http::{Listening, Miss};
 pub use beegate_api::lifecycle::{Lifecycle, Phase};
 use beegate_api::operator_port;
 use beegate_config::{Config, SlowLog};
-use responses::{json, problem};
+use responses::{json, problem, reads};
+use routes::{Endpoint, ROUTES, Route};
 
 /// Binds the admin endpoints to `admin.host` and `admin.port`.
 ///
@@ -114,7 +119,7 @@ pub fn serve_admin_with(
         diagnosis,
     });
     let application = Arc::new(move |app: &mut web::ServiceConfig| {
-        app.app_data(admin.clone()).default_service(web::to(guarded));
+        app.app_data(admin.clone()).default_service(web::to(handle));
     });
     let address = (config.admin.host.as_str(), config.admin.port);
     let tls = HttpTls::load("admin", "admin.tls", &config.admin.tls, &registry)?;
@@ -178,127 +183,138 @@ struct Admin {
     diagnosis: Arc<Diagnosis>,
 }
 
-impl Admin {
-    fn drain(&self) -> drain::State {
-        drain::State::of(&self.gateway, &self.lifecycle, &self.drain)
-    }
+/// What a request's path names.
+enum Resource<'a> {
+    PageFile(&'static File),
+    Observation(&'a Observation),
+    /// A row of the table, and the value of its variable.
+    Route(&'static Route, String),
+    Unknown,
 }
 
-/// The endpoints that `/` lists.
-const INDEX: &[(&str, &str)] = &[
-    ("/actors", "every actor with its state: ?kind="),
-    ("/actors/{name}", "one actor, by percent-encoded name"),
-    ("/actuator/…", "management operations of the JVM gateway: see docs/reference/admin.md"),
-    ("/gateway", "this process: version, uptime, limits and their usage"),
-    ("/problems", "what is wrong in the fleet, and the next steps: ?job_type=, ?scope=local"),
-    ("/history", "request rate, errors and latency of the last ten minutes"),
-    ("/partitions", "each partition: leader, requests in flight, latency, errors"),
-    ("/sessions", "client connections with their open requests, busiest first"),
-    ("/sessions/{id}", "DELETE ends this session and closes its connection"),
-    ("/workers", "job types and their workers in the whole fleet: ?job_type=, ?scope=local"),
-    ("/workers/{name}", "DELETE closes the connections of this worker: ?job_type=, ?scope=local"),
-    ("/job-types", "the pauses, limits and circuit breakers of job types"),
-    ("/job-types/{type}", "the open jobs of a type, and its state: ?physical_tenant="),
-    (
-        "/job-types/{type}/…",
-        "POST pause or resume; PUT or DELETE limit: see docs/reference/admin.md",
-    ),
-    ("/quotas", "quota usage of clients and tenants, most refused first"),
-    ("/cluster", "members, partitions and leaders, each with the age and source of the fact"),
-    ("/cluster/gateways", "the fleet as clients discover it: ?client=, ?rack=, ?format=plain"),
-    ("/fleet", "the gateways of this fleet, ignored peers, and the mapping"),
-    ("/drain", "the shutdown state; POST starts a shutdown, like SIGTERM"),
-    ("/loggers", "log levels; PUT or POST {\"configuredLevel\":…} to one changes it"),
-    ("/requests/tap", "finished requests, live; filters: see docs/reference/admin.md"),
-    ("/requests/slow", "the slowest requests of the last hour, and the most recent slow ones"),
-];
-
-/// Applies access control, then handles the request.
-async fn guarded(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
-    let refusal = admin.access.load().refusal(&request, page::is_requested(&request));
+/// Looks the request up, applies access control, and responds.
+async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
+    let resource = admin.find(&request);
+    let is_page = matches!(resource, Resource::PageFile(_));
+    let refusal = admin.access.load().refusal(&request, is_page);
     let mut response = match refusal {
         Some(refusal) => refusal,
-        None => handle(request, payload, admin).await,
+        None => admin.respond(resource, &request, payload).await,
     };
     access::secure(&mut response);
     response
 }
 
-async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
-    let Admin { gateway, observations, slow_log, tap_payloads, overview, .. } = admin.as_ref();
-    let Diagnosis { backlog, history, .. } = &*admin.diagnosis;
-    if let Some(response) = job_type::details(&request, gateway, backlog).await {
-        return response;
-    }
-    if request.path().starts_with(job_types::PREFIX) {
-        return job_types::handle(&request, payload, gateway, backlog).await;
-    }
-    if let Some(response) = workers::handle(&request, gateway).await {
-        return response;
-    }
-    let payload = match loggers::handle(&request, payload, true).await {
-        Ok(response) => return response,
-        Err(payload) => payload,
-    };
-    if let Some(response) = management::handle(&request, payload, gateway).await {
-        return response;
-    }
-    if request.path().starts_with("/actuator") {
-        return Miss::NotFound.response(&request);
-    }
-    if let Some(response) = sessions::handle(&request, gateway) {
-        return response;
-    }
-    let path = request.path();
-    if path == "/drain" && *request.method() == Method::POST {
-        return drain::start(&request, &admin.lifecycle, || admin.drain());
-    }
-    if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        let detail =
-            format!("{} {path} is not allowed; this endpoint supports only GET", request.method());
-        let mut response =
-            problem(path, StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed", detail);
-        response.headers_mut().insert(header::ALLOW, header::HeaderValue::from_static("GET, HEAD"));
-        return response;
-    }
-    if let Some(page) = page::handle(&request) {
-        return page;
-    }
-    let revoked = access::revoked(Arc::clone(&admin.access), request.clone());
-    if let Some(other) = observations.iter().find(|other| other.path == path) {
-        return match &other.body {
-            Body::State(state) => json(&with_aliases(path, state())),
-            Body::Lines(open) => tap::live(open(), tap::JSON_LINES, revoked),
-        };
-    }
-    match path {
-        "/" | "/index.json" => {
-            let entry =
-                |(path, description): &(&'static str, &'static str)| Entry { path, description };
-            let more =
-                observations.iter().map(|o| Entry { path: o.path, description: o.description });
-            let entries: Vec<_> = INDEX.iter().map(entry).chain(more).collect();
-            json(&with_aliases("/", json!(entries)))
+impl Admin {
+    fn find(&self, request: &HttpRequest) -> Resource<'_> {
+        if let Some(file) = page::file(request) {
+            return Resource::PageFile(file);
         }
-        tap::PATH => tap::tap(&request, gateway, *tap_payloads, revoked),
-        "/actors" => actors::all(&request, gateway),
-        "/gateway" => json(&overview.snapshot(gateway)),
-        "/history" => json(&history.snapshot(gateway.now())),
-        "/partitions" => json(&partitions::all(gateway, request.query_string())),
-        "/sessions" => json(&sessions::all(gateway)),
-        "/workers" => workers::all(&request, gateway, backlog).await,
-        "/problems" => workers::problems(&request, &admin.diagnosis).await,
-        "/job-types" => job_types::all(gateway),
-        "/quotas" => json(&gateway.quotas()),
-        "/requests/slow" => requests::slow(gateway, slow_log),
-        "/cluster/gateways" => fleet::gateways(&request, &admin.fleet),
-        "/fleet" => json(&with_aliases(path, fleet::status(gateway, &admin.fleet))),
-        "/drain" => json(&admin.drain()),
-        "/cluster" => json(&cluster::Cluster::new(&gateway.view(), gateway.now())),
-        _ => match path.strip_prefix("/actors/").and_then(actors::decoded) {
-            Some(name) => actors::one(&request, gateway, &name),
-            None => not_found(path, "GET / lists the endpoints".to_owned()),
-        },
+        let route = routes::find(request.path());
+        let observation = self.observations.iter().find(|other| other.path == request.path());
+        match (route, observation) {
+            // An observation may replace only a route that is read-only, like itself.
+            (Some((route, variable)), _) if route.takes_any_method => {
+                Resource::Route(route, variable)
+            }
+            (_, Some(observation)) => Resource::Observation(observation),
+            (Some((route, variable)), None) => Resource::Route(route, variable),
+            (None, None) => Resource::Unknown,
+        }
+    }
+
+    async fn respond(
+        &self,
+        resource: Resource<'_>,
+        request: &HttpRequest,
+        payload: web::Payload,
+    ) -> HttpResponse {
+        let takes_any_method =
+            matches!(resource, Resource::Route(route, _) if route.takes_any_method);
+        if !takes_any_method && !reads(request) {
+            return only_get(request);
+        }
+        match resource {
+            Resource::PageFile(file) => assets::respond(file, request),
+            Resource::Observation(observation) => match &observation.body {
+                Body::State(state) => json(&with_aliases(observation.path, state())),
+                Body::Lines(open) => tap::live(open(), tap::JSON_LINES, self.revoked(request)),
+            },
+            Resource::Route(route, variable) => {
+                self.serve(route.endpoint, &variable, request, payload).await
+            }
+            Resource::Unknown => {
+                let detail = "GET / lists the endpoints".to_owned();
+                problem(request.path(), StatusCode::NOT_FOUND, "Not Found", detail)
+            }
+        }
+    }
+
+    async fn serve(
+        &self,
+        endpoint: Endpoint,
+        variable: &str,
+        request: &HttpRequest,
+        payload: web::Payload,
+    ) -> HttpResponse {
+        let gateway = &self.gateway;
+        let backlog = &self.diagnosis.backlog;
+        match endpoint {
+            Endpoint::Index => self.index(),
+            Endpoint::Actors => actors::all(request, gateway),
+            Endpoint::Actor => actors::one(request, gateway, variable),
+            Endpoint::Management => management::handle(request, payload, gateway, variable).await,
+            Endpoint::UnknownActuator => Miss::NotFound.response(request),
+            Endpoint::Gateway => json(&self.overview.snapshot(gateway)),
+            Endpoint::Problems => workers::problems(request, &self.diagnosis).await,
+            Endpoint::History => json(&self.diagnosis.history.snapshot(gateway.now())),
+            Endpoint::Partitions => json(&partitions::all(gateway, request.query_string())),
+            Endpoint::Sessions => json(&sessions::all(gateway)),
+            Endpoint::EndSession => sessions::end(request, gateway, variable),
+            Endpoint::Workers => workers::all(request, gateway, backlog).await,
+            Endpoint::DisconnectWorker => workers::delete(request, gateway, variable).await,
+            Endpoint::JobRules => job_types::all(gateway),
+            Endpoint::JobType => job_type::details(request, gateway, backlog, variable).await,
+            Endpoint::ChangeJobRule => {
+                job_types::change(request, payload, gateway, backlog, variable).await
+            }
+            Endpoint::Quotas => json(&gateway.quotas()),
+            Endpoint::Cluster => json(&cluster::Cluster::new(&gateway.view(), gateway.now())),
+            Endpoint::Discovery => fleet::gateways(request, &self.fleet),
+            Endpoint::Fleet => json(&with_aliases("/fleet", fleet::status(gateway, &self.fleet))),
+            Endpoint::Drain => self.drain(request),
+            Endpoint::Loggers => loggers::list(request),
+            Endpoint::Logger => loggers::read_or_change(request, payload, variable).await,
+            Endpoint::Tap => tap::tap(request, gateway, self.tap_payloads, self.revoked(request)),
+            Endpoint::SlowRequests => requests::slow(gateway, &self.slow_log),
+        }
+    }
+
+    fn index(&self) -> HttpResponse {
+        let mut entries = Vec::new();
+        for route in ROUTES {
+            if let Some(description) = route.description {
+                entries.push(Entry { path: route.path.text(), description });
+            }
+        }
+        for &Observation { path, description, .. } in &self.observations {
+            entries.push(Entry { path, description });
+        }
+        json(&with_aliases("/", json!(entries)))
+    }
+
+    fn drain(&self, request: &HttpRequest) -> HttpResponse {
+        let state = || drain::State::of(&self.gateway, &self.lifecycle, &self.drain);
+        match *request.method() {
+            Method::GET | Method::HEAD => json(&state()),
+            Method::POST => drain::start(request, &self.lifecycle, state),
+            _ => only_get(request),
+        }
+    }
+
+    /// Resolves when a live stream must end, because its reader has lost access.
+    fn revoked(&self, request: &HttpRequest) -> impl Future + use<> {
+        access::revoked(Arc::clone(&self.access), request.clone())
     }
 }
 
@@ -309,6 +325,11 @@ struct Entry {
     description: &'static str,
 }
 
-fn not_found(path: &str, detail: String) -> HttpResponse {
-    problem(path, StatusCode::NOT_FOUND, "Not Found", detail)
+fn only_get(request: &HttpRequest) -> HttpResponse {
+    let path = request.path();
+    let method = request.method();
+    let detail = format!("{method} {path} is not allowed; this endpoint supports only GET");
+    let mut response = problem(path, StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed", detail);
+    response.headers_mut().insert(header::ALLOW, header::HeaderValue::from_static("GET, HEAD"));
+    response
 }

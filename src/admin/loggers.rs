@@ -1,16 +1,15 @@
 //! Runtime log levels: Spring Boot's `/actuator/loggers` (monitoring §5.8), also served as
 //! `/loggers`.
 
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::Method;
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 use log::LevelFilter;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::actors::decoded;
 use super::management::{Refused, body};
-use super::responses::{ACTUATOR, path};
+use super::responses::{ACTUATOR, path, reads, wrong_method};
 use beegate_api::http::Miss;
 use beegate_logging::{Levels, level, logger};
 use beegate_metrics::{Exposition, Kind};
@@ -32,43 +31,34 @@ pub(super) fn expose(out: &mut Exposition) {
     }
 }
 
-/// Handles a request for loggers, or returns the payload for any other path. Levels can be changed
-/// only if `may_change` is set.
-pub(super) async fn handle(
+/// All loggers with their levels.
+pub(super) fn list(request: &HttpRequest) -> HttpResponse {
+    if !reads(request) {
+        return wrong_method(request, Method::GET);
+    }
+    respond(request, &all(&logger().levels()))
+}
+
+/// The level of one logger.
+pub(super) async fn read_or_change(
     request: &HttpRequest,
     payload: Payload,
-    may_change: bool,
-) -> Result<HttpResponse, Payload> {
-    let Some(path) = path(request) else { return Err(payload) };
-    let path = path.strip_prefix("/actuator").unwrap_or(path);
-    let name = match path.strip_prefix("/loggers") {
-        Some("") => None,
-        Some(rest) => match rest.strip_prefix('/').and_then(decoded) {
-            Some(name) => Some(name),
-            None => return Err(payload),
-        },
-        None => return Err(payload),
-    };
-    let changes = matches!(*request.method(), Method::POST | Method::PUT);
-    let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    Ok(match name {
-        None if reads => respond(request, &all(&logger().levels())),
-        Some(name) if reads => match one(&logger().levels(), &name) {
+    name: &str,
+) -> HttpResponse {
+    match *request.method() {
+        Method::GET | Method::HEAD => match one(&logger().levels(), name) {
             Some(value) => respond(request, &value),
             None => HttpResponse::NotFound().finish(),
         },
-        Some(name) if changes && may_change => match change(request, payload, &name).await {
-            Ok(()) => HttpResponse::build(StatusCode::NO_CONTENT).finish(),
+        Method::POST | Method::PUT => match change(request, payload, name).await {
+            Ok(()) => HttpResponse::NoContent().finish(),
             Err(refused) => refused.response(request),
         },
-        name => {
-            let mut allowed = vec![Method::GET];
-            if name.is_some() && may_change {
-                allowed.extend([Method::POST, Method::PUT]);
-            }
+        _ => {
+            let allowed = vec![Method::GET, Method::POST, Method::PUT];
             Miss::Method { allowed }.response(request)
         }
-    })
+    }
 }
 
 async fn change(request: &HttpRequest, payload: Payload, name: &str) -> Result<(), Refused> {

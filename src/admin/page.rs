@@ -1,8 +1,8 @@
 //! The admin page, which presents the admin port's JSON. Its files in `page/` are compiled in.
 
-use actix_web::{HttpRequest, HttpResponse};
+use actix_web::HttpRequest;
 
-use beegate_api::assets::{Page, files, respond};
+use beegate_api::assets::{File, Page, files};
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "main.js", "gateway.js", "cluster.js", "fleet.js", "clients.js", "requests.js",
@@ -10,14 +10,9 @@ const PAGE: Page = Page(files!(
     "map.css"
 ));
 
-/// Whether the request is for the page rather than for data.
-pub(super) fn is_requested(request: &HttpRequest) -> bool {
-    PAGE.find(request.path(), request.headers()).is_some()
-}
-
-/// The page or one of its files; `None` for any other path.
-pub(super) fn handle(request: &HttpRequest) -> Option<HttpResponse> {
-    PAGE.find(request.path(), request.headers()).map(|file| respond(file, request))
+/// The page or one of its files, if the request is for that rather than for data.
+pub(super) fn file(request: &HttpRequest) -> Option<&'static File> {
+    PAGE.find(request.path(), request.headers())
 }
 
 #[cfg(test)]

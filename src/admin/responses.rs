@@ -1,9 +1,10 @@
 //! Response and path helpers shared by the admin and monitoring ports.
 
-use actix_web::http::{StatusCode, header};
+use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
+use beegate_api::http::Miss;
 use beegate_api::http::problem::Problem;
 use beegate_config::BasePath;
 
@@ -18,6 +19,16 @@ pub(super) fn path(request: &HttpRequest) -> Option<&str> {
     }
 }
 
+/// Whether the method is GET or HEAD.
+pub(super) fn reads(request: &HttpRequest) -> bool {
+    matches!(*request.method(), Method::GET | Method::HEAD)
+}
+
+/// The JVM gateway's response to another method than the one that a path has.
+pub(super) fn wrong_method(request: &HttpRequest, allowed: Method) -> HttpResponse {
+    Miss::Method { allowed: vec![allowed] }.response(request)
+}
+
 /// A problem response.
 pub(super) fn problem(
     path: &str,
@@ -26,6 +37,11 @@ pub(super) fn problem(
     detail: String,
 ) -> HttpResponse {
     Problem::new(status, title, detail).response(path)
+}
+
+/// The problem of an invalid parameter.
+pub(super) fn bad_request(request: &HttpRequest, error: &impl ToString) -> HttpResponse {
+    problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", error.to_string())
 }
 
 /// A JSON response.

@@ -53,24 +53,23 @@ impl From<ActorSnapshot<SessionStatus>> for Entry {
     }
 }
 
-/// Handles `/sessions/{id}`; `None` for any other path.
-pub(super) fn handle(request: &HttpRequest, gateway: &Gateway) -> Option<HttpResponse> {
+/// `DELETE /sessions/{id}`.
+pub(super) fn end(request: &HttpRequest, gateway: &Gateway, id: &str) -> HttpResponse {
     let path = request.path();
-    let id = path.strip_prefix("/sessions/")?;
     if request.method() != Method::DELETE {
         let detail = "use DELETE to end a session, or GET /sessions to list them".to_owned();
         let mut response =
             problem(path, StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed", detail);
         response.headers_mut().insert(header::ALLOW, header::HeaderValue::from_static("DELETE"));
-        return Some(response);
+        return response;
     }
-    Some(match id.parse() {
+    match id.parse() {
         Ok(id) => terminate(request, gateway, id),
         Err(_) => {
             let detail = format!("'{id}' is not a session id; see GET /sessions");
             problem(path, StatusCode::BAD_REQUEST, "Bad Request", detail)
         }
-    })
+    }
 }
 
 /// Responds with 202, because the admin port never waits for an actor.

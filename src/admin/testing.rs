@@ -13,8 +13,7 @@ use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::responses::{ACTUATOR, path};
-use beegate_api::http::Miss;
+use super::responses::{ACTUATOR, wrong_method};
 use beegate_api::proxies::Proxies;
 use beegate_model::Millis;
 
@@ -85,23 +84,13 @@ pub(super) fn of<'a>(
         .filter(|_| is_direct || proxies.client_of(peer, lines).is_some_and(is_local))
 }
 
-/// The response to a client that may not control the broker, if this request would.
-pub(super) fn refusal(request: &HttpRequest) -> Option<HttpResponse> {
-    let controls = match path(request)? {
-        "/actuator/cluster/purge" | "/actuator/idle" => true,
-        "/actuator/clock" | "/actuator/clock/add" | "/actuator/clock/pin" => {
-            !request.method().is_safe()
-        }
-        _ => false,
-    };
-    if !controls {
-        return None;
-    }
+/// The response to a client that may not control the broker.
+pub(super) fn not_local() -> HttpResponse {
     let message = "Only callers on loopback may control the embedded broker, and a call through a \
                    container's published port is not on loopback. Run the tests with \
                    `beegate test -- COMMAND`, or against `beegate dev` on their own machine";
     let body = json!({ "message": message });
-    Some(HttpResponse::Forbidden().content_type(ACTUATOR).body(body.to_string()))
+    HttpResponse::Forbidden().content_type(ACTUATOR).body(body.to_string())
 }
 
 /// The response to an operation that the broker could not store.
@@ -110,19 +99,13 @@ pub(super) fn not_stored(reason: &str) -> HttpResponse {
     HttpResponse::ServiceUnavailable().content_type(ACTUATOR).body(body.to_string())
 }
 
-/// Handles a request to purge or to wait; `None` for any other path.
-pub(super) async fn handle(request: &HttpRequest, broker: &TestBroker) -> Option<HttpResponse> {
-    let only = |method| Miss::Method { allowed: vec![method] }.response(request);
-    Some(match (path(request)?, request.method()) {
-        ("/actuator/cluster/purge", &Method::POST) => purge(broker).await,
-        ("/actuator/cluster/purge", _) => only(Method::POST),
-        ("/actuator/idle", &Method::GET) => {
-            let body = idleness(broker, IDLE_TIMEOUT).await;
-            HttpResponse::Ok().content_type(ACTUATOR).body(body.to_string())
-        }
-        ("/actuator/idle", _) => only(Method::GET),
-        _ => return None,
-    })
+/// `GET /actuator/idle`.
+pub(super) async fn idle(request: &HttpRequest, broker: &TestBroker) -> HttpResponse {
+    if request.method() != Method::GET {
+        return wrong_method(request, Method::GET);
+    }
+    let body = idleness(broker, IDLE_TIMEOUT).await;
+    HttpResponse::Ok().content_type(ACTUATOR).body(body.to_string())
 }
 
 /// Waits until the engines have done all that they can at the current time.
@@ -139,7 +122,11 @@ async fn idleness(broker: &TestBroker, timeout: Duration) -> Value {
     }
 }
 
-async fn purge(broker: &TestBroker) -> HttpResponse {
+/// `POST /actuator/cluster/purge`.
+pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpResponse {
+    if request.method() != Method::POST {
+        return wrong_method(request, Method::POST);
+    }
     let id = match (broker.purge)().await {
         Ok(id) => id,
         Err(reason) => return not_stored(&reason),

@@ -6,13 +6,11 @@ use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::{Deserialize, Serialize};
 
-use super::actors::decoded;
 use super::backlog::Backlog;
 use super::listing::{Listing, confirmations, job_types_of, name_of, suggestion};
 use super::problems::Diagnosis;
-use super::responses::{json as json_response, problem};
+use super::responses::{bad_request, json as json_response, problem, wrong_method};
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
-use beegate_api::http::Miss;
 use beegate_model::Frontend;
 use beegate_request_log::{Client, Headers, Operation, Status};
 use beegate_rest_model::admin::{Disconnection, JobType, State, Workers};
@@ -89,10 +87,6 @@ fn keep_workers(job_types: &mut [JobType], limit: usize, prefer: &str) -> Vec<Un
     unlisted
 }
 
-fn bad_request(request: &HttpRequest, error: &impl ToString) -> HttpResponse {
-    problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", error.to_string())
-}
-
 /// Responds within the timeout of the requests to other gateways.
 pub(super) async fn all(
     request: &HttpRequest,
@@ -130,23 +124,22 @@ pub(super) async fn problems(request: &HttpRequest, diagnosis: &Diagnosis) -> Ht
     json_response(&diagnosis.problems(whole_fleet, |name| parameters.selects(name)).await)
 }
 
-/// Handles `/workers/{name}`; `None` for any other path.
-pub(super) async fn handle(request: &HttpRequest, gateway: &Gateway) -> Option<HttpResponse> {
-    let name = decoded(request.path().strip_prefix("/workers/")?)?;
+/// `DELETE /workers/{name}`.
+pub(super) async fn delete(request: &HttpRequest, gateway: &Gateway, name: &str) -> HttpResponse {
     if request.method() != Method::DELETE {
-        return Some(Miss::Method { allowed: vec![Method::DELETE] }.response(request));
+        return wrong_method(request, Method::DELETE);
     }
     let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
     let headers = Headers { user_agent, ..Headers::default() };
     let client = Client::new(0, request.peer_addr(), None);
     let mut entry = gateway.request_log().begin(&client, Frontend::Rest, DISCONNECT, headers);
-    entry.note().name("worker", &name);
+    entry.note().name("worker", name);
     let response = match Query::from_query(request.query_string()) {
-        Ok(Query(parameters)) => disconnect(request, gateway, name, parameters).await,
+        Ok(Query(parameters)) => disconnect(request, gateway, name.to_owned(), parameters).await,
         Err(error) => bad_request(request, &error),
     };
     entry.end(Status::Http(response.status().as_u16()));
-    Some(response)
+    response
 }
 
 /// Responds with 202, because the admin port does not wait for the sessions.

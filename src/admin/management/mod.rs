@@ -23,7 +23,6 @@ use request::{Endpoint, Parsed};
 use response::BODY_MAX;
 pub(super) use response::Refused;
 
-use super::responses::path;
 use beegate_actors::gateway::Gateway;
 use beegate_api::http::Miss;
 
@@ -42,28 +41,26 @@ pub(super) const LINKS: &[(&str, &str, bool)] = &[
     ("exporting", "/exporting", false),
 ];
 
-/// Handles a request for a management endpoint; `None` for any other path.
+/// Handles a request for the `path` below `/actuator/`.
 pub(super) async fn handle(
     request: &HttpRequest,
     payload: Payload,
     gateway: &Gateway,
-) -> Option<HttpResponse> {
-    let endpoint = match Endpoint::find(path(request)?)? {
-        Ok(endpoint) => endpoint,
-        Err(refused) => return Some(refused.response(request)),
-    };
-    Some(match respond(request, payload, gateway, endpoint).await {
+    path: &str,
+) -> HttpResponse {
+    match respond(request, payload, gateway, path).await {
         Ok(response) => response,
         Err(refused) => refused.response(request),
-    })
+    }
 }
 
 async fn respond(
     request: &HttpRequest,
     payload: Payload,
     gateway: &Gateway,
-    endpoint: Endpoint,
+    path: &str,
 ) -> Result<HttpResponse, Refused> {
+    let endpoint = Endpoint::find(path)?;
     let method = match *request.method() {
         Method::HEAD => &Method::GET,
         ref method => method,

@@ -6,8 +6,9 @@ use serde::de::DeserializeOwned;
 
 use super::response::{Format, Refused};
 use super::{flow_control, patch};
-use crate::actors::decoded;
+use crate::pattern::decoded;
 use crate::responses::ACTUATOR;
+use beegate_api::http::Miss;
 use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
 use beegate_model::{Key, MemberId};
 
@@ -72,13 +73,12 @@ impl Resource {
 }
 
 impl Endpoint {
-    /// The endpoint of a path: `None` for unrelated paths, an error for invalid path parameters.
-    pub(super) fn find(path: &str) -> Option<Result<Self, Refused>> {
-        let parts = path.strip_prefix("/actuator/")?.split('/');
-        let parts: Option<Vec<String>> = parts.map(decoded).collect();
-        let parts = parts?;
+    /// The endpoint of a path below `/actuator/`.
+    pub(super) fn find(path: &str) -> Result<Self, Refused> {
+        let parts: Option<Vec<String>> = path.split('/').map(decoded).collect();
+        let parts = parts.ok_or(Refused::Miss(Miss::NotFound))?;
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-        Some(match parts[..] {
+        match parts[..] {
             ["cluster"] => Ok(Self::Cluster),
             ["cluster", kind] => Resource::named(kind).map(Self::Resources),
             ["cluster", kind, id] => {
@@ -98,8 +98,8 @@ impl Endpoint {
             ["flowControl"] => Ok(Self::FlowControl),
             ["backups"] => Ok(Self::Backups),
             ["backups", id] => number("id", id).map(Self::Backup),
-            _ => return None,
-        })
+            _ => Err(Refused::Miss(Miss::NotFound)),
+        }
     }
 
     fn replica(kind: &str, id: &str, inner: &str, inner_id: &str) -> Result<Self, Refused> {

@@ -4,6 +4,8 @@
 //! health. `/ready` is stricter than its readiness: at least one leader must be reachable.
 //! `/joined` is the same, except during an outage of the brokers.
 
+mod routes;
+
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -18,9 +20,9 @@ use tokio::sync::Notify;
 
 use super::health::{Facts, Health};
 use super::problems::{Components, Diagnosis};
-use super::responses::{actuator, path};
-use super::testing::{self, Pending, TestBroker, Time};
-use super::{backlog, job_type, listing};
+use super::responses::{actuator, path, reads, wrong_method};
+use super::testing::{self, TestBroker};
+use super::{backlog, job_type, listing, loggers};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, management, process};
 use beegate_actors::gateway::Gateway;
 use beegate_api::command_path::CommandPath;
@@ -34,6 +36,7 @@ use beegate_api::proxies::Proxies;
 use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
 use beegate_metrics::{Created, Exposition, text};
 use beegate_model::{ClusterView, Millis, event};
+use routes::{Access, Endpoint, ROUTES, Route};
 
 /// Reading the command path visits every actor, so not every change of the view does that.
 const PATH_INTERVAL: Duration = Duration::from_secs(1);
@@ -179,76 +182,121 @@ async fn watch_path(monitoring: Weak<Monitoring>, recheck: Arc<Notify>) {
     }
 }
 
+/// Looks the request up, checks who may call its route, and responds.
 async fn handle(
     request: HttpRequest,
     payload: web::Payload,
     monitoring: Data<Monitoring>,
 ) -> HttpResponse {
-    let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    if let Some(refused) = monitoring.cross_origin.refusal(&request, reads) {
+    if let Some(refused) = monitoring.cross_origin.refusal(&request, reads(&request)) {
         return refused.response(request.path());
     }
-    if path(&request).is_none() {
+    let Some((route, variable)) = monitoring.find(&request) else {
         return Miss::NotFound.response(&request);
-    }
-    let payload = match loggers(&request, payload, monitoring.management).await {
-        Ok(response) => return response,
-        Err(payload) => payload,
     };
-    let broker = testing::of(monitoring.broker.as_ref(), &request, &monitoring.proxies);
-    if let Some(broker) = broker
-        && let Some(response) = testing::handle(&request, broker).await
-    {
-        return response;
-    }
-    if monitoring.broker.is_some()
-        && broker.is_none()
-        && let Some(refusal) = testing::refusal(&request)
-    {
+    if let Some(refusal) = monitoring.refusal(route.access, &request) {
         return refusal;
     }
-    let time = |change| match broker {
-        Some(broker) => Some((broker.time)(change)),
-        None => (change == Time::Read).then(|| {
-            Box::pin(std::future::ready(Ok(beegate_runtime::clock::wall()))) as Pending<_>
-        }),
-    };
-    let payload = match clock::handle(&request, payload, &time).await {
-        Ok(response) => return response,
-        Err(payload) => payload,
-    };
-    if monitoring.management
-        && let Some(response) = management::handle(&request, payload, &monitoring.gateway).await
-    {
-        return response;
-    }
-    if let Some(response) =
-        job_type::count(&request, &monitoring.gateway, &monitoring.diagnosis.backlog).await
-    {
-        return response;
-    }
-    let Some(response) = monitoring.respond(&request).await else {
-        return Miss::NotFound.response(&request);
-    };
-    if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        return Miss::Method { allowed: vec![Method::GET] }.response(&request);
-    }
-    response
-}
-
-/// Log levels are readable here, but changeable only if management operations are enabled.
-async fn loggers(
-    request: &HttpRequest,
-    payload: web::Payload,
-    may_change: bool,
-) -> Result<HttpResponse, web::Payload> {
-    match path(request).is_some_and(|path| path.starts_with("/actuator")) {
-        true => super::loggers::handle(request, payload, may_change).await,
-        false => Err(payload),
-    }
+    monitoring.serve(route.endpoint, &variable, &request, payload).await
 }
 
 impl Monitoring {
+    /// The request's route, and the value of its variable.
+    fn find(&self, request: &HttpRequest) -> Option<(&'static Route, String)> {
+        let path = path(request)?;
+        for route in ROUTES {
+            let exists = match route.access {
+                Access::OnlyWithManagement => self.management,
+                Access::OnlyLocal => self.broker.is_some(),
+                _ => true,
+            };
+            if exists && let Some(variable) = route.path.variable(path) {
+                return Some((route, variable));
+            }
+        }
+        None
+    }
+
+    /// The response to a caller who may not make this request.
+    fn refusal(&self, access: Access, request: &HttpRequest) -> Option<HttpResponse> {
+        let is_read_only = match access {
+            Access::ReadOnly => true,
+            Access::ChangesWithManagement => !self.management,
+            _ => false,
+        };
+        if is_read_only && !reads(request) {
+            return Some(wrong_method(request, Method::GET));
+        }
+        let must_be_local = match access {
+            Access::OnlyLocal => true,
+            // Without a broker, the handler tells every caller that the clock is immutable.
+            Access::ChangesIfLocal => self.broker.is_some() && !request.method().is_safe(),
+            _ => false,
+        };
+        if must_be_local && self.local_broker(request).is_none() {
+            return Some(testing::not_local());
+        }
+        None
+    }
+
+    /// The embedded broker, if the caller is on this machine.
+    fn local_broker(&self, request: &HttpRequest) -> Option<&TestBroker> {
+        testing::of(self.broker.as_ref(), request, &self.proxies)
+    }
+
+    async fn serve(
+        &self,
+        endpoint: Endpoint,
+        variable: &str,
+        request: &HttpRequest,
+        payload: web::Payload,
+    ) -> HttpResponse {
+        let gateway = &self.gateway;
+        let broker = self.broker.as_ref();
+        let local_broker = self.local_broker(request);
+        match endpoint {
+            Endpoint::Startup => self.group(request, "startup"),
+            Endpoint::Live => self.group(request, "liveness"),
+            Endpoint::Ready => {
+                self.probe(request, |health, facts| health.ready(facts).to_response())
+            }
+            Endpoint::Joined => {
+                self.probe(request, |health, facts| health.joined(facts).to_response())
+            }
+            Endpoint::Health => self.overall_health(request),
+            Endpoint::HealthGroup => self.group(request, variable),
+            Endpoint::Metrics => self.metrics().await,
+            Endpoint::OpenJobs => {
+                job_type::count(request, gateway, &self.diagnosis.backlog, variable).await
+            }
+            Endpoint::Index => index(request, self.management, self.secure),
+            Endpoint::Info => {
+                let emulate_8_6 = self.live.config().compatibility.exact;
+                info(request, gateway_version(&gateway.view(), emulate_8_6))
+            }
+            Endpoint::JobStreams => job_streams::all(gateway, broker),
+            Endpoint::JobStreamsOfType => job_streams::of_type(gateway, broker, variable),
+            Endpoint::Properties => configprops::respond(request, &self.live, variable),
+            Endpoint::Loggers => loggers::list(request),
+            Endpoint::Logger => loggers::read_or_change(request, payload, variable).await,
+            Endpoint::ReadOrResetClock => clock::read_or_reset(request, local_broker).await,
+            Endpoint::AdvanceClock => clock::change(request, payload, local_broker, "add").await,
+            Endpoint::PinClock => clock::change(request, payload, local_broker, "pin").await,
+            Endpoint::UnknownClockOperation => {
+                clock::change(request, payload, None, variable).await
+            }
+            Endpoint::WaitUntilIdle => match local_broker {
+                Some(broker) => testing::idle(request, broker).await,
+                None => testing::not_local(),
+            },
+            Endpoint::Purge => match local_broker {
+                Some(broker) => testing::purge(request, broker).await,
+                None => testing::not_local(),
+            },
+            Endpoint::Management => management::handle(request, payload, gateway, variable).await,
+        }
+    }
+
     /// Records the view and the command path, and sets whether the gateway is cut off and
     /// whether it is advertised. Returns whether the path is open.
     fn observe(&self) -> bool {
@@ -288,50 +336,16 @@ impl Monitoring {
         }
     }
 
-    /// The response, or `None` for an unknown path.
-    async fn respond(&self, request: &HttpRequest) -> Option<HttpResponse> {
-        match path(request)? {
-            "/actuator" => Some(index(request, self.management, self.secure)),
-            "/actuator/info" => {
-                let emulate_8_6 = self.live.config().compatibility.exact;
-                Some(info(request, gateway_version(&self.gateway.view(), emulate_8_6)))
-            }
-            "/actuator/prometheus" | "/metrics" => Some(self.metrics().await),
-            "/health" | "/actuator/health" => {
-                let problem = self.broker.as_ref().and_then(|broker| (broker.problem)());
-                self.probe(request, |health, facts| {
-                    health.overall(facts).with(problem).to_response()
-                })
-            }
-            // A broker's health. A gateway alone has no such group.
-            "/actuator/health/status" if let Some(broker) = &self.broker => {
-                let problem = (broker.problem)();
-                self.probe(request, |health, facts| health.ready(facts).with(problem).to_response())
-            }
-            "/ready" => self.probe(request, |health, facts| health.ready(facts).to_response()),
-            "/joined" => self.probe(request, |health, facts| health.joined(facts).to_response()),
-            "/startup" => self.group(request, "startup"),
-            "/live" => self.group(request, "liveness"),
-            other => {
-                if let Some(streams) =
-                    job_streams::respond(request, &self.gateway, self.broker.as_ref())
-                {
-                    return Some(streams);
-                }
-                if let Some(properties) = configprops::respond(request, &self.live) {
-                    return Some(properties);
-                }
-                let name = other.strip_prefix("/actuator/health/")?;
-                self.group(request, name)
-            }
-        }
+    fn overall_health(&self, request: &HttpRequest) -> HttpResponse {
+        let problem = self.broker.as_ref().and_then(|broker| (broker.problem)());
+        self.probe(request, |health, facts| health.overall(facts).with(problem).to_response())
     }
 
     fn probe(
         &self,
         request: &HttpRequest,
         check: impl FnOnce(&Health, &Facts<'_>) -> Option<(StatusCode, String)>,
-    ) -> Option<HttpResponse> {
+    ) -> HttpResponse {
         // Observe now, so that the response does not wait for the next view update.
         self.observe();
         let view = self.gateway.view();
@@ -342,14 +356,22 @@ impl Monitoring {
             facts.unreachable = self.gateway.unreachable_contact_points();
         }
         let health = self.health.lock();
-        Some(match check(&health, &facts) {
+        match check(&health, &facts) {
             Some((status, body)) => actuator(request, status, body),
             None => HttpResponse::NotFound().finish(),
-        })
+        }
     }
 
     /// A group or a component; an unknown name is a 404 without body.
-    fn group(&self, request: &HttpRequest, name: &str) -> Option<HttpResponse> {
+    fn group(&self, request: &HttpRequest, name: &str) -> HttpResponse {
+        // A broker's health. A gateway alone has no such group.
+        if name == "status"
+            && let Some(broker) = &self.broker
+        {
+            let problem = (broker.problem)();
+            return self
+                .probe(request, |health, facts| health.ready(facts).with(problem).to_response());
+        }
         self.probe(request, |health, facts| match health.group(name, facts) {
             Some(group) => group.to_response(),
             None => {
@@ -373,7 +395,7 @@ impl Monitoring {
         listing::expose_unserved(workers.clone(), backlog, &mut out);
         backlog::expose(backlog, workers, &mut out);
         drain::expose(&self.lifecycle, &mut out);
-        super::loggers::expose(&mut out);
+        loggers::expose(&mut out);
         let mut usage = self.usage.lock();
         process::expose(&mut out, self.started.elapsed().as_secs_f64(), &mut usage);
         HttpResponse::Ok().content_type(text::MEDIA_TYPE).body(out.finish())
