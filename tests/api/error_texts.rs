@@ -97,6 +97,58 @@ async fn a_wrong_media_type_names_the_right_one() {
 }
 
 #[tokio::test]
+async fn a_get_of_a_collection_names_only_a_search_that_exists() {
+    let fixture = Fixture::start(|_| ()).await;
+    let mut named = Vec::new();
+    for (_, route) in beegate::api::http::routes() {
+        let search = route.split('/').map(|part| if part.starts_with('{') { "1" } else { part });
+        let search = Vec::from_iter(search).join("/");
+        let Some(collection) = search.strip_suffix("/search") else { continue };
+        let response = Request::new("GET", collection).send(fixture.rest).await;
+        if response.body.contains("To list these") {
+            assert!(response.body.contains(&format!("To list these, use POST {search}.")));
+            let found = post(fixture.rest, &search, json!({})).await;
+            // The search of a member fails if its group does not exist.
+            assert!(found.status == 200 || route.contains('{'), "{search}: {found:?}");
+            named.push(route);
+        }
+    }
+    for collection in
+        ["process-instances", "process-definitions", "incidents", "jobs", "user-tasks"]
+    {
+        assert!(named.contains(&&*format!("/v2/{collection}/search")), "{collection}: {named:?}");
+    }
+    assert!(!named.contains(&"/v2/flownode-instances/search"));
+}
+
+#[tokio::test]
+async fn the_hint_to_a_search_changes_no_status_and_spares_strict_clients() {
+    let fixture = Fixture::start(|_| ()).await;
+    let exact = Fixture::start(|config| config.compatibility.exact = true).await;
+    let without_searches = gateway(false);
+    for (path, status, text) in [
+        ("/v2/process-instances", 405, "Method 'GET' is not supported."),
+        ("/v2/incidents", 404, "No endpoint GET /v2/incidents."),
+    ] {
+        let get = || Request::new("GET", path);
+        let response = get().send(fixture.rest).await;
+        assert!(response.status == status && detail(&response).starts_with(text), "{response:?}");
+        assert!(response.body.contains("To list these"), "{response:?}");
+        for response in [
+            get().send(exact.rest).await,
+            get().send(without_searches.rest).await,
+            get().header("User-Agent", "zeebe-client-java/8.6.0").send(fixture.rest).await,
+            Request::new("DELETE", path).send(fixture.rest).await,
+        ] {
+            assert!(
+                response.status == status && !response.body.contains("To list"),
+                "{response:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_part_without_a_file_mentions_the_at_sign() {
     let (fixture, exact) = (gateway(false), gateway(true));
     let text = form(&[("resources", "", "order.bpmn")]);

@@ -1,9 +1,15 @@
 //! The process log of the binary: `RUST_LOG`, runtime levels, JSON and the rate limit.
 
+use std::time::{Duration, Instant};
+
+use beegate::api::grpc::proto as pb;
+use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use harness::web;
 use serde_json::{Value, json};
+use tonic::Code;
+use tonic::transport::Channel;
 
-use crate::process::{Running, logged_url, on_loopback};
+use crate::process::{Process, Running, logged_url, on_loopback};
 use crate::requests::{request, response, success};
 
 fn gateway(environment: &[(&str, &str)]) -> Running {
@@ -31,6 +37,40 @@ async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
     let info = json!({ "configuredLevel": "INFO", "effectiveLevel": "INFO" });
     assert_eq!((&listed["beegate::journal"], &listed["beegate::request_log"]), (&info, &info));
     assert_eq!(listed["beegate::net"], json!({ "effectiveLevel": "ERROR" }));
+}
+
+#[tokio::test]
+async fn grpc_calls_on_the_rest_port_are_logged_at_most_once_a_second() {
+    let gateway = Process::embedded("").await;
+    let channel = Channel::from_shared(gateway.rest.clone()).unwrap().connect_lazy();
+    let mut client = GatewayClient::new(channel);
+    // Other refused requests are not such calls, so the first line suppresses nothing.
+    assert_eq!(web::get(format!("{}/nothing", gateway.rest)).await.unwrap().status(), 404);
+    let began = Instant::now();
+    let refused = client.topology(pb::TopologyRequest {}).await.unwrap_err();
+    assert_eq!(refused.code(), Code::Unimplemented);
+    let first = gateway.logged("event=grpc_on_rest_port peer=127.0.0.1:").await;
+    let (_, port) = gateway.grpc.rsplit_once(':').unwrap();
+    assert!(
+        first.contains(" WARN ") && first.contains(&format!(" grpc_port={port} suppressed=0")),
+        "{first}"
+    );
+
+    let mut calls = 0;
+    let flood = async {
+        loop {
+            client.topology(pb::TopologyRequest {}).await.unwrap_err();
+            calls += 1;
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let second = tokio::select! {
+        () = flood => unreachable!(),
+        line = gateway.logged("event=grpc_on_rest_port") => line,
+    };
+    assert!(began.elapsed() >= Duration::from_millis(999), "{second}");
+    let (_, suppressed) = second.rsplit_once("suppressed=").unwrap();
+    assert!(suppressed.parse::<u64>().unwrap() <= calls, "{second} after {calls} calls");
 }
 
 #[tokio::test]
