@@ -1,6 +1,9 @@
 """The runner must fail for a page that is wrong."""
 
 import os
+import socket
+import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -73,6 +76,37 @@ class Runner(unittest.TestCase):
         self.assertIsNone(first_missing(["… ACTIVE ..."], output))
         self.assertEqual(first_missing(["KEY"], output), "KEY")
         self.assertEqual(first_missing(["took 1 ms", "KEY STATE"], output), "KEY STATE")
+
+
+class Loopback(unittest.TestCase):
+    def check(self, *sockets):
+        """Runs loopback.py on a process group that has only these sockets."""
+        descriptors = [each.fileno() for each in sockets]
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=descriptors, start_new_session=True) as owner:
+            line = [sys.executable, Path(__file__).with_name("loopback.py"), str(owner.pid)]
+            done = subprocess.run(line, capture_output=True, text=True)
+        return done.returncode, done.stdout
+
+    def listen(self, kind, host):
+        listener = socket.socket(socket.AF_INET, kind)
+        self.addCleanup(listener.close)
+        listener.bind((host, 0))
+        if kind == socket.SOCK_STREAM:
+            listener.listen()
+        return listener
+
+    def test_one_listener_outside_loopback_fails(self):
+        for protocol, kind in [("tcp", socket.SOCK_STREAM), ("udp", socket.SOCK_DGRAM)]:
+            with self.subTest(protocol):
+                local = self.listen(kind, "127.0.0.1")
+                wildcard = self.listen(kind, "0.0.0.0")
+                self.assertEqual(self.check(local), (0, f"{protocol} 127.0.0.1 {local.getsockname()[1]}\n"))
+                status, output = self.check(local, wildcard)
+                self.assertEqual(status, 1)
+                self.assertIn(f"{protocol} 0.0.0.0 {wildcard.getsockname()[1]}\n  is not on loopback", output)
+
+    def test_a_group_without_listeners_fails(self):
+        self.assertEqual(self.check(), (1, "the group has no listener\n"))
 
 
 if __name__ == "__main__":
