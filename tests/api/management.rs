@@ -162,6 +162,8 @@ async fn operations_respond_without_brokers() {
         let response = Request::new("POST", path).send(to).await;
         assert_eq!(response.status, 502, "{path}: {response:?}");
     }
+    let quoted = Request::new("POST", "/actuator/cluster/brokers").json(r#"["0", "1"]"#);
+    assert_eq!(quoted.send(to).await.status, 502, "ids in quotes are accepted");
 }
 
 #[tokio::test]

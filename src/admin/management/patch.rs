@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use super::request::Integer;
 use super::response::Refused;
 use beegate_model::MemberId;
 use beegate_model::management::ConfigurationRequest;
@@ -15,23 +16,23 @@ pub(super) struct Patch {
 
 #[derive(Debug, Default, Deserialize)]
 struct Brokers {
-    count: Option<u32>,
+    count: Option<Integer<u32>>,
     #[serde(default)]
-    add: Option<Vec<i32>>,
+    add: Option<Vec<Integer<i32>>>,
     #[serde(default)]
-    remove: Option<Vec<i32>>,
+    remove: Option<Vec<Integer<i32>>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Partitions {
-    count: Option<u32>,
-    replication_factor: Option<u32>,
+    count: Option<Integer<u32>>,
+    replication_factor: Option<Integer<u32>>,
 }
 
 /// Converts broker ids to member ids.
-pub(super) fn members(numbers: &[i32]) -> Vec<MemberId> {
-    numbers.iter().map(|number| MemberId::new(number.to_string())).collect()
+pub(super) fn members(numbers: &[Integer<i32>]) -> Vec<MemberId> {
+    numbers.iter().map(|Integer(number)| MemberId::new(number.to_string())).collect()
 }
 
 impl Patch {
@@ -46,7 +47,9 @@ impl Patch {
         let brokers = brokers.unwrap_or_default();
         let add = members(&brokers.add.unwrap_or_default());
         let remove = members(&brokers.remove.unwrap_or_default());
-        let Partitions { count: partitions, replication_factor } = partitions.unwrap_or_default();
+        let partitions = partitions.unwrap_or_default();
+        let replication_factor = partitions.replication_factor.map(|Integer(factor)| factor);
+        let partitions = partitions.count.map(|Integer(count)| count);
         let refuse = |message: &str| Err(Refused::Invalid(message.to_owned()));
         if force {
             return match (brokers.count, partitions, replication_factor) {
@@ -59,7 +62,7 @@ impl Patch {
                 _ => Ok(ConfigurationRequest::ForceRemoveBrokers { brokers: remove, dry_run }),
             };
         }
-        let Some(count) = brokers.count else {
+        let Some(Integer(count)) = brokers.count else {
             return Ok(ConfigurationRequest::PatchCluster {
                 add,
                 remove,

@@ -1,8 +1,12 @@
 //! Parses path, query and body into a management operation (monitoring §5).
 
+#[cfg(test)]
+mod tests;
+
 use actix_web::http::Method;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 
 use super::response::{Format, Refused};
 use super::{flow_control, patch};
@@ -193,7 +197,7 @@ impl Endpoint {
             Self::Backup(id) => ManagementOperation::BackupStatus(id),
             _ if *method == Method::GET => ManagementOperation::ListBackups,
             _ => {
-                let TakeBackup { backup_id } = json(body)?;
+                let TakeBackup { backup_id: Integer(backup_id) } = json(body)?;
                 if backup_id <= 0 {
                     let message = "A backupId must be provided and it must be > 0";
                     return Err(Refused::InvalidBackup(message));
@@ -220,7 +224,7 @@ impl Endpoint {
             Self::Resource(resource, id) if adds => return resource.add(&id, dry_run),
             Self::Resource(resource, id) => return resource.remove(&id, dry_run),
             Self::Replica { broker, partition } if adds => {
-                let JoinPartition { priority } = json(body)?;
+                let JoinPartition { priority: Integer(priority) } = json(body)?;
                 ConfigurationRequest::JoinPartition { broker, partition, priority, dry_run }
             }
             Self::Replica { broker, partition } => {
@@ -252,7 +256,7 @@ impl Resource {
             Self::Partitions => Err(Refused::NotSupported("Scaling partitions is not supported")),
             Self::Changes => Err(Self::CHANGES),
             Self::Brokers => {
-                let brokers = patch::members(&json::<Vec<i32>>(body)?);
+                let brokers = patch::members(&json::<Vec<Integer<i32>>>(body)?);
                 let (replication_factor, dry_run) = (query.replication_factor, query.dry_run);
                 Ok(if query.force {
                     ConfigurationRequest::ForceScaleDown { brokers, replication_factor, dry_run }
@@ -291,15 +295,31 @@ impl Resource {
     }
 }
 
+/// An integer in a body. It may be in quotes, as the ids in Camunda's manual are.
+#[derive(Debug)]
+pub(super) struct Integer<T>(pub(super) T);
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Integer<T> {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        let mut value = Value::deserialize(input)?;
+        if let Value::String(text) = &value
+            && let Ok(number) = text.parse::<i64>()
+        {
+            value = number.into();
+        }
+        T::deserialize(value).map(Self).map_err(serde::de::Error::custom)
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct TakeBackup {
-    backup_id: i64,
+    backup_id: Integer<i64>,
 }
 
 #[derive(Deserialize)]
 struct JoinPartition {
-    priority: i32,
+    priority: Integer<i32>,
 }
 
 #[derive(Default, Deserialize)]
