@@ -140,6 +140,22 @@ fn a_restarted_broker_is_listed_when_the_fault_returns_even_if_it_leads_nothing(
 }
 
 #[tokio::test]
+async fn faults_return_while_a_frozen_broker_leads_every_partition() {
+    let dev = Dev::start(&["--brokers=3", "--gateways=2", "--partitions=1"]);
+    fault(&dev, "kill gateway 1");
+    fault(&dev, "freeze broker 0");
+    let status = fault(&dev, "start gateway 1 --new-ports");
+    assert_eq!(leaders(&fault(&dev, "stop broker 2")), json!([[1], [], []]));
+    let monitoring = status["gateways"][1]["monitoring"].as_str().expect("a URL");
+    let ready = harness::web::get(format!("{monitoring}/ready")).await;
+    assert_eq!(ready.expect("responds").status(), 503, "it runs, but reaches no leader");
+
+    fault(&dev, "start broker 0");
+    let serving = || run(&mut dev.command("status --fleet")).1.matches("serves").count();
+    eventually("both gateways serve", || serving() == 2).await;
+}
+
+#[tokio::test]
 async fn nothing_outlives_a_killed_supervisor() {
     let temporary = Folder::new();
     let arguments = ["dev", "--ephemeral", "--brokers=2", "--gateways=2"];

@@ -271,11 +271,14 @@ impl<'a> Cluster<'a> {
     /// know each other.
     fn agrees(&self) -> bool {
         let running = || self.members.iter().filter(|member| member.state() == State::Running);
+        // A new gateway is not ready until it reaches a leader, and its peers list it only then.
+        let awaits_gateways = !self.are_all_leaders_frozen();
         let is_known = |member: &Member| {
             let (name, led) = (member.name, member.partitions());
             running().filter(|other| other.name != name).all(|other| {
                 let report = other.report();
-                let must_list_it = name.role == Role::Broker || other.name.role == Role::Gateway;
+                let must_list_it = name.role == Role::Broker
+                    || (awaits_gateways && other.name.role == Role::Gateway);
                 (!must_list_it || report.peers.contains(&settings::member_id(name)))
                     && led.iter().all(|id| report.leaders.get(id) == Some(&name.id.into()))
             })
@@ -289,6 +292,13 @@ impl<'a> Cluster<'a> {
         let led: usize = self.members.iter().map(|member| member.partitions().len()).sum();
         led == usize::from(self.loaded.config.broker.partitions)
             || !settings::has_failover(self.loaded)
+    }
+
+    /// Whether each partition is led by a frozen broker.
+    fn are_all_leaders_frozen(&self) -> bool {
+        let frozen = self.of(Role::Broker).filter(|broker| broker.state() == State::Frozen);
+        let led: Vec<u16> = frozen.flat_map(Member::partitions).collect();
+        (1..=self.loaded.config.broker.partitions).all(|partition| led.contains(&partition))
     }
 
     fn has_running_broker(&self) -> bool {
@@ -314,5 +324,54 @@ impl<'a> Cluster<'a> {
         let problem = format!("{name} is not running; `beegate fault start {name}` brings it back");
         let member = Some(self.member(name)?).filter(|member| member.state() == State::Running);
         member.ok_or(ClusterError::Refused(problem))
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+    use crate::dev_cluster::messages::Report;
+    use beegate_config::Layers;
+
+    const BROKERS: [&str; 3] = ["0", "1", "2"];
+
+    /// Whether three brokers and two gateways agree, if the gateways list only `listed`. All know
+    /// the `leaders` of the three partitions. The members are processes that report once.
+    async fn agrees(leaders: [i32; 3], frozen: &[u16], listed: &[&str]) -> bool {
+        let mut loaded = Layers::default().load().expect("the defaults");
+        loaded.config.broker.partitions = 3;
+        let mut cluster = Cluster::new(&loaded, 3, 2, ([127, 0, 0, 1], 0).into()).expect("valid");
+        for member in &mut cluster.members {
+            let peers = if member.name.role == Role::Broker { &BROKERS } else { listed };
+            let report = Report {
+                ports: member.ports.clone(),
+                leaders: (1..).zip(leaders).collect(),
+                peers: peers.iter().map(|id| (*id).to_owned()).collect(),
+                ..Report::default()
+            };
+            let mut command = Command::new("sh");
+            command.args(["-c", r#"echo "$0"; exec cat"#, &crate::output::json_line(&report)]);
+            member.spawn(command).expect("started");
+        }
+        let have_reported = |cluster: &Cluster| cluster.members.iter().all(Member::has_reported);
+        cluster.wait_for("the reports", have_reported).await.expect("reported");
+        for &id in frozen {
+            cluster.apply(Fault::Freeze(Name { role: Role::Broker, id })).await.expect("frozen");
+        }
+        let agrees = cluster.agrees();
+        cluster.stop(Signal::Kill).await.expect("ended");
+        agrees
+    }
+
+    #[tokio::test]
+    async fn gateways_must_list_each_other_unless_all_leaders_are_frozen() {
+        assert!(agrees([2, 2, 2], &[2], &BROKERS).await);
+        assert!(agrees([1, 2, 2], &[1, 2], &BROKERS).await);
+        assert!(!agrees([2, 2, 2], &[2], &["0", "2"]).await, "a running broker is missing");
+
+        assert!(!agrees([2, 2, 2], &[], &BROKERS).await, "no broker is frozen");
+        assert!(!agrees([2, 2, 2], &[1], &BROKERS).await, "the frozen broker leads nothing");
+        assert!(!agrees([1, 2, 2], &[2], &BROKERS).await, "one leader runs");
+        assert!(agrees([1, 2, 2], &[2], &["0", "1", "gateway-0", "gateway-1"]).await);
     }
 }
