@@ -13,7 +13,7 @@ fn parse(line: &str, body: &str) -> Result<Operation, Refused> {
     let (method, target) = line.split_once(' ').expect("a method and a target");
     let method: Method = method.parse().expect("a method");
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let endpoint = Endpoint::find(&format!("/actuator/{path}")).expect(line)?;
+    let endpoint = Endpoint::find(path)?;
     assert!(endpoint.methods().contains(&method), "{line}");
     if endpoint.consumes(&method).is_some() {
         assert!(!body.is_empty() && endpoint.accepts("application/json"), "{line}");
