@@ -1,9 +1,11 @@
 //! The operators' endpoints: the admin port (9601) with the state of every actor and of the
 //! cluster, and the monitoring port (9600) with health checks and metrics.
 //!
-//! They read the snapshots that actors publish and never wait for an actor. The exception is the
-//! management operations under `/actuator`, which have their own deadlines, as do the
-//! requests to other gateways about workers and job rules, and the count of open jobs.
+//! They read the snapshots that actors publish and never wait for an actor. Some endpoints wait for
+//! something else: the management operations for the brokers, the lists of workers and job rules
+//! for other gateways, the count of open jobs for a search, and the test controls for the embedded
+//! broker.
+//!
 //! `routes` and `monitoring::routes` list the endpoints, and `docs/reference/admin.md` describes the
 //! JSON.
 

@@ -9,9 +9,9 @@ pub(super) enum Pattern {
     Segment(&'static str),
     /// The variable is the rest of the path as it was sent, and may be empty.
     Rest(&'static str),
-    /// The variable is one segment, which must be [`decoded`].
+    /// The variable is one segment, percent-decoded. It does not match if it is empty or not UTF-8.
     DecodedSegment(&'static str),
-    /// The variable is the rest of the path, which must be [`decoded`].
+    /// Like [`Self::DecodedSegment`], but the variable is the rest of the path.
     DecodedRest(&'static str),
 }
 

@@ -16,6 +16,7 @@ pub(super) static ROUTES: &[Route] = &[
     any(DecodedRest("/actuator/loggers/{name}"), Endpoint::Logger),
     any(Rest("/actuator/…"), Endpoint::Management)
         .listed("management operations of the JVM gateway: see docs/reference/admin.md"),
+    // Every other path that begins like this gets the JVM gateway's 404.
     any(Rest("/actuator…"), Endpoint::UnknownActuator),
     get(Exact("/gateway"), Endpoint::Gateway)
         .listed("this process: version, uptime, limits and their usage"),

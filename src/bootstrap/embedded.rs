@@ -98,7 +98,7 @@ impl Development {
     }
 
     /// Starts the background work of `beegate dev`, once the ports are open.
-    pub(super) fn announce(
+    pub(super) fn start_background_work(
         &mut self,
         config: &Config,
         addresses: Addresses,

@@ -97,7 +97,7 @@ impl Frontends {
         }
     }
 
-    pub(super) async fn close_ports(&self) {
+    pub(super) async fn close_client_ports(&self) {
         self.grpc_shutdown.cancel();
         if let Some(rest) = &self.rest {
             rest.handle.close().await;

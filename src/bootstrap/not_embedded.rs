@@ -33,7 +33,7 @@ impl Development {
         Ok(())
     }
 
-    pub(super) fn announce(
+    pub(super) fn start_background_work(
         &mut self,
         _: &Config,
         _: Addresses,

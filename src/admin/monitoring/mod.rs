@@ -207,7 +207,7 @@ impl Monitoring {
         for route in ROUTES {
             let exists = match route.access {
                 Access::OnlyWithManagement => self.management,
-                Access::OnlyLocal => self.broker.is_some(),
+                Access::OnlyLocalWithBroker => self.broker.is_some(),
                 _ => true,
             };
             if exists && let Some(variable) = route.path.variable(path) {
@@ -228,7 +228,7 @@ impl Monitoring {
             return Some(wrong_method(request, Method::GET));
         }
         let must_be_local = match access {
-            Access::OnlyLocal => true,
+            Access::OnlyLocalWithBroker => true,
             // Without a broker, the handler tells every caller that the clock is immutable.
             Access::ChangesIfLocal => self.broker.is_some() && !request.method().is_safe(),
             _ => false,

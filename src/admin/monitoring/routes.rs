@@ -31,8 +31,8 @@ pub(super) static ROUTES: &[Route] = &[
     row(Access::ChangesIfLocal, Exact("/actuator/clock/pin"), Endpoint::PinClock),
     row(Access::OnlyErrors, Segment("/actuator/clock/{other}"), Endpoint::UnknownClockOperation),
 
-    row(Access::OnlyLocal, Exact("/actuator/idle"), Endpoint::WaitUntilIdle),
-    row(Access::OnlyLocal, Exact("/actuator/cluster/purge"), Endpoint::Purge),
+    row(Access::OnlyLocalWithBroker, Exact("/actuator/idle"), Endpoint::WaitUntilIdle),
+    row(Access::OnlyLocalWithBroker, Exact("/actuator/cluster/purge"), Endpoint::Purge),
 
     // Scaling, exporters, backups, rebalancing, banning and flow control: see `management::request`.
     row(Access::OnlyWithManagement, Rest("/actuator/…"), Endpoint::Management),
@@ -54,10 +54,11 @@ pub(super) enum Access {
     ChangesWithManagement,
     /// It exists only with `monitoring.management`. Then anyone may read and change it.
     OnlyWithManagement,
-    /// Anyone may read. A caller on this machine may change it, if the broker is embedded.
+    /// With the embedded broker, a caller on this machine may read and change that broker's clock.
+    /// Anyone else may only read, and gets the system time.
     ChangesIfLocal,
     /// It exists only with the embedded broker, and only for a caller on this machine.
-    OnlyLocal,
+    OnlyLocalWithBroker,
     /// Anyone may call it, and is told what is wrong with the request.
     OnlyErrors,
 }
