@@ -1,7 +1,8 @@
-"""Runs the commands of the README, the getting-started pages and the guides with the binary BEEGATE_BINARY."""
+"""Runs the commands of the README, the getting-started pages, the guides and rest.md with the binary BEEGATE_BINARY."""
 
 import argparse
 import contextlib
+import dataclasses
 import os
 import re
 import select
@@ -21,6 +22,8 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 README = ROOT / "README.md"
 WORKERS = ROOT / "docs/getting-started/first-worker.md"
+SECURE = ROOT / "docs/guides/secure.md"
+REST = ROOT / "docs/reference/rest.md"
 DEADLINE = 180.0  # Some steps install a client library.
 DEFAULT_PORTS = (26500, 26502, 8080, 9600, 9601)
 RELEASE = "BEEGATE_BROKER_CAMUNDA_VERSION"  # With it, the pages run for an older release.
@@ -199,13 +202,24 @@ def run_page(page: Path, options: argparse.Namespace) -> str:
         steps.insert(0, Save(0, "config.toml", page.with_name("config.toml").read_text()))
     result = run_timed(steps, options.empty)
     if page.resolve() == WORKERS and not options.section:
-        # A reader who comes from the README keeps its gateway, and skips the page's first step.
+        # A reader who comes from the README or secure.md keeps its gateway, and skips the page's first step.
         start = read(README.read_text(), ["beegate", "Basic use"])
+        again = [*start, *steps[1:], *secured_gateway(), *steps[1:]]
         try:
-            result += f"; with the README's gateway, {run_timed(start + steps[1:], options.empty)}"
+            result += f"; with the gateways of the README and secure.md, {run_timed(again, options.empty)}"
         except Failure as failure:
-            raise Failure(f"with the README's gateway, {failure}") from None
+            raise Failure(f"with the gateways of the README and secure.md, {failure}") from None
     return result
+
+
+def secured_gateway() -> list[Step]:
+    """Replaces the running worker and gateway with the gateway of secure.md, and keeps the installed SDKs."""
+    guide, _other_modes = SECURE.read_text().split("## Other modes")
+    stop = Commands(0, "stop; stop", visible=False, mode="", condition="", expected=[])
+    # The SDKs are in the parent directory, where no file has the admin token. npm must stay offline, because the
+    # guide replaces NODE_EXTRA_CA_CERTS, without which a private registry may not be trusted.
+    script = "export BEEGATE_ADMIN_TOKEN=$(cat admin-token.txt) npm_config_offline=true; cd .."
+    return [stop, *read(guide), dataclasses.replace(stop, script=script)]
 
 
 def run_timed(steps: list[Step], empty: bool) -> str:
@@ -221,7 +235,7 @@ def main() -> int:
     parser.add_argument("--empty", action="store_true", help="copy only the config.toml that is beside the page")
     parser.add_argument("--section", action="append", default=[], metavar="HEADING", help="run only these sections")
     options = parser.parse_args()
-    manual = [*sorted(ROOT.glob("docs/getting-started/*.md")), *sorted(ROOT.glob("docs/guides/*.md"))]
+    manual = [*sorted(ROOT.glob("docs/getting-started/*.md")), *sorted(ROOT.glob("docs/guides/*.md")), REST]
     failed = False
     for page in options.pages or [README, *manual]:
         try:
