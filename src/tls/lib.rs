@@ -30,6 +30,7 @@ mod tcp;
 mod trust;
 mod user_agent;
 mod watch;
+mod write_timeout;
 
 #[cfg(test)]
 mod tests;
@@ -47,6 +48,7 @@ pub use server::{HANDSHAKE_TIMEOUT, ServerTls};
 pub use tcp::{TcpConnector, tcp_connector};
 pub use user_agent::USER_AGENT;
 pub use watch::TlsError;
+pub use write_timeout::WriteTimeout;
 
 use beegate_config::{AuthenticationMode, Config};
 

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::LazyLock;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use http::Uri;
 use http::header::{self, HeaderMap, HeaderValue};
@@ -22,6 +23,7 @@ use tower::{BoxError, ServiceExt as _};
 
 use crate::tcp::{TcpConnector, tcp_connector};
 use crate::user_agent::USER_AGENT;
+use crate::write_timeout::WriteTimeout;
 use beegate_config::OutgoingProxies;
 
 static PROXIES: LazyLock<Result<Matcher, String>> = LazyLock::new(|| {
@@ -52,14 +54,19 @@ impl Egress {
 
     /// Opens a connection for HTTP/1.1. Plain requests go to the proxy itself, because many proxies
     /// allow tunnels only to port 443.
-    pub(crate) async fn open(self, tcp: TcpConnector, target: Uri) -> Result<Stream, BoxError> {
+    pub(crate) async fn open(
+        self,
+        tcp: TcpConnector,
+        target: Uri,
+        write_timeout: Duration,
+    ) -> Result<Stream, BoxError> {
         let proxy = self.proxy(&target)?;
         let ends_at_proxy = proxy.is_some() && is_plain(&target);
         let socket = match proxy {
             Some(proxy) if ends_at_proxy => tcp.oneshot(proxy.uri().clone()).await?,
             proxy => tunnel(tcp, proxy, target).await?,
         };
-        Ok(Stream { socket, ends_at_proxy })
+        Ok(Stream { socket, ends_at_proxy, write_timeout: WriteTimeout::new(write_timeout) })
     }
 }
 
@@ -90,10 +97,11 @@ async fn tunnel(
     tunnel.oneshot(target).await.map_err(|error| format!("proxy {}: {error}", proxy.uri()).into())
 }
 
-/// A socket that reports to hyper whether its requests need absolute URLs.
+/// A socket that reports to hyper whether its requests need absolute URLs, and whose writes time out.
 pub(crate) struct Stream {
     socket: TokioIo<TcpStream>,
     ends_at_proxy: bool,
+    write_timeout: WriteTimeout,
 }
 
 impl Connection for Stream {
@@ -114,11 +122,13 @@ impl Read for Stream {
 
 impl Write for Stream {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         task: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.socket).poll_write(task, bytes)
+        let this = self.get_mut();
+        let written = Pin::new(&mut this.socket).poll_write(task, bytes);
+        this.write_timeout.check(task, this.socket.inner(), written)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -3,6 +3,8 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
+use tokio::task::JoinHandle;
+
 use super::makers::*;
 use super::*;
 use crate::{Egress, HttpClient, Peer};
@@ -72,4 +74,41 @@ async fn a_connection_that_a_gateway_is_about_to_close_is_not_used_again() {
         let request = http::Request::get(&url).body(Default::default()).unwrap();
         assert_eq!(client.fetch(request, timeout, 0).await.unwrap().status(), 204);
     }
+}
+
+/// Far beyond every timeout of the client. It passes at once on a paused clock.
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// Posts more than the sockets' buffers hold to a server that never reads. Returns the running
+/// request and the server's socket, once the first bytes have arrived.
+async fn post_to_hung_server(scheme: &str) -> (JoinHandle<bool>, tokio::net::TcpStream) {
+    let listener = tokio::net::TcpListener::bind(harness::ports::address()).await.unwrap();
+    let url = format!("{scheme}://{}/", listener.local_addr().unwrap());
+    let folder = Folder::new(&valid());
+    let tls = folder.trusting("chain.pem");
+    let client = HttpClient::new(tls, Peer::Gateway, harness::TEST_TIMEOUT, Egress::Direct);
+    let request = http::Request::post(url).body(vec![0; 32 << 20].into()).unwrap();
+    let succeeds = tokio::spawn(async move { client.request(request).await.is_ok() });
+    let (server, _) = harness::soon(listener.accept()).await.unwrap();
+    harness::soon(server.peek(&mut [0])).await.unwrap();
+    (succeeds, server)
+}
+
+#[tokio::test]
+async fn the_connection_of_an_abandoned_request_is_reset_if_the_server_never_reads() {
+    let (request, server) = post_to_hung_server("http").await;
+    request.abort();
+    tokio::time::pause();
+    tokio::time::sleep(HOUR).await;
+    tokio::time::resume();
+    harness::eventually("the connection is reset", || server.take_error().unwrap().is_some()).await;
+}
+
+/// hyper continues a handshake in the background if its request finds a pooled connection first.
+#[tokio::test]
+async fn a_handshake_ends_without_a_timeout_of_the_caller() {
+    let (request, _server) = post_to_hung_server("https").await;
+    tokio::time::pause();
+    let succeeded = tokio::time::timeout(HOUR, request).await.expect("the handshake ends");
+    assert!(!succeeded.unwrap());
 }
