@@ -4,6 +4,7 @@ mod access;
 mod failover;
 mod refused_uploads;
 mod routes;
+mod stalls;
 mod streaming;
 
 use std::cell::RefCell;
@@ -12,7 +13,7 @@ use std::rc::Rc;
 
 use beegate::config::{AuthenticationMode, Config};
 use harness::soon;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::fixture::Fixture;
@@ -82,7 +83,7 @@ async fn listen() -> (TcpListener, SocketAddr) {
 }
 
 /// Reads until the received text contains `end`.
-async fn read_until(stream: &mut TcpStream, end: &str) -> String {
+async fn read_until(stream: &mut (impl AsyncRead + Unpin), end: &str) -> String {
     let (mut received, mut chunk) = (String::new(), [0; 4096]);
     while !received.contains(end) {
         let length = soon(stream.read(&mut chunk)).await.expect("reads");

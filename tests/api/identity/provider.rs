@@ -147,7 +147,8 @@ impl Provider {
     }
 }
 
-fn acceptor() -> TlsAcceptor {
+/// Serves the certificate that `test-only-ca.pem` has issued.
+pub fn acceptor() -> TlsAcceptor {
     let certificate = include_bytes!("../../keys/test-only-server.pem");
     let key = include_bytes!("../../keys/test-only-server.pk8");
     let certificate = CertificateDer::from_pem_slice(certificate).expect("a certificate");

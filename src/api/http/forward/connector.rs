@@ -1,4 +1,5 @@
-//! Connections to the cluster's REST API on which an early response is not lost.
+//! Connections to the cluster's REST API on which an early response is not lost, and whose
+//! writes time out.
 //!
 //! A server that refuses an upload responds and closes without reading it, so the next write fails.
 //! hyper would report that error and drop the response, which has already arrived (RFC 9112, 9.5).
@@ -6,8 +7,8 @@
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection};
@@ -16,11 +17,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tower::Service;
 
-use beegate_tls::TcpConnector;
+use beegate_tls::{TcpConnector, WriteTimeout};
 
 /// Opens [`Stream`]s.
 #[derive(Clone, Debug)]
-pub(super) struct Connector(pub(super) TcpConnector);
+pub(super) struct Connector {
+    pub(super) tcp: TcpConnector,
+    pub(super) write_timeout: Duration,
+}
 
 impl Service<Uri> for Connector {
     type Response = TokioIo<Stream>;
@@ -28,17 +32,25 @@ impl Service<Uri> for Connector {
     type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
-        self.0.poll_ready(cx)
+        self.tcp.poll_ready(cx)
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        Box::pin(self.0.call(uri).map_ok(|tcp| TokioIo::new(Stream(tcp.into_inner()))))
+        let connecting = self.tcp.call(uri);
+        let write_timeout = WriteTimeout::new(self.write_timeout);
+        Box::pin(async move {
+            let tcp = connecting.await?.into_inner();
+            Ok(TokioIo::new(Stream { tcp, write_timeout }))
+        })
     }
 }
 
 /// Discards writes once the peer has closed. Reading then yields the response, or the failure.
 #[derive(Debug)]
-pub(super) struct Stream(TcpStream);
+pub(super) struct Stream {
+    tcp: TcpStream,
+    write_timeout: WriteTimeout,
+}
 
 fn discard_if_closed(written: io::Result<usize>, length: usize) -> io::Result<usize> {
     written.or_else(|error| match error.kind() {
@@ -49,7 +61,7 @@ fn discard_if_closed(written: io::Result<usize>, length: usize) -> io::Result<us
 
 impl Connection for Stream {
     fn connected(&self) -> Connected {
-        self.0.connected()
+        self.tcp.connected()
     }
 }
 
@@ -59,7 +71,12 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buffer)
+        let read = Pin::new(&mut self.tcp).poll_read(cx, buffer);
+        // A server that is still responding does not hang, even if it leaves the upload unread.
+        if read.is_ready() {
+            self.write_timeout.restart();
+        }
+        read
     }
 }
 
@@ -73,12 +90,14 @@ impl AsyncWrite for Stream {
     }
 
     fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let length = slices.iter().map(|slice| slice.len()).sum();
-        let written = Pin::new(&mut self.0).poll_write_vectored(cx, slices);
+        let this = self.get_mut();
+        let written = Pin::new(&mut this.tcp).poll_write_vectored(cx, slices);
+        let written = this.write_timeout.check(cx, &this.tcp, written);
         written.map(|written| discard_if_closed(written, length))
     }
 
@@ -87,11 +106,11 @@ impl AsyncWrite for Stream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
+        Pin::new(&mut self.tcp).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
+        Pin::new(&mut self.tcp).poll_shutdown(cx)
     }
 }
 
@@ -105,7 +124,8 @@ mod tests {
     #[tokio::test]
     async fn a_response_can_be_read_after_the_peer_has_closed_on_an_upload() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut client = Stream(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
+        let tcp = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut client = Stream { tcp, write_timeout: WriteTimeout::new(Duration::MAX) };
         listener.accept().await.unwrap().0.write_all(b"413").await.unwrap();
         // More than the socket buffers hold, so some write follows the reset.
         client.write_all(&vec![0; 32 << 20]).await.expect("discarded");
