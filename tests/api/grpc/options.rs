@@ -55,6 +55,7 @@ async fn reflection_lists_the_services_when_enabled() {
     }
     // The rpcs are still served.
     assert!(stage.client().topology(pb::TopologyRequest {}).await.is_ok());
+    assert_eq!(stage.fixture.metric("beegate_grpc_unknown_calls_total"), Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -66,6 +67,7 @@ async fn reflection_is_off_by_default() {
     assert_eq!(refused.code(), Code::Unimplemented);
     let text = "Method not found: grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
     assert_eq!(refused.message(), text);
+    assert_eq!(stage.fixture.metric("beegate_grpc_unknown_calls_total"), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
