@@ -281,6 +281,7 @@ mod tests {
 
     #[test]
     fn a_stalled_disk_blocks_no_caller_and_dropped_lines_are_counted() {
+        let events = harness::events::Events::capture();
         let gate = BlockingWriter::default();
         let lines = Lines::to("test", Output::Other(Box::new(gate.clone()))).unwrap();
         let pushed = QUEUE * 2;
@@ -293,6 +294,8 @@ mod tests {
         gate.open();
         drop(lines);
         assert_eq!(gate.written() + lost, pushed);
+        let event = "ERROR event=log_lines_lost log=test";
+        assert_eq!(events.with(event), [format!("{event} count={lost}")]);
     }
 
     #[test]

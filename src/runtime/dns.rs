@@ -232,10 +232,13 @@ mod tests {
             (io::ErrorKind::NotFound, DELETED_TTL, true),
             (io::ErrorKind::NotFound, DELETED_TTL + TTL, false),
         ] {
+            let events = harness::events::Events::capture();
             let mut name = found(start);
             assert!(name.begin_if_due(start + after));
-            name.end("a", start + after, Err(kind.into()));
+            name.end("gone", start + after, Err(kind.into()));
             assert_eq!(name.addresses == [OLD], is_kept, "{kind} after {after:?}");
+            let warning = format!("WARN event=last_address_kept host=\"gone\" cause=\"{kind}\"");
+            assert_eq!(events.with(&warning).len(), usize::from(is_kept));
         }
         // The empty label keeps the query from reaching a name server.
         assert_eq!(lookup("zeebe-0..zeebe").unwrap_err().kind(), io::ErrorKind::NotFound);

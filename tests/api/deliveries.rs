@@ -5,4 +5,4 @@ mod large;
 mod limits;
 mod memory;
 mod sessions;
-mod streams;
+pub mod streams;

@@ -15,6 +15,7 @@ use beegate::config::Config;
 use beegate::metrics::Exposition;
 use beegate::model::ClusterView;
 use bytes::Bytes;
+use harness::metrics::Metrics;
 pub use harness::models::one_task as task_process;
 use harness::models::{self, end, flows, start};
 use harness::panics::PanicCheck;
@@ -117,6 +118,11 @@ impl Fixture {
         let (gateway, lifecycle) = (self.gateway.clone(), self.frontends.lifecycle.clone());
         let monitoring = serve_monitoring(&with_unused_ports(&self.config), gateway, lifecycle);
         monitoring.expect("the monitoring port listens").addresses[0]
+    }
+
+    /// Opens the monitoring port, which has more metrics than [`Self::metrics`].
+    pub fn monitor(&self) -> Metrics {
+        Metrics(format!("http://{}", self.open_monitoring()))
     }
 
     pub fn broker(&self) -> &BrokerHandle {

@@ -354,6 +354,9 @@ async fn a_poll_gets_one_message_per_partition_with_jobs() {
     stage.fixture.metric_reaches(&format!("grpc_server_msg_sent_total{{{labels}}}"), 2).await;
     let handled = format!(r#"grpc_server_handled_total{{{labels},code="OK",grpc_code="OK"}}"#);
     stage.fixture.metric_reaches(&handled, 1).await;
+    for name in ["grpc_server_started_total", "grpc_server_handled_latency_seconds_count"] {
+        stage.fixture.metric_reaches(&format!("{name}{{{labels}}}"), 1).await;
+    }
     let mut delivered: Vec<i64> =
         messages.iter().flat_map(|message| message.jobs.iter().map(|job| job.key)).collect();
     delivered.sort_unstable();

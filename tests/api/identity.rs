@@ -163,6 +163,7 @@ async fn only_health_checks_and_unknown_methods_need_no_credentials() {
         assert!(failed.details().is_empty());
     }
     assert_eq!(provider.requests(FOR_TOKEN), 0);
+    fixture.metric_reaches("beegate_grpc_unknown_calls_total", 3).await;
 }
 
 #[tokio::test]
@@ -361,6 +362,7 @@ async fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_cl
 
 #[tokio::test]
 async fn keys_of_an_untrusted_provider_are_not_fetched() {
+    let events = harness::events::Events::capture();
     let (fixture, provider) = guarded_over_tls(oidc).await;
     let mut claims = claims("good");
     claims["iss"] = json!(format!("{}/realm", provider.url));
@@ -370,4 +372,5 @@ async fn keys_of_an_untrusted_provider_are_not_fetched() {
         (503, json!("Cannot verify credentials: the identity provider's keys are unavailable"))
     );
     assert_eq!(provider.requests("/keys"), 0);
+    events.logged_with("WARN event=identity_keys_not_fetched cause=", &provider.url).await;
 }

@@ -36,6 +36,7 @@ mod rest_documents;
 mod rest_jobs;
 mod rest_panic;
 mod setup;
+mod signals;
 mod tls;
 mod twins;
 mod vectors;

@@ -23,6 +23,7 @@ fn number(entry: &Value, name: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_calls_report_a_latency_breakdown() {
+    let events = harness::events::Events::capture();
     let fixture = Fixture::start(|config| config.slow_log.threshold = Duration::ZERO).await;
     let admin = fixture.open_admin();
     fixture.deploy(&empty_process("quick")).await.expect("deployed");
@@ -76,6 +77,9 @@ async fn slow_calls_report_a_latency_breakdown() {
         (&completion["key"], number(completion, "partition")),
         (&"2251799813685249".into(), 1)
     );
+    let total = format!(" total_us={} ", grpc["total_us"]);
+    let line = events.logged_with(&total, &format!(" key={created}")).await;
+    assert!(line.starts_with("WARN event=slow_request "), "{line}");
     let slowest = slow["slowest"].as_array().expect("entries");
     let times: Vec<u64> = slowest.iter().map(|entry| number(entry, "total_us")).collect();
     assert!(times.is_sorted_by(|a, b| a >= b) && times.len() == recent.len(), "{times:?}");

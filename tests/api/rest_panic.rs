@@ -1,36 +1,19 @@
 //! A panic in a REST handler fails only its own request.
 
-use log::{LevelFilter, Log, Metadata, Record};
+use harness::events::{Events, FATAL_WORD};
 use serde_json::json;
 
 use crate::fixture::Fixture;
 use crate::http::post;
 
-const FATAL_FIELD: &str = "fieldThatPanicsTheLogger";
-
 /// No input makes a handler panic, but a handler logs an unknown field, and a logger can panic.
-struct PanickingLogger;
-
-impl Log for PanickingLogger {
-    fn enabled(&self, _: &Metadata<'_>) -> bool {
-        true
-    }
-
-    fn log(&self, record: &Record<'_>) {
-        assert!(!record.args().to_string().contains(FATAL_FIELD), "an injected panic");
-    }
-
-    fn flush(&self) {}
-}
-
 #[tokio::test]
 async fn a_panic_in_a_handler_gets_500_and_the_next_request_succeeds() {
-    log::set_logger(&PanickingLogger).expect("no other test sets a logger");
-    log::set_max_level(LevelFilter::Warn);
+    let _logger = Events::capture();
     let fixture = Fixture::start(|_| ()).await;
     let path = "/v2/signals/broadcast";
 
-    let failed = post(fixture.rest, path, json!({"signalName": "s", FATAL_FIELD: 1})).await;
+    let failed = post(fixture.rest, path, json!({"signalName": "s", FATAL_WORD: 1})).await;
     assert_eq!(failed.status, 500, "{failed:?}");
     let detail = "The request's handler panicked; the gateway keeps running";
     assert_eq!(failed.json()["detail"], detail);

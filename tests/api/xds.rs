@@ -82,6 +82,7 @@ fn localities(response: &DiscoveryResponse) -> Vec<(u32, String, Vec<u32>)> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_receive_the_gateways_and_every_change() {
+    let events = harness::events::Events::capture();
     use ResourceType::{Cluster, Endpoints, Listener, Route};
     let fixture = Fixture::start(in_fleet).await;
     fixture.gateway.fleet().serve(fixture.grpc.port(), None);
@@ -113,6 +114,8 @@ async fn clients_receive_the_gateways_and_every_change() {
 
     // A rejection has no response that would show its arrival.
     fixture.metric_reaches(r#"beegate_xds_nacks_total{type="eds"}"#, 1).await;
+    let fields = r#"node="worker" cause="not today""#;
+    events.logged_with("WARN event=xds_refused_by_client type=eds version=", fields).await;
     assert_eq!(fixture.metric("beegate_xds_streams"), Some(1));
     assert_eq!(fixture.metric(r#"beegate_xds_responses_total{type="eds"}"#), Some(3));
     drop(xds);

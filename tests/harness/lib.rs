@@ -6,7 +6,10 @@
 pub mod broker;
 #[cfg(feature = "certificates")]
 pub mod certificates;
+pub mod events;
 mod hex;
+#[cfg(feature = "process")]
+pub mod metrics;
 #[cfg(feature = "mock")]
 pub mod mock;
 pub mod models;

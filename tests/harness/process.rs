@@ -3,6 +3,7 @@
 
 mod log;
 mod running;
+mod started;
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -20,7 +21,9 @@ use tonic::transport::Channel;
 
 use self::log::LogCheck;
 pub use self::running::{Lines, Running, signal};
-use crate::{Retry, TEST_TIMEOUT, eventually, models, ports, soon, web};
+use self::started::Started;
+use crate::metrics::Metrics;
+use crate::{Retry, TEST_TIMEOUT, eventually, models, ports, web};
 
 /// One mebibyte.
 pub const MIB: usize = 1 << 20;
@@ -93,7 +96,8 @@ pub fn run(command: &mut Command) -> (i32, String, String) {
     let text = |bytes| String::from_utf8(bytes).expect("a string");
     let (out, err) = (text(stdout), text(stderr));
     assert!(!err.lines().any(log::is_panic), "{err}");
-    (status.code().expect("an exit code"), out, err)
+    let Some(code) = status.code() else { panic!("{command:?} ended with {status}: {err}") };
+    (code, out, err)
 }
 
 /// Host and port of a URL.
@@ -104,6 +108,7 @@ pub fn address(url: &str) -> &str {
 /// A running gateway, killed when it is dropped. A panic in its log then fails the test.
 pub struct Process {
     child: Child,
+    started: Started,
     /// `None` if it uses its embedded broker.
     broker: Option<Arc<Broker>>,
     folder: TempDir,
@@ -178,11 +183,23 @@ impl Process {
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
         let mut child = command.stderr(Stdio::piped()).spawn().expect("starts");
         let errors = child.stderr.take().expect("a pipe");
+        let started = Started::new(&command, &child);
         let (sender, log) = mpsc::unbounded_channel();
         let _panics = log::read(errors, move |line| drop(sender.send(line)));
         let (log, (grpc, rest, admin, monitoring)) = (Mutex::new(log), Default::default());
-        let mut process =
-            Self { child, broker, folder, listeners, log, grpc, rest, admin, monitoring, _panics };
+        let mut process = Self {
+            child,
+            started,
+            broker,
+            folder,
+            listeners,
+            log,
+            grpc,
+            rest,
+            admin,
+            monitoring,
+            _panics,
+        };
         let started = process.logged("event=started").await;
         [process.grpc, process.rest, process.admin, process.monitoring] =
             ["grpc", "rest", "admin", "monitoring"].map(|port| logged_url(&started, port));
@@ -192,7 +209,7 @@ impl Process {
     async fn once_ready(self) -> Self {
         let mut retry = Retry::default();
         while !self.is_ready().await {
-            retry.pause("the gateway is not ready").await;
+            retry.pause(&format!("waited for the readiness of {}", self.started)).await;
         }
         self
     }
@@ -214,10 +231,10 @@ impl Process {
     /// Waits for a log line that contains `text`.
     pub async fn logged(&self, text: &str) -> String {
         let mut log = self.log.lock().await;
+        let begin = Instant::now();
         loop {
-            let line = soon(log.recv())
-                .await
-                .unwrap_or_else(|| panic!("the process exited before logging {text}"));
+            let next = tokio::time::timeout_at((begin + TEST_TIMEOUT).into(), log.recv()).await;
+            let Ok(Some(line)) = next else { panic!("{}", self.started.lacks_line(text, begin)) };
             if line.contains(text) {
                 return line;
             }
@@ -287,6 +304,11 @@ impl Process {
         self.metric(&format!("{name}{{limit=\"limits.request_bytes\"}}")).await
     }
 
+    /// Its metrics, for values that are written later or are no whole numbers.
+    pub fn metrics(&self) -> Metrics {
+        Metrics(self.monitoring.clone())
+    }
+
     /// The value of a series.
     pub async fn metric(&self, series: &str) -> u64 {
         let text = self.get(&self.monitoring, "/metrics").await;
@@ -332,7 +354,7 @@ impl Process {
 
     /// Waits for the process to exit and returns its exit code, if any.
     pub async fn ended(&mut self) -> Option<i32> {
-        running::ended(&mut self.child).await
+        self.started.ended(&mut self.child).await
     }
 
     /// Whether the readiness probe succeeds.

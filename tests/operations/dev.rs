@@ -37,7 +37,8 @@ fn a_start_warns_of_numeric_keys_that_nobody_chose() {
         gateway.err.until("event=started");
         signal(gateway.child.id(), "TERM");
         let log = gateway.err.until("event=announcing");
-        assert_eq!(log.contains(hint), warns, "{arguments}: {log}");
+        let warning = log.lines().find(|line| line.contains("event=keys_are_numbers hint="));
+        assert_eq!(warning.map(|it| it.contains(hint)), warns.then_some(true), "{arguments}");
     }
 }
 

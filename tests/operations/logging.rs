@@ -58,9 +58,11 @@ async fn json_lines_account_for_every_suppressed_warning() {
         let message = line["message"].as_str().expect("a message");
         if line["event"] == "admin_token_refused" {
             assert_eq!(line["severity"], "WARNING");
+            assert!(message.starts_with("event=admin_token_refused peer=127.0.0.1:"), "{line}");
             written += 1;
             suppressed += line["suppressed"].as_u64().unwrap_or(0);
-        } else if line["event"] == "log_lines_suppressed" && message.contains("access.rs") {
+        } else if message.contains("event=log_lines_suppressed ") && message.contains("access.rs") {
+            assert_eq!(line["event"], "log_lines_suppressed");
             let count = message.split(' ').find_map(|part| part.strip_prefix("count="));
             assert_eq!(count, Some(&*line["count"].to_string()));
             suppressed += line["count"].as_u64().expect("a number");

@@ -33,6 +33,7 @@ mod repairs;
 mod requests;
 mod security;
 mod settings;
+mod signals;
 mod stand_in;
 mod test_command;
 mod trees;

@@ -36,12 +36,14 @@ async fn an_exporter_sends_its_credentials_and_health_shows_a_skipped_record() {
         if request.headers.get("authorization").is_none_or(|it| it != "Basic YW5uOnBAc3M=") {
             return Response::new(401);
         }
-        let item = json!({"status": 400, "error": {"type": "mapper_parsing_exception"}});
+        let error = json!({"type": "mapper_parsing_exception", "reason": "no date"});
+        let item = json!({"_id": "1-7", "status": 400, "error": error});
         Response::new(200).set_body_json(json!({"errors": true, "items": [{"index": item}]}))
     });
     let target = format!("broker.export_to=opensearch:{}", url.replace("//", "//ann:p%40ss@"));
     let folder = Folder::new();
     let dev = Dev::start(&["--set", &target, "--seed", &folder.write("p.bpmn", &service("p"))]);
+    dev.process.err.until(&format!("event=record_refused to={url} cause=\"1-7: no date\""));
     let mut retry = Retry::default();
     loop {
         let (_, health) = response(dev.request("monitoring", "GET /health", Value::Null)).await;

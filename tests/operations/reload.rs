@@ -31,6 +31,8 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     assert_ne!(changed["keys"]["limits.sessions"]["value"], 5);
     let problems = gateway.get(&gateway.admin, "/problems").await;
     assert!(problems.contains("still in effect for limits.sessions"), "{problems}");
+    gateway.metrics().show("beegate_config_waiting_for_restart 1").await;
+    gateway.metrics().show("beegate_config_refused 0").await;
 
     gateway.rewrite("[limits]\nin_fligth = 300\n");
     let refused = gateway.logged("event=configuration_refused cause=file kept=old").await;
@@ -38,12 +40,15 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     let unchanged = gateway.admin_json("/config").await;
     assert_eq!(unchanged["keys"]["limits.in_flight"]["value"], 200);
     assert_eq!(unchanged["last_reload"]["result"], "refused");
+    gateway.metrics().show("beegate_config_refused 1").await;
 
     gateway.signal("HUP");
     gateway.logged("event=configuration_refused cause=SIGHUP").await;
     gateway.rewrite("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 200\n");
     gateway.logged("event=configuration_unchanged cause=file").await;
     assert_eq!(gateway.admin_json("/config").await["last_reload"]["result"], "unchanged");
+    gateway.metrics().show("beegate_config_refused 0").await;
+    gateway.metrics().show("beegate_config_waiting_for_restart 0").await;
 }
 
 /// Opens a named pipe, which waits for its writer.

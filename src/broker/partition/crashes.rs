@@ -302,9 +302,12 @@ mod tests {
 
     #[test]
     fn a_start_timer_that_crashed_twice_is_dropped() {
+        let events = harness::events::Events::capture();
         let dir = directory(&on_timer("timeCycle", "R/PT1S"));
         let (run, engine) = first_survivor(dir.path(), |work| matches!(work, Work::StartTimer(_)));
         assert_eq!((run, engine.observe().process_instances, engine.next_due()), (3, 0, None));
+        let lines = events.with("ERROR event=work_set_aside partition=1 cause=\"the start timer");
+        assert!(lines.iter().any(|line| line.contains("hint=\"it is dropped")), "{lines:?}");
     }
 
     #[test]

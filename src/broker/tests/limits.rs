@@ -8,6 +8,7 @@ use beegate_wire::record::{ExpressionRecord, Record as _};
 
 #[tokio::test]
 async fn a_full_partition_is_a_problem_but_no_outage() {
+    let events = harness::events::Events::capture();
     let (mut config, cluster) = broker_config();
     config.variables_size = 3_000;
     let broker = start(&config, &cluster).unwrap();
@@ -18,8 +19,10 @@ async fn a_full_partition_is_a_problem_but_no_outage() {
     let problem = controls.problem().unwrap();
     assert!(problem.starts_with("partition 2 ") && problem.contains("variables_size"), "{problem}");
     assert!(!controls.refuses_all());
+    events.logged_with("WARN event=partition_full partition=2 cause=", "variables_size").await;
     controls.purge().await.unwrap();
     assert_eq!(controls.problem(), None);
+    events.logged("INFO event=partition_has_room partition=2").await;
     broker.stop();
 }
 

@@ -81,6 +81,7 @@ fn lock(dir: &Path) -> Connection {
 
 #[tokio::test]
 async fn a_missing_or_damaged_search_database_is_rebuilt_with_the_metadata() {
+    let events = harness::events::Events::capture();
     let dir = tempfile::tempdir().unwrap();
     let broker = broker_in(dir.path()).unwrap();
     populate(&broker).await;
@@ -106,10 +107,13 @@ async fn a_missing_or_damaged_search_database_is_rebuilt_with_the_metadata() {
         broker.stop();
     }
     assert!(dir.path().join("search.db.damaged").exists());
+    let file = dir.path().join("search.db");
+    events.logged(&format!("WARN event=search_rebuilt file={} cause=", file.display())).await;
 }
 
 #[tokio::test]
 async fn a_damaged_row_is_noticed_by_a_search_and_rebuilt_while_commands_continue() {
+    let events = harness::events::Events::capture();
     let dir = tempfile::tempdir().unwrap();
     let broker = broker_in(dir.path()).unwrap();
     populate(&broker).await;
@@ -132,6 +136,7 @@ async fn a_damaged_row_is_noticed_by_a_search_and_rebuilt_while_commands_continu
     create(&broker, 1, "meanwhile").await;
     drop(metadata);
     eventually("it is rebuilt", || failure().is_null()).await;
+    events.logged("WARN event=search_rebuilt cause=\"it was damaged\" hint=").await;
 
     create(&broker, 2, "afterwards").await;
     let after = everything(&broker).await;

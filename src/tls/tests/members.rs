@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustls::pki_types::UnixTime;
 
-use super::files::logged;
+use super::files::{assert_line, logged};
 use super::makers::*;
 use super::*;
 use crate::material::Material;
@@ -119,6 +119,7 @@ fn the_certificate_of_the_start_outlasts_many_renewals_and_gives_the_expiry() {
     let renewed = [(); 4].map(|()| Cert::self_signed("member", plain));
     for new in &renewed {
         assert_eq!(logged(|| gateway.renew(&[new])), "tls_renewal_pending tls_reloaded");
+        assert_line("WARN event=tls_renewal_pending table=cluster.tls hint=\"the previous");
     }
     // Three earlier versions are kept: that of the start, and the latest two.
     let is_trusted =

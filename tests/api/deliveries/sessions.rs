@@ -115,6 +115,7 @@ async fn a_rest_session_that_panics_closes_its_connection() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_operator_ends_a_grpc_session_and_the_audit_log_records_it() {
+    let events = harness::events::Events::capture();
     let folder = tempfile::tempdir().expect("a folder");
     let audit = folder.path().join("audit.log").display().to_string();
     let fixture = Fixture::start(|config| {
@@ -142,6 +143,7 @@ async fn an_operator_ends_a_grpc_session_and_the_audit_log_records_it() {
     }
     assert_eq!(session_with(&fixture, "open_streams").await, id, "nothing has ended it yet");
     assert_eq!(terminate(id).send(admin).await.status, 202);
+    events.logged(&format!("INFO event=session_terminated session={id} by=127.0.0.1:")).await;
 
     let status = stream.message().await.expect_err("the stream ends with an error");
     assert_eq!(status.code(), Code::Unavailable, "{status}");

@@ -28,7 +28,7 @@ pub(super) fn open(job_type: &str) -> pb::StreamActivatedJobsRequest {
 }
 
 /// A client on its own connection, with a window of [`WINDOW`] bytes.
-pub(super) async fn narrow(fixture: &Fixture) -> GatewayClient<Channel> {
+pub async fn narrow(fixture: &Fixture) -> GatewayClient<Channel> {
     let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("an address");
     let window = u32::try_from(WINDOW).expect("small");
     let endpoint = endpoint.initial_stream_window_size(window);
@@ -39,7 +39,7 @@ fn streams(fixture: &Fixture) -> serde_json::Value {
     fixture.observed("job-streams")
 }
 
-pub(super) async fn registered(fixture: &Fixture, clients: usize) {
+pub async fn registered(fixture: &Fixture, clients: usize) {
     eventually("the broker knows the stream", || {
         let streams = streams(fixture);
         let mut listed = streams["shown"].as_array().into_iter().flatten();

@@ -37,6 +37,7 @@ async fn an_unknown_field_is_counted_if_it_cannot_be_forwarded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_setting_rejects_unknown_fields_at_any_depth() {
+    let events = harness::events::Events::capture();
     let cluster = Cluster::start("8.9.0", |config| config.rest.reject_unknown_fields = true).await;
     let nested = json!({"result": {"activateElements": [{}, {"elementID": "a"}]}});
     let large = json!({"variable": "x".repeat(200_000)});
@@ -52,6 +53,8 @@ async fn the_setting_rejects_unknown_fields_at_any_depth() {
             format!("Request property [{field}] cannot be parsed; did you mean '{similar}'?");
         let found = json!([problem["status"], problem["title"], problem["detail"]]);
         assert_eq!(found, json!([400, "Bad Request", detail]));
+        let fields = format!("field={field:?} similar={similar:?} treatment=Rejected");
+        events.logged_with("WARN event=unknown_field command=", &fields).await;
     }
     assert!(cluster.take_commands().is_empty());
     let custom = json!({"changeset": {"priority": 1, "colour": "red"}});

@@ -192,6 +192,7 @@ async fn a_renewed_token_without_the_user_claim_keeps_its_idempotency_keys() {
 
 #[tokio::test]
 async fn a_rate_limit_affects_only_its_caller() {
+    let events = harness::events::Events::capture();
     let quotas = |config: &mut Config| {
         (config.quotas.client.rate, config.quotas.client.burst) = (1, 2);
     };
@@ -224,6 +225,8 @@ async fn a_rate_limit_affects_only_its_caller() {
     assert_eq!(quota_of(&fixture.publish(&bob, "t1").await), None);
     assert_ne!(fixture.publish_over_rest(&bob).await.status, 429);
     assert!(fixture.exceeded(r#"of="client",quota="rate",result="refused""#) >= 2);
+    let fields = r#"of=client name="alice" quota=rate limit=1 refused=true suppressed=0"#;
+    events.logged(&format!("WARN event=quota_exceeded {fields}")).await;
 
     let snapshot = fixture.gateway.quotas();
     let first = &snapshot["clients"]["busiest"][0];

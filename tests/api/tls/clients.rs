@@ -53,6 +53,7 @@ async fn a_certificate_authenticates_on_both_frontends_and_maps_to_tenants() {
 
 #[tokio::test]
 async fn handshakes_that_fail_are_counted_on_every_port() {
+    let events = harness::events::Events::capture();
     let clients = Authority::new("clients");
     let configure = move |config: &mut Config| {
         config.rest.tls.client_certificates = ClientCertificates::Required;
@@ -78,6 +79,8 @@ async fn handshakes_that_fail_are_counted_on_every_port() {
         send_plaintext(at, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
         let counted = || refused(surface, "protocol") == Some(1);
         eventually(surface, counted).await;
+        let event = format!("WARN event=tls_refused surface={surface} reason=protocol");
+        events.logged(&format!("{event} peer=127.0.0.1:")).await;
         assert!(distrustful.connect(at).await.is_err());
         eventually(surface, || refused(surface, "alert") == Some(1)).await;
     }

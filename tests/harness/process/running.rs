@@ -3,29 +3,34 @@
 use std::io::Read;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
+use std::time::Instant;
 
 use super::log::{self, LogCheck};
-use crate::{Retry, TEST_TIMEOUT};
+use super::started::Started;
+use crate::TEST_TIMEOUT;
 
 /// The lines of a child's output.
 pub struct Lines {
     lines: Receiver<String>,
+    started: Started,
     _panics: LogCheck,
 }
 
 impl Lines {
-    fn of(pipe: impl Read + Send + 'static) -> Self {
+    fn of(pipe: impl Read + Send + 'static, started: Started) -> Self {
         let (sender, lines) = mpsc::channel();
-        Self { lines, _panics: log::read(pipe, move |line| drop(sender.send(line))) }
+        Self { lines, started, _panics: log::read(pipe, move |line| drop(sender.send(line))) }
     }
 
     /// The lines up to and including the first that contains `text`.
     #[track_caller]
     pub fn until(&self, text: &str) -> String {
         let mut read = String::new();
+        let begin = Instant::now();
         loop {
-            let Ok(line) = self.lines.recv_timeout(TEST_TIMEOUT) else {
-                panic!("no {text}: {read}")
+            let left = TEST_TIMEOUT.saturating_sub(begin.elapsed());
+            let Ok(line) = self.lines.recv_timeout(left) else {
+                panic!("{}, after printing:\n{read}", self.started.lacks_line(text, begin))
             };
             read += &format!("{line}\n");
             if line.contains(text) {
@@ -66,14 +71,15 @@ impl Running {
     pub fn start(command: &mut Command) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("starts");
-        let out = Lines::of(child.stdout.take().expect("a pipe"));
-        let err = Lines::of(child.stderr.take().expect("a pipe"));
+        let started = Started::new(command, &child);
+        let out = Lines::of(child.stdout.take().expect("a pipe"), started.clone());
+        let err = Lines::of(child.stderr.take().expect("a pipe"), started);
         Self { child, out, err }
     }
 
     /// Waits for the exit code.
     pub async fn ended(&mut self) -> Option<i32> {
-        ended(&mut self.child).await
+        self.out.started.ended(&mut self.child).await
     }
 }
 
@@ -84,18 +90,19 @@ impl Drop for Running {
     }
 }
 
-pub(super) async fn ended(child: &mut Child) -> Option<i32> {
-    let mut retry = Retry::default();
-    loop {
-        if let Some(status) = child.try_wait().expect("a child") {
-            return status.code();
-        }
-        retry.pause("the process has not exited").await;
-    }
-}
-
 /// Sends a signal such as TERM, INT or HUP to a process.
 pub fn signal(pid: u32, name: &str) {
     let sent = Command::new("kill").args([format!("-{name}"), pid.to_string()]).status();
     assert!(sent.expect("kill is installed").success());
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = r#"from "sh" "-c" "exit 3", which had exited with code 3"#)]
+    fn a_failed_wait_names_the_command_and_its_exit_code() {
+        Running::start(Command::new("sh").args(["-c", "exit 3"])).out.until("ready");
+    }
 }

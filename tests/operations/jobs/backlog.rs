@@ -190,6 +190,8 @@ async fn a_clusters_count_says_when_it_is_capped_or_stale() {
     let since_2000 = beegate::clock::wall().0 - 946_684_800_000;
     let oldest = body["oldest_age_ms"].as_i64().unwrap();
     assert!(body["capped"] == true && (oldest - since_2000).abs() < 3_600_000, "{body}");
+    let age = gateway.metric(r#"beegate_job_type_oldest_job_age_seconds{type="mail"}"#).await;
+    assert!(age.abs_diff(oldest.unsigned_abs() / 1_000) < 3_600, "{age}");
     assert_eq!(gateway.admin_json("/workers").await["job_types"][1]["backlog"]["open"], 1);
 
     cluster.lock().unwrap().authorization = "another password";
@@ -199,6 +201,8 @@ async fn a_clusters_count_says_when_it_is_capped_or_stale() {
         body["error"].as_str().unwrap().contains("status 401; check the credentials"),
         "{body}"
     );
+    let line = gateway.logged("status 401; check the credentials").await;
+    assert!(line.contains("WARN") && line.contains("event=backlog_not_counted cause="), "{line}");
     assert_eq!(monitored(&gateway, "rare").await.0, 503);
     let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
     assert!(metrics.contains("\nbeegate_backlog_current 0") && !metrics.contains("open_jobs{"));

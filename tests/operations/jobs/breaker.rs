@@ -47,7 +47,7 @@ async fn jobs_outlast_an_outage_although_their_results_pass_another_gateway() {
         }
     };
     let operator = async {
-        streaming.logged("event=job_breaker_opened job_type=\"pay\"").await;
+        streaming.logged("event=job_breaker_opened job_type=\"pay\" tenant=<default>").await;
         let open = r#"beegate_job_type_breaker_open_seconds{type="pay",tenant="<default>"}"#;
         assert!(streaming.metric(open).await >= 5);
         assert!(streaming.metric(r#"beegate_jobs_returned_total{reason="breaker"}"#).await >= 3);
@@ -66,7 +66,7 @@ async fn jobs_outlast_an_outage_although_their_results_pass_another_gateway() {
         is_down.store(false, Relaxed);
     };
     tokio::join!(worker, operator);
-    streaming.logged("event=job_breaker_closed").await;
+    streaming.logged("event=job_breaker_closed job_type=\"pay\" tenant=<default>").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

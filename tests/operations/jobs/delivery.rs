@@ -57,7 +57,7 @@ async fn a_backlog_behind_long_jobs_is_shown_and_a_rule_lets_them_reach_its_limi
     create(&gateway, "mail", 120).await;
     let holder = Holder::start(&gateway, "holder").await;
     let line = gateway.logged("event=job_stream_backlog_blocked").await;
-    assert!(line.contains("limits.polled_jobs"), "{line}");
+    assert!(line.contains(r#"type="mail" worker="holder" limit=limits.polled_jobs"#), "{line}");
     eventually("the jobs arrive", || holder.keys().len() >= 32).await;
     assert_eq!(holder.keys().len(), 32);
     until(&gateway, "/actors/job-streams", |body| {
@@ -78,6 +78,7 @@ async fn disconnecting_a_worker_frees_its_slots() {
     let healthy = Worker::streaming(&gateway, stream("mail", "healthy")).await;
     let (status, body) = admin(&gateway, "DELETE /workers/hung", json!({})).await;
     assert_eq!(status, 202, "{body}");
+    gateway.logged(r#"event=worker_disconnected worker="hung""#).await;
     healthy.receives(DEPLOYED - 1).await;
 }
 

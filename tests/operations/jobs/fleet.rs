@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use harness::eventually;
-use harness::process::{Broker, Process, complete, poll, stream};
+use harness::process::{Broker, Process, address, complete, poll, stream};
 use serde_json::{Value, json};
 
 use super::support::{DEPLOYED, QUIET, Worker, admin, change, connected, create, post, until};
@@ -57,6 +57,8 @@ async fn a_limit_holds_for_three_gateways_wherever_the_workers_are() {
     let limited = Instant::now();
     let body = change(&gateways[0], "PUT", "mail/limit", json!({ "jobs_per_second": 20 })).await;
     assert_eq!(states(&body, "applied"), [true; 3]);
+    let limit = r#"beegate_job_type_limit_jobs_per_second{type="mail"}"#;
+    assert_eq!(gateways[2].metrics().value(limit).await, Some(20.0));
     let streaming = Worker::streaming(&gateways[2], stream("mail", "s")).await;
     assert_rate(&[&streaming], 20, limited).await;
     let first = Worker::polling(&gateways[0], poll("mail", "p")).await;
@@ -65,6 +67,8 @@ async fn a_limit_holds_for_three_gateways_wherever_the_workers_are() {
     eventually("both polls get jobs", || first.count() > 10 && second.count() > 10).await;
     change(&gateways[1], "DELETE", "mail/limit", json!({})).await;
     assert_eq!(gateways[2].admin_json("/job-types").await, json!({ "rules": [] }));
+    assert_eq!(gateways[2].metrics().value(limit).await, None);
+    gateways[2].logged("event=job_rule_removed rule=limit job_type=mail ").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,6 +77,8 @@ async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_outs
     let mut gateways = fleet(&broker, 3, SECRET).await;
     let outsider = member(&broker, "outsider", "another secret, as long").await;
     until(&gateways[0], "/fleet", |it| it["ignored"]["unproven"] == 1).await;
+    let line = gateways[0].logged("event=fleet_stranger id=outsider gossip_id=").await;
+    assert!(line.contains(&format!("grpc={} cause=", address(&outsider.grpc))), "{line}");
     change(&outsider, "POST", "foreign/pause", json!({})).await;
     let body = change(&gateways[0], "POST", "mail/pause", json!({})).await;
     assert_eq!(states(&body, "applied"), [true, true, true, false], "{body}");

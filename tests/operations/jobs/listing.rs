@@ -41,9 +41,14 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
     let seen = ["mode", "protocol", "address", "library"].map(|field| client[field].as_str());
     assert_eq!(seen, ["polling", "rest", "127.0.0.1", "test/1"].map(Some));
     assert_eq!((&worker["connected"], &client["open_calls"]), (&json!(false), &json!(0)));
-    let series =
-        r#"beegate_worker_jobs_total{type="mail",worker="<b>\"rest\"\n",event="timed_out"}"#;
-    assert_eq!(gateway.metric(series).await, 1);
+    let labels = r#"type="mail",worker="<b>\"rest\"\n""#;
+    assert_eq!(gateway.metric(&format!("beegate_worker_jobs_in_progress{{{labels}}}")).await, 1);
+    for (event, count) in
+        [("activated", 4), ("completed", 1), ("failed", 1), ("error_thrown", 0), ("timed_out", 1)]
+    {
+        let series = format!(r#"beegate_worker_jobs_total{{{labels},event="{event}"}}"#);
+        assert_eq!(gateway.metric(&series).await, count, "{event}");
+    }
 
     let streaming = Worker::streaming(&gateway, stream("mail", "pushed")).await;
     registered(&gateway).await;
@@ -54,6 +59,7 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
     assert_eq!((&job_type["without_worker"], &worker["connected"]), (&json!(false), &json!(true)));
     assert_eq!(worker["clients"][0]["mode"], "streaming");
     assert!(worker["clients"][0]["library"].as_str().unwrap().starts_with("tonic/"), "{worker}");
+    gateway.metrics().show(r#"beegate_job_type_without_worker{type="mail"} 0"#).await;
     drop(streaming);
     connected(&gateway, "mail", 0).await;
     assert_eq!(

@@ -56,11 +56,12 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
         // The gateway closes or resets the connection.
         while socket.read(&mut [0; 256]).is_ok_and(|bytes| bytes > 0) {}
     }
-    first.logged("reason=HTTP/1.1").await;
+    first.logged("event=connection_ended frontend=grpc reason=HTTP/1.1 peer=127.0.0.1:").await;
     assert_eq!(first.metric("beegate_grpc_connections_ended_total{reason=\"HTTP/1.1\"}").await, 3);
 
     let second = member(&broker, "second").await;
-    assert!(!second.logged("event=problem_began kind=jobs_failing").await.contains("private"));
+    let line = second.logged("event=problem_began kind=jobs_failing subject=pay ").await;
+    assert!(line.contains("severity=critical evidence=") && !line.contains("private"), "{line}");
     assert_eq!(
         second.metric("beegate_problems{kind=\"jobs_failing\",severity=\"critical\"}").await,
         1
@@ -86,7 +87,8 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     create(&first, "pay", 50).await;
     let _worker = Worker::polling(&first, poll("pay", "w")).await;
     clears(&second, "jobs_failing").await;
-    second.logged("event=problem_ended kind=jobs_failing").await;
+    second.logged("event=problem_ended kind=jobs_failing subject=\"pay\" lasted_ms=").await;
+    second.metrics().show(r#"beegate_problems{kind="jobs_failing",severity="critical"} 0"#).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -150,9 +152,11 @@ async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
         }
         _ => Response::new(STATUS.load(Relaxed)).set_body_json(json!({})),
     });
-    let gateway = Process::start(&[&format!("rest.reads_from={url}")]).await;
+    let api = format!("rest.reads_from={url}");
+    let gateway = Process::start(&[&api, "log.modules=beegate::api::call::guard=debug"]).await;
     STATUS.store(401, Relaxed);
     until(&gateway, "/authentication", |body| body["credentials_required"] == true).await;
+    gateway.logged("event=cluster_security state=secured").await;
     let calls = async |user: &str, password: &str, status: u16| {
         for _ in 0..3 {
             let request = harness::web::client().get(format!("{}/v2/topology", gateway.rest));
@@ -162,11 +166,22 @@ async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
             );
         }
     };
+    let accepted = r#"beegate_auth_decisions_total{result="accepted",reason=""}"#;
+    let rejected = r#"beegate_auth_decisions_total{result="refused",reason="rejected"}"#;
+    let before = gateway.metric(accepted).await;
+    assert_eq!(gateway.metric(rejected).await, 0);
     calls("shop", "right", 200).await;
     calls("stranger", "guess", 401).await;
     assert!(find(&gateway.admin_json("/problems").await, "caller_refused").is_none());
     calls("shop", "outdated", 401).await;
     reports(&gateway, "caller_refused", "rejected by the cluster, from 127.0.0.1").await;
+    gateway.metric_reaches(accepted, before + 3).await;
+    gateway.metric_reaches(rejected, 6).await;
+    gateway.logged("event=rest_unauthenticated cause=\"rejected by the cluster").await;
+    gateway.client().await.topology(pb::TopologyRequest {}).await.unwrap_err();
+    gateway.logged("event=grpc_unauthenticated cause=\"no Basic or Bearer credentials").await;
+    let missing = r#"beegate_auth_decisions_total{result="refused",reason="missing"}"#;
+    gateway.metric_reaches(missing, 1).await;
     STATUS.store(503, Relaxed);
     calls("shop", "new", 503).await;
     reports(&gateway, "rest_api_down", "REST API is unavailable").await;

@@ -32,6 +32,7 @@ async fn a_pause_holds_back_polls_and_streams_without_errors_or_lost_retries() {
     drop(polling);
     connected(&gateway, "mail", 1).await;
     change(&gateway, "POST", "mail/resume", json!({})).await;
+    assert_eq!(gateway.metrics().value("beegate_job_type_paused{type=\"mail\"}").await, None);
     streaming.receives(100 + DEPLOYED).await;
     assert!(streaming.jobs().iter().all(|job| job.retries == 3 && job.worker == "streaming"));
     registered(&gateway).await;
@@ -51,7 +52,7 @@ async fn a_rule_expires_and_a_stream_that_opens_later_gets_the_backlog() {
     change(&gateway, "POST", "mail/pause", json!({ "duration": "2s", "reason": "SMTP is\ndown" }))
         .await;
     gateway.deploy("mail").await;
-    gateway.logged("event=job_rule_expired").await;
+    gateway.logged("event=job_rule_expired rule=pause job_type=mail expires_at=").await;
     Worker::streaming(&gateway, stream("mail", "late")).await.receives(DEPLOYED).await;
 
     let lines = || -> Vec<Value> {
