@@ -1,5 +1,6 @@
 //! The links of the manual, and the keys, source files and tests that it names.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -129,6 +130,90 @@ fn each_intervention_names_tests_that_exist() {
             assert!(sources.contains(&format!("fn {test}(")), "{test} does not exist");
         }
     }
+}
+
+/// Signals that no test causes, each with the reason.
+const UNTESTED: &[(&str, &str)] =
+    &[("event=file_limit_not_raised", "a process may always raise its soft limit to the hard one")];
+
+/// Tests that compare the names of all metrics, and so show nothing about one of them.
+const LISTS_OF_METRICS: [&str; 3] = ["aliases.rs", "jvm_metrics.rs", "metrics.rs"];
+
+/// The code of the tests that run a gateway in `cargo test`, and of unit tests, without comments.
+fn test_code() -> String {
+    let mut code = String::new();
+    for folder in ["src", "tests/api", "tests/operations", "tests/overload"] {
+        for file in files(Path::new(folder)) {
+            let is_list = |name| file == Path::new("tests/operations").join(name);
+            if file.extension().is_none_or(|it| it != "rs") || LISTS_OF_METRICS.iter().any(is_list)
+            {
+                continue;
+            }
+            let text = fs::read_to_string(&file).expect("readable");
+            let is_test = file.iter().any(|part| part == "tests" || part == "tests.rs");
+            let start = if is_test { 0 } else { super::shipped(&text).len() };
+            for line in super::without_comments(&text[start..]).lines() {
+                code += line.split_once(" // ").map_or(line, |(code, _comment)| code);
+                code += "\n";
+            }
+        }
+    }
+    code
+}
+
+/// The events in a text, each as `event=name`.
+fn events(text: &str) -> BTreeSet<String> {
+    let names = text.split("event=").skip(1).map(super::segment);
+    names.filter(|name| !name.is_empty()).map(|name| format!("event={name}")).collect()
+}
+
+/// The documented metrics in a text. A histogram also counts with the suffix of a series.
+fn metrics(text: &str) -> BTreeSet<String> {
+    // With its colons, a path of the crate `beegate_actors` differs from the metric.
+    let words: BTreeSet<_> =
+        text.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)).collect();
+    let mut found = BTreeSet::new();
+    let page = fs::read_to_string("docs/reference/metrics.md").expect("the page");
+    for row in page.lines() {
+        let suffixes: &[&str] = match row.split(" | ").nth(1) {
+            Some("counter" | "gauge") => &[""],
+            Some("histogram") => &["", "_bucket", "_count", "_sum"],
+            _ => continue,
+        };
+        let name = row.split('`').nth(1).expect("a name");
+        if suffixes.iter().any(|suffix| words.contains(format!("{name}{suffix}").as_str())) {
+            found.insert(name.to_owned());
+        }
+    }
+    found
+}
+
+#[test]
+fn each_signal_that_operators_are_told_to_watch_has_a_test() {
+    let read = |file: &Path| fs::read_to_string(file).expect("readable");
+    let mut signals = events(&read(Path::new("README.md")));
+    for page in ["docs", "deploy"].into_iter().flat_map(|folder| pages(Path::new(folder))) {
+        signals.extend(events(&read(&page)));
+    }
+    assert!(!signals.is_empty());
+    for file in [
+        "deploy/grafana/beegate.json",
+        "deploy/helm/beegate/rules.yaml",
+        "docs/guides/troubleshoot.md",
+    ] {
+        let named = metrics(&read(Path::new(file)));
+        assert!(!named.is_empty(), "{file} names no metric");
+        signals.extend(named);
+    }
+    let code = test_code();
+    for tested in events(&code).union(&metrics(&code)) {
+        signals.remove(tested);
+        assert!(UNTESTED.iter().all(|(name, _)| name != tested), "{tested} is no exception now");
+    }
+    for (name, _reason) in UNTESTED {
+        signals.remove(*name);
+    }
+    assert!(signals.is_empty(), "no test names {signals:#?}");
 }
 
 #[test]
