@@ -98,7 +98,7 @@ async fn a_wrong_media_type_names_the_right_one() {
 
 #[tokio::test]
 async fn a_get_of_a_collection_names_only_a_search_that_exists() {
-    let fixture = Fixture::start(|_| ()).await;
+    let fixture = Fixture::with_searches(|_| ()).await;
     let mut named = Vec::new();
     for (_, route) in beegate::api::http::routes() {
         let search = route.split('/').map(|part| if part.starts_with('{') { "1" } else { part });
@@ -123,8 +123,8 @@ async fn a_get_of_a_collection_names_only_a_search_that_exists() {
 
 #[tokio::test]
 async fn the_hint_to_a_search_changes_no_status_and_spares_strict_clients() {
-    let fixture = Fixture::start(|_| ()).await;
-    let exact = Fixture::start(|config| config.compatibility.exact = true).await;
+    let fixture = Fixture::with_searches(|_| ()).await;
+    let exact = Fixture::with_searches(|config| config.compatibility.exact = true).await;
     let without_searches = gateway(false);
     for (path, status, text) in [
         ("/v2/process-instances", 405, "Method 'GET' is not supported."),

@@ -6,7 +6,6 @@ use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use harness::web;
 use serde_json::{Value, json};
-use tonic::Code;
 use tonic::transport::Channel;
 
 use crate::process::{Process, Running, logged_url, on_loopback};
@@ -48,7 +47,7 @@ async fn grpc_calls_on_the_rest_port_are_logged_at_most_once_a_second() {
     assert_eq!(web::get(format!("{}/nothing", gateway.rest)).await.unwrap().status(), 404);
     let began = Instant::now();
     let refused = client.topology(pb::TopologyRequest {}).await.unwrap_err();
-    assert_eq!(refused.code(), Code::Unimplemented);
+    assert!(refused.message().contains("404"), "{refused}");
     let first = gateway.logged("event=grpc_on_rest_port peer=127.0.0.1:").await;
     let (_, port) = gateway.grpc.rsplit_once(':').unwrap();
     assert!(

@@ -8,6 +8,7 @@
 
 mod exporters;
 mod flow_control;
+mod integer;
 mod patch;
 mod request;
 mod response;

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::request::Integer;
+use super::integer::Integer;
 use super::response::Refused;
 use beegate_model::MemberId;
 use beegate_model::management::ConfigurationRequest;

@@ -4,10 +4,10 @@
 mod tests;
 
 use actix_web::http::Method;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer};
-use serde_json::Value;
 
+use super::integer::Integer;
 use super::response::{Format, Refused};
 use super::{flow_control, patch};
 use crate::pattern::decoded;
@@ -292,22 +292,6 @@ impl Resource {
                 Ok(ConfigurationRequest::RemoveBrokers { brokers, dry_run })
             }
         }
-    }
-}
-
-/// An integer in a body. It may be in quotes, as the ids in Camunda's manual are.
-#[derive(Debug)]
-pub(super) struct Integer<T>(pub(super) T);
-
-impl<'de, T: DeserializeOwned> Deserialize<'de> for Integer<T> {
-    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
-        let mut value = Value::deserialize(input)?;
-        if let Value::String(text) = &value
-            && let Ok(number) = text.parse::<i64>()
-        {
-            value = number.into();
-        }
-        T::deserialize(value).map(Self).map_err(serde::de::Error::custom)
     }
 }
 
