@@ -3,7 +3,7 @@
 
 use beegate_model::management::ConfigurationRequest as Change;
 use beegate_model::management::ManagementOperation as Operation;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 
