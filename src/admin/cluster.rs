@@ -116,6 +116,13 @@ mod tests {
             last_seen: Millis(0),
         }];
         assert_eq!(missing_brokers(&view), ["east_0"]);
+        // A broker that announces no replica is missing only while it is suspected.
+        let west = view.members[0].clone();
+        let east = MemberView { id: MemberId::new("east_0"), address: "east:1".into(), ..west };
+        view.members.insert(0, east);
+        assert!(missing_brokers(&view).is_empty());
+        view.members[0].state = MemberState::Suspect;
+        assert_eq!(missing_brokers(&view), ["east_0"]);
         view.cluster_size = 1;
         assert!(missing_brokers(&view).is_empty(), "it has left the cluster");
     }

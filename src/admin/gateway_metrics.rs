@@ -389,6 +389,8 @@ mod tests {
             *field = value;
             expected.push((name, 2 * value));
         }
+        sum.concurrency.limit = 60;
+        expected.push(("limit", 100));
         // All threads share these two counts.
         (sum.ejections, sum.probes) = (21, 23);
         (sum.abandoned, sum.bursts, sum.received, sum.unknown_replies) = (31, 32, 33, 34);

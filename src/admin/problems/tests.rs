@@ -1,6 +1,7 @@
 //! Stages every kind of problem, and healthy workloads, in simulated time.
 
 mod advice;
+mod evidence;
 mod gateways;
 mod growth;
 mod jobs;
@@ -148,15 +149,17 @@ impl Stage<'_> {
     }
 
     fn suspect_broker(&mut self) {
-        self.view().members.push(MemberView {
-            id: MemberId("0".into()),
-            address: "broker-0:26502".into(),
-            state: MemberState::Suspect,
+        *self.view() = harness::views::led_by(&[Some(0), Some(1), Some(2)]);
+        let member = |id: u8, state| MemberView {
+            id: MemberId::new(id.to_string()),
+            address: format!("broker-{id}:26502"),
+            state,
             incarnation: 1,
             version: None,
             is_broker: true,
             last_seen: Millis(0),
-        });
+        };
+        self.view().members = vec![member(0, MemberState::Alive), member(2, MemberState::Suspect)];
     }
 
     fn lose_brokers(&mut self) {
@@ -250,7 +253,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("broker_unresponsive", "broker-0:26501 is silent", |stage| stage.freeze_broker()),
     ("no_leader", "partition 2, 3", |stage| stage.view().partitions_count = 3),
     ("brokers_missing", "Missing: broker 1, broker 2.", |stage| stage.view().cluster_size = 3),
-    ("brokers_missing", "Broker 0 is missing", |stage| stage.suspect_broker()),
+    ("brokers_missing", "Broker 2 is missing", |stage| stage.suspect_broker()),
     ("partition_unhealthy", "partition 1", |stage| {
         stage.view().brokers[0].replicas[0].health = PartitionHealth::Dead;
     }),
@@ -335,7 +338,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("rule_unused", "similar type 'pay'", |stage| stage.misspell_rule()),
     ("slots_held", "'billing' holds 2", |stage| stage.hold_slots(State::Stalled)),
     ("no_worker", "Open jobs: 5", |stage| stage.backlog(State::NoWorker, 5)),
-    ("no_worker", "similar type 'Pay'", |stage| {
+    ("no_worker", "ask for the similar type 'Pay'", |stage| {
         stage.backlog(State::NoWorker, 5);
         stage.facts.job_types.extend(healthy(stage.facts.now).job_types);
         stage.facts.job_types[1].report.name.job_type = "Pay".into();
