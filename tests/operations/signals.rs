@@ -2,7 +2,8 @@
 
 use std::time::Instant;
 
-use harness::process::{Broker, Process};
+use harness::Retry;
+use harness::process::{Broker, Process, address};
 use harness::raw::Raw;
 
 #[tokio::test]
@@ -11,6 +12,24 @@ async fn a_gateway_with_another_clusters_name_says_why_it_finds_no_broker() {
     let gateway = Process::starting(Broker::start(), &settings).await;
     let line = gateway.logged("event=member_not_understood cause=\"127.0.0.1:").await;
     assert!(line.contains("WARN") && line.contains("another cluster"), "{line}");
+}
+
+#[tokio::test]
+async fn readiness_names_a_contact_point_that_is_a_port_for_clients() {
+    let other = Process::start(&[]).await;
+    let port = address(&other.grpc);
+    let contact = format!("cluster.initial_contact_points={port}");
+    let settings = [contact.as_str(), "cluster.membership.probe_timeout=2s"];
+    let gateway = Process::starting(other.broker(), &settings).await;
+    let expected = format!("handshake with {port} failed: it speaks another protocol");
+    let mut retry = Retry::default();
+    loop {
+        let readiness = gateway.get(&gateway.monitoring, "/ready").await;
+        if readiness.contains(&expected) {
+            break;
+        }
+        retry.pause(&readiness).await;
+    }
 }
 
 #[tokio::test]

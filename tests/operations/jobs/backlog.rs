@@ -327,6 +327,7 @@ async fn zeros_need_a_visible_job_and_are_confirmed_together() {
     // The caller loses the permission for two types.
     cluster.lock().unwrap().ended.as_mut().unwrap().truncate(10 * 200);
     until(&gateway, "/workers", |body| having(body, 0) == 10).await;
+    until(&gateway, "/workers", |body| body.to_string().contains("may not read")).await;
     assert_eq!(monitored(&gateway, "idle11").await.0, 503);
     reaches(&gateway, "idle0", 0).await;
 }

@@ -112,6 +112,19 @@ fn a_burst_of_refusals_by_a_limit_is_a_warning_from_ten_calls() {
 }
 
 #[test]
+fn the_worst_problem_of_a_kind_comes_first() {
+    let problems = Gateway::new().after(5, |stage| {
+        for _ in 0..5 {
+            stage.refuse(Cause::Limit, "a");
+            stage.refuse(Cause::Limit, "b");
+            stage.refuse(Cause::Limit, "b");
+        }
+    });
+    let order: Vec<_> = problems.iter().map(|it| (it.subject.as_str(), it.severity)).collect();
+    assert_eq!(order, [("b", Severity::Warning), ("a", Severity::Notice)]);
+}
+
+#[test]
 fn a_fleets_problem_has_the_worst_severity_and_the_earliest_start() {
     let start = |seconds| Gateway::new().after(seconds, |stage| stage.suspect_broker()).remove(0);
     let notice = Problem { age_ms: 900_000, since: "earlier".into(), ..start(10) };
