@@ -7,7 +7,7 @@
 //! broker.
 //!
 //! `routes` and `monitoring::routes` list the endpoints, and `docs/reference/admin.md` describes the
-//! JSON.
+//! JSON. Whoever starts the admin port may add [`Observation`]s, such as `/config`.
 
 mod access;
 mod actors;
@@ -215,7 +215,7 @@ impl Admin {
         let route = routes::find(request.path());
         let observation = self.observations.iter().find(|other| other.path == request.path());
         match (route, observation) {
-            // An observation may replace only a route that is read-only, like itself.
+            // An observation may replace only a route for GET, like itself.
             (Some((route, variable)), _) if route.takes_any_method => {
                 Resource::Route(route, variable)
             }

@@ -208,7 +208,10 @@ impl Monitoring {
             let exists = match route.access {
                 Access::OnlyWithManagement => self.management,
                 Access::OnlyLocalWithBroker => self.broker.is_some(),
-                _ => true,
+                Access::ReadOnly
+                | Access::ChangesWithManagement
+                | Access::ChangesIfLocal
+                | Access::OnlyErrors => true,
             };
             if exists && let Some(variable) = route.path.variable(path) {
                 return Some((route, variable));
@@ -219,24 +222,18 @@ impl Monitoring {
 
     /// The response to a caller who may not make this request.
     fn refusal(&self, access: Access, request: &HttpRequest) -> Option<HttpResponse> {
-        let is_read_only = match access {
-            Access::ReadOnly => true,
-            Access::ChangesWithManagement => !self.management,
-            _ => false,
-        };
-        if is_read_only && !reads(request) {
-            return Some(wrong_method(request, Method::GET));
+        match access {
+            Access::ChangesWithManagement if self.management => None,
+            Access::ReadOnly | Access::ChangesWithManagement => {
+                (!reads(request)).then(|| wrong_method(request, Method::GET))
+            }
+            // Without a broker, the handler refuses every change of the clock.
+            Access::ChangesIfLocal if self.broker.is_none() || request.method().is_safe() => None,
+            Access::ChangesIfLocal | Access::OnlyLocalWithBroker => {
+                self.local_broker(request).is_none().then(testing::not_local)
+            }
+            Access::OnlyWithManagement | Access::OnlyErrors => None,
         }
-        let must_be_local = match access {
-            Access::OnlyLocalWithBroker => true,
-            // Without a broker, the handler tells every caller that the clock is immutable.
-            Access::ChangesIfLocal => self.broker.is_some() && !request.method().is_safe(),
-            _ => false,
-        };
-        if must_be_local && self.local_broker(request).is_none() {
-            return Some(testing::not_local());
-        }
-        None
     }
 
     /// The embedded broker, if the caller is on this machine.

@@ -59,7 +59,7 @@ pub(super) enum Access {
     ChangesIfLocal,
     /// It exists only with the embedded broker, and only for a caller on this machine.
     OnlyLocalWithBroker,
-    /// Anyone may call it, and is told what is wrong with the request.
+    /// Anyone may call it, and gets an error that says what is wrong with the request.
     OnlyErrors,
 }
 
