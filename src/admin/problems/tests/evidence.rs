@@ -1,5 +1,7 @@
 //! Situations with several workers, failures or causes, of which a problem must name the right one.
 
+use beegate_actors::gateway::LimitUsage;
+
 use super::*;
 use crate::problems::tracker::merge;
 
@@ -109,6 +111,38 @@ fn a_burst_of_refusals_by_a_limit_is_a_warning_from_ten_calls() {
     let few = Gateway::new().after(5, |stage| (0..9).for_each(|_| stage.refuse(Cause::Limit, "")));
     let ten = Gateway::new().after(5, |stage| (0..10).for_each(|_| stage.refuse(Cause::Limit, "")));
     assert_eq!([few[0].severity, ten[0].severity], [Severity::Notice, Severity::Warning]);
+}
+
+#[test]
+fn a_limit_that_is_reached_without_a_refusal_is_a_notice() {
+    let problems = Gateway::new().after(60, |stage| {
+        for (key, used) in [("limits.reads", 7), ("limits.sessions", 8)] {
+            stage.facts.limits.push(LimitUsage {
+                key,
+                limit: 8,
+                is_shared: false,
+                used,
+                waiting: 0,
+                refused: 0,
+                is_reached: used == 8,
+            });
+        }
+    });
+    let [problem] = &problems[..] else { panic!("{problems:?}") };
+    assert_eq!((&*problem.subject, problem.severity), ("limits.sessions", Severity::Notice));
+    assert_eq!(problem.evidence, "8 of 8 are in use.");
+}
+
+#[test]
+fn retried_jobs_show_the_error_of_the_task_with_most_of_them() {
+    let problems = Gateway::new().after(60, |stage| {
+        stage.retry(90_000);
+        stage.retry(80_000);
+        let second = &mut stage.facts.job_types[0].report.retrying[1];
+        second.jobs = 9;
+        second.job_error = "out of stock".into();
+    });
+    assert_eq!(problems[0].job_error.as_deref(), Some("out of stock"));
 }
 
 #[test]
