@@ -2,7 +2,7 @@
 //! that command after a closed connection, UNAVAILABLE or 503.
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ::http::Request;
 use beegate::api::grpc::proto as pb;
@@ -10,6 +10,7 @@ use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::config::{AuthenticationMode, Config};
 use futures::future::join_all;
 use harness::certificates::Authority;
+use harness::raw::{self, Raw};
 use harness::{TEST_TIMEOUT, eventually, mock, soon};
 use http_body_util::BodyExt as _;
 use hyper::client::conn::{http1, http2};
@@ -296,6 +297,36 @@ async fn the_end_of_a_connections_grace_interrupts_commands() {
         assert_interrupted(scene.await_results().await).await
     })
     .await;
+}
+
+/// After a reset, a client may never read the responses that came before it.
+#[tokio::test]
+async fn frames_that_cross_a_graceful_close_cause_no_reset() {
+    const ACK: u8 = 1;
+    const LINGER: Duration = Duration::from_secs(5);
+    let fixture = Fixture::start(|config| {
+        config.grpc.max_connection_age = Duration::from_millis(100);
+        config.rest.max_connection_age = Duration::from_millis(100);
+    });
+    let fixture = fixture.await;
+    for address in [fixture.grpc, fixture.rest] {
+        let mut client = Raw::greeted(&address.to_string()).await;
+        let mut received = Vec::new();
+        while !raw::frames(&received).ends_with(&[(raw::PING, 0)]) {
+            let bytes = client.read_some().await;
+            assert!(!bytes.is_empty(), "a ping follows the first GOAWAY");
+            received.extend(bytes);
+        }
+        let started = Instant::now();
+        assert!(client.send(&raw::frame(raw::PING, ACK, 0, &received[received.len() - 8..])).await);
+        assert_eq!(client.ended().await.goaway, Some((0, String::new())));
+        // A reset fails only the writes after the one that caused it.
+        for _ in 0..3 {
+            let update = raw::frame(raw::WINDOW_UPDATE, 0, 0, &1_u32.to_be_bytes());
+            assert!(client.send(&update).await || started.elapsed() >= LINGER, "{address} reset");
+        }
+    }
+    eventually("both sessions end", || fixture.sessions() == 0).await;
 }
 
 #[tokio::test]

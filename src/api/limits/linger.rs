@@ -1,0 +1,97 @@
+//! Keeps reading a connection whose last response has been written, until its client closes it.
+//!
+//! An HTTP/2 client may still send window updates, or the rest of a refused upload. A closed socket
+//! would reply to them with a reset, which can discard the last responses. The client would then
+//! report UNAVAILABLE, and repeat a command that was executed.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::time::Sleep;
+
+/// How long a client has to receive the last responses and close its side.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// More than flow control lets a client have in transit.
+const BYTES_MAX: usize = 4 << 20;
+
+/// The wait for a client to close its side.
+#[derive(Debug)]
+pub struct Linger {
+    timeout: Pin<Box<Sleep>>,
+    discarded: usize,
+}
+
+impl Linger {
+    /// Starts the timeout.
+    pub fn start() -> Self {
+        Self { timeout: Box::pin(tokio::time::sleep(TIMEOUT)), discarded: 0 }
+    }
+
+    /// Discards what the client sends. Resolves when the socket may be closed.
+    pub fn poll(&mut self, io: &mut (impl AsyncRead + Unpin), cx: &mut Context<'_>) -> Poll<()> {
+        let mut bytes = [0; 4096];
+        while self.discarded < BYTES_MAX {
+            let mut buffer = ReadBuf::new(&mut bytes);
+            match Pin::new(&mut *io).poll_read(cx, &mut buffer) {
+                Poll::Pending => return self.timeout.as_mut().poll(cx),
+                Poll::Ready(Ok(())) if !buffer.filled().is_empty() => {
+                    self.discarded += buffer.filled().len();
+                }
+                // The client has closed, with or without an error.
+                Poll::Ready(_) => break,
+            }
+        }
+        Poll::Ready(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use tokio::io::{AsyncWriteExt as _, DuplexStream};
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    /// How many seconds the gateway waits for a client that behaves like this.
+    async fn seconds_waited(client: impl AsyncFnOnce(DuplexStream) -> ()) -> u64 {
+        let (near, mut far) = tokio::io::duplex(64 * 1024);
+        let gateway = async move {
+            let started = Instant::now();
+            let mut linger = Linger::start();
+            poll_fn(|cx| linger.poll(&mut far, cx)).await;
+            started.elapsed().as_secs()
+        };
+        tokio::join!(gateway, client(near)).0
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_ends_when_the_client_closes_after_its_upload() {
+        let waited = seconds_waited(async |mut client| {
+            client.write_all(&vec![0; 2 << 20]).await.expect("the gateway reads");
+            sleep(Duration::from_secs(2)).await;
+        });
+        assert_eq!(waited.await, 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_cannot_extend_the_wait_by_sending() {
+        let waited = seconds_waited(async |mut client| {
+            while client.write_u8(0).await.is_ok() {
+                sleep(Duration::from_secs(1)).await;
+            }
+        });
+        assert_eq!(waited.await, 5);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_ends_the_wait_at_once() {
+        let waited = seconds_waited(async |mut client| {
+            client.write_all(&vec![0; 5 << 20]).await.expect_err("the gateway closes");
+        });
+        assert_eq!(waited.await, 0);
+    }
+}
