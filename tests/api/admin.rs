@@ -154,16 +154,16 @@ async fn sessions_report_their_open_polls() {
         peer: Some(([10, 0, 0, 1], 7).into()),
         principal: None,
     };
-    let session = fixture.gateway.open_session(info).expect("a session");
     let other = SessionInfo { frontend: Frontend::Rest, peer: None, principal: None };
     let _idle = fixture.gateway.open_session(other).expect("a session");
+    let session = fixture.gateway.open_session(info).expect("a session");
     let poll = session.activate_jobs(poll());
     let is_open = || fixture.gateway.actors().iter().any(|actor| actor.observed["open_polls"] == 1);
     harness::eventually("the session has opened the poll", is_open).await;
     let body = get(to, "/sessions").await.json();
     assert_eq!((&body["total"], &body["open_polls"]), (&2.into(), &1.into()), "{body}");
     let first = &body["sessions"][0];
-    assert_eq!((&first["id"], &first["peer"]), (&1.into(), &"10.0.0.1:7".into()));
+    assert_eq!((&first["id"], &first["peer"]), (&2.into(), &"10.0.0.1:7".into()), "the busiest");
     assert_eq!((&first["polls"], &first["open_polls"]), (&1.into(), &1.into()), "{first}");
     for field in ["user_agent", "principal", "caller"] {
         assert_eq!(first[field], Value::Null);

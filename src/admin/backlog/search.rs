@@ -225,3 +225,19 @@ impl Connection<'_> {
         post(self.client, request, query.to_string()).await
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_oldest_job_of_a_page_may_be_anywhere_in_it() {
+        let times = ["2026-01-02T00:00:00Z", "2026-01-01T00:00:00Z", "2026-01-03T00:00:00Z"];
+        let items = times.map(|time| json!({"type": "pay", "creationTime": time}));
+        let page = json!({"items": items, "page": {"totalItems": 3}});
+        let page: Page = serde_json::from_value(page).unwrap();
+        assert_eq!(page.oldest().unwrap(), UtcTime::parse(times[1]).unwrap());
+    }
+}

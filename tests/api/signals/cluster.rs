@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use beegate::model::{ChangeStatus, ConfigurationView, Millis};
 use beegate::model::{MemberId, MemberState, MemberView, PartitionRole};
 use beegate::wire::Address;
 use harness::broker::{FakeBroker, view};
@@ -10,7 +11,7 @@ use harness::process::{Running, on_loopback};
 use harness::{Retry, TEST_TIMEOUT, ports};
 
 use crate::fixture::Fixture;
-use crate::http::{Request, post};
+use crate::http::{Request, get, post};
 use crate::setup::config;
 
 #[tokio::test]
@@ -24,7 +25,18 @@ async fn the_view_gives_the_numbers_of_brokers_partitions_and_leaders() {
     cluster.cluster_size = 5;
     cluster.partitions[3].leader = None;
     cluster.brokers[2].replicas[0].role = PartitionRole::Follower;
+    cluster.configuration = Some(ConfigurationView {
+        version: 7,
+        last_change: 0,
+        change: 8,
+        change_version: 1,
+        status: ChangeStatus::Failed,
+        pending: 2,
+        completed: 1,
+    });
     fixture.gateway.publish(cluster);
+    metrics.show("zeebe_cluster_changes_operations_pending 2").await;
+    metrics.show(r#"zeebe_cluster_changes_status{zeebe_cluster_changes_status="FAILED"} 1"#).await;
     metrics.show("beegate_cluster_size 5").await;
     metrics.show("beegate_partitions 4").await;
     metrics.show("beegate_brokers 3").await;
@@ -37,20 +49,23 @@ async fn the_view_gives_the_numbers_of_brokers_partitions_and_leaders() {
 async fn a_gateway_that_hears_a_leader_but_cannot_reach_it_is_cut_off() {
     let events = Events::capture();
     let leader = Address::new("127.0.0.1", ports::next());
-    let mut cluster = view(1, &[Some(&leader)]);
+    let silent = Address::new("127.0.0.1", ports::next());
+    let mut cluster = view(1, &[Some(&leader), Some(&silent)]);
     let fixture = Fixture::detached(config(), cluster.clone());
     let metrics = fixture.monitor();
+    let member = |id: &str, address: &Address, last_seen| MemberView {
+        id: MemberId::new(id),
+        address: address.to_string(),
+        state: MemberState::Alive,
+        incarnation: 42,
+        version: None,
+        is_broker: true,
+        last_seen,
+    };
     let mut retry = Retry::default();
-    while events.with("WARN event=gateway_cut_off known_brokers=1").is_empty() {
-        cluster.members = vec![MemberView {
-            id: MemberId::new("0"),
-            address: leader.to_string(),
-            state: MemberState::Alive,
-            incarnation: 42,
-            version: None,
-            is_broker: true,
-            last_seen: fixture.gateway.now(),
-        }];
+    while events.with("WARN event=gateway_cut_off known_brokers=2").is_empty() {
+        cluster.members =
+            vec![member("0", &leader, fixture.gateway.now()), member("1", &silent, Millis(0))];
         fixture.gateway.publish(cluster.clone());
         retry.pause("the gateway is not cut off").await;
     }
@@ -101,6 +116,8 @@ async fn the_members_of_a_fleet_are_counted_by_state() {
     drop(other);
     metrics.show(r#"beegate_fleet_members{state="suspect"} 1"#).await;
     metrics.show(r#"beegate_fleet_members{state="usable"} 0"#).await;
+    metrics.until("beegate_gossip_suspicions_total", |count| count > 0.0).await;
+    metrics.until("beegate_fleet_announced_total", |count| count > 0.0).await;
 }
 
 #[tokio::test]
@@ -125,4 +142,6 @@ async fn an_actor_is_counted_when_it_stalls_and_when_it_restarts() {
     metrics.show(&format!("{restarts} 0")).await;
     fixture.gateway.inject_panics("dispatcher").await.expect("a kind of actor");
     metrics.show(&format!("{restarts} 1")).await;
+    let problems = get(fixture.open_admin(), "/problems").await.body;
+    assert!(problems.contains("dispatcher failed and was restarted"), "{problems}");
 }

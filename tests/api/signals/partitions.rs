@@ -4,10 +4,11 @@ use beegate::model::ErrorCode;
 use harness::broker::{FakeBroker, view};
 use harness::views::one_broker;
 use harness::{Retry, TEST_TIMEOUT, ports, soon};
+use serde_json::json;
 use tokio::task::JoinHandle;
 
 use crate::fixture::{Fixture, complete, creation};
-use crate::http::post;
+use crate::http::{get, post};
 use crate::setup::config;
 
 /// A gateway that waits for the leader of partition 1 as long as the test does.
@@ -55,6 +56,37 @@ async fn commands_are_counted_until_their_response_even_if_it_is_late() {
     metrics.show(r#"beegate_partition_late_replies_total{partition="1"} 0"#).await;
     second.complete();
     metrics.show(r#"beegate_partition_late_replies_total{partition="1"} 1"#).await;
+}
+
+#[tokio::test]
+async fn the_admin_port_shows_commands_in_their_partition_and_in_the_history() {
+    let broker = FakeBroker::start(&[1]).await;
+    let fixture = gateway(&broker.address, false);
+    let admin = fixture.open_admin();
+    let first_point_with = async |field: &str| {
+        let mut retry = Retry::default();
+        loop {
+            let history = get(admin, "/history").await.json();
+            let points = history["points"].as_array().expect("a list");
+            if let Some(index) = points.iter().position(|point| point[field].as_f64() > Some(0.0)) {
+                return (index, points[index].clone());
+            }
+            retry.pause(field).await;
+        }
+    };
+    assert!(soon(completion(&fixture).await).await.expect("no panic"));
+    let (success, _) = first_point_with("p50_ms").await;
+    broker.on_command(|arrived| arrived.fail(ErrorCode::InternalError, "a fault"));
+    assert!(!soon(completion(&fixture).await).await.expect("no panic"));
+    let (failure, point) = first_point_with("errors_per_second").await;
+    assert!(success < failure, "the earlier point stays");
+    // One error in an interval of at least 5 s.
+    assert!(point["errors_per_second"].as_f64() <= Some(0.2), "{point}");
+
+    let partition = get(admin, "/partitions").await.json()[0].take();
+    let counts = ["term", "requests", "errors", "ejections"].map(|field| &partition[field]);
+    assert_eq!(json!(counts), json!([1, 2, {"INTERNAL_ERROR": 1}, 0]), "{partition}");
+    assert_eq!(partition["by_type"][0]["type"], "JOB#COMPLETE");
 }
 
 #[tokio::test]

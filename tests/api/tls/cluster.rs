@@ -26,6 +26,7 @@ async fn dial(address: &Address, secured_by: Option<&tempfile::TempDir>) -> Resu
 
 #[tokio::test]
 async fn gateway_and_broker_require_tls() {
+    let events = harness::events::Events::capture();
     let secure = |config: &mut Config| config.cluster.tls.enabled = true;
     let fixture = secured(secure).await;
     let client = Client::new(&fixture.authority, None, &[b"h2"]);
@@ -48,6 +49,7 @@ async fn gateway_and_broker_require_tls() {
         let error = dial(&address, Some(&foreign)).await.expect_err("not trusted");
         assert!(matches!(error, DialError::Tls { .. }), "{error}");
     }
+    events.logged_with("WARN event=member_not_understood", "refuses beegate's certificate").await;
 }
 
 #[tokio::test]

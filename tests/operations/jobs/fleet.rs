@@ -172,6 +172,7 @@ async fn a_worker_is_disconnected_by_its_name_at_every_gateway() {
     connected(&gateways[0], "print", 1).await;
     let disconnect =
         async |name| admin(&gateways[0], &format!("DELETE /workers/{name}"), json!({})).await;
+    assert_eq!(admin(&gateways[0], "GET /workers/good", json!({})).await.0, 405);
     let (status, body) = disconnect("a%2Fhangign").await;
     assert!(status == 404 && body.to_string().contains("did you mean 'a/hanging'?"), "{body}");
     let (status, body) = disconnect("a%2Fhanging?job_type=mail").await;
@@ -203,4 +204,6 @@ async fn the_status_of_a_job_type_is_unknown_while_a_gateway_does_not_respond() 
     // Longer than a report is used.
     tokio::time::sleep(QUIET).await;
     assert_eq!(states().await, ["READY", "UNKNOWN", "UNKNOWN"]);
+    let (status, body) = admin(&gateways[0], "DELETE /workers/w?job_type=far", json!({})).await;
+    assert_ne!(status, 404, "the frozen gateway may have that worker: {body}");
 }

@@ -71,6 +71,10 @@ async fn a_rule_expires_and_a_stream_that_opens_later_gets_the_backlog() {
         (&json!("SMTP is\ndown"), &json!("127.0.0.1"))
     );
     assert_eq!(find("job_rule_started", "x").unwrap()["source"], "configuration");
+
+    assert_eq!(admin(&gateway, "DELETE /workers/late", json!({})).await.0, 202);
+    let is_disconnect = |line: &Value| line["worker"] == "late" && line["status"] == "202";
+    eventually("the disconnect is in the audit log", || lines().iter().any(is_disconnect)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -149,7 +149,15 @@ async fn the_admin_port_can_start_a_drain() {
     };
     assert_eq!(request_drain(Some("https://elsewhere.example")).await, 403);
     assert!(process.ready().await);
-    assert_eq!((request_drain(None).await, request_drain(None).await), (202, 202));
+    assert_eq!(request_drain(None).await, 202);
+    loop {
+        let line = process.logged("event=").await;
+        assert!(!line.contains("gateway_reconnected"), "it was never cut off");
+        if line.contains("event=drain_asked by=127.0.0.1:") {
+            break;
+        }
+    }
+    assert_eq!(request_drain(None).await, 202);
     reaches(&process, "announcing").await;
     let status = state(&process).await.expect("a state");
     assert!(status["cause"].as_str().is_some_and(|cause| cause.starts_with("asked by 127.0.0.1")));

@@ -16,6 +16,12 @@ async fn a_caller_from_outside_learns_why_it_may_not_control_the_broker() {
         assert_has(&body.to_string(), &["loopback", "beegate test"]);
     }
     assert_eq!(from_outside("GET /actuator/clock").await.0, 200);
+    // Nor can a link or a foreign page in a local browser.
+    for line in ["GET /actuator/cluster/purge", "GET /actuator/clock/add"] {
+        assert_eq!(response(dev.request("monitoring", line, Value::Null)).await.0, 405, "{line}");
+    }
+    let purge = dev.request("monitoring", "POST /actuator/cluster/purge", Value::Null);
+    assert_eq!(response(purge.header("origin", "https://elsewhere.example")).await.0, 403);
     dev.ok("start p");
 }
 

@@ -61,6 +61,10 @@ const CHOICES: &[(&str, Scenario)] = &[
         stage.log(Level::Error, Significance::ByLevel, "write_failed");
         stage.facts.backlog_error = Some("no response".into());
     }),
+    ("the provider is down", |stage| {
+        stage.facts.provider_error = Some("the provider is down".into());
+        stage.log(Level::Error, Significance::ByLevel, "keys_failed");
+    }),
     ("Example: the reason", |stage| {
         stage.refuse(Cause::Refused, "shop");
         stage.backlog(State::NoWorker, 5);

@@ -86,8 +86,12 @@ impl Stage<'_> {
 
 #[test]
 fn failing_jobs_get_the_advice_to_protect_them_only_if_no_rule_covers_them() {
-    let scenarios: [(&str, Scenario); 7] = [
+    let scenarios: [(&str, Scenario); 8] = [
         ("job-types protect", |stage| stage.fail_despite_rule(Some("other"), Some(60_000))),
+        ("job-types protect", |stage| {
+            stage.fail_despite_rule(Some("acme"), Some(60_000));
+            stage.worker().clients[0].client.tenants.push("unprotected".into());
+        }),
         ("already protected. If", |stage| stage.fail_despite_rule(None, Some(60_000))),
         ("with no retries left", |stage| stage.fail_despite_rule(Some("acme"), Some(60_000))),
         ("give the task more retries", |stage| stage.fail_despite_rule(None, Some(60_000))),
@@ -108,4 +112,26 @@ fn failing_jobs_get_the_advice_to_protect_them_only_if_no_rule_covers_them() {
         assert!(step.contains(expected), "{expected}: {step}");
         assert_eq!(step.contains("job-types protect"), expected == "job-types protect", "{step}");
     }
+}
+
+#[test]
+fn an_open_breaker_shows_the_error_of_its_jobs() {
+    let problems = Gateway::new().after(60, |stage| {
+        stage.open_breaker();
+        stage.worker().last_minute.job_errors = vec![("SMTP is down".into(), 30_000)];
+    });
+    assert_eq!(kinds(&problems), ["breaker_open"]);
+    assert_eq!(problems[0].job_error.as_deref(), Some("SMTP is down"));
+}
+
+#[test]
+fn old_jobs_are_no_problem_right_after_their_worker_has_left() {
+    let problems = Gateway::new().after(30, |stage| {
+        let left = Millis(20_000);
+        if stage.facts.now > left {
+            stage.backlog(State::NoWorker, 5);
+            stage.facts.job_types[0].report.asked_ms_ago = Some((stage.facts.now - left).0);
+        }
+    });
+    assert!(problems.is_empty(), "{problems:?}");
 }
