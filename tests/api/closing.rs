@@ -303,7 +303,8 @@ async fn the_end_of_a_connections_grace_interrupts_commands() {
 #[tokio::test]
 async fn frames_that_cross_a_graceful_close_cause_no_reset() {
     const ACK: u8 = 1;
-    const LINGER: Duration = Duration::from_secs(5);
+    const PING_HEADER: &[u8] = &[0, 0, 8, raw::PING, 0, 0, 0, 0, 0];
+    const CLOSE_WAIT: Duration = Duration::from_secs(5);
     let fixture = Fixture::start(|config| {
         config.grpc.max_connection_age = Duration::from_millis(100);
         config.rest.max_connection_age = Duration::from_millis(100);
@@ -311,19 +312,26 @@ async fn frames_that_cross_a_graceful_close_cause_no_reset() {
     let fixture = fixture.await;
     for address in [fixture.grpc, fixture.rest] {
         let mut client = Raw::greeted(&address.to_string()).await;
-        let mut received = Vec::new();
-        while !raw::frames(&received).ends_with(&[(raw::PING, 0)]) {
+        let mut received = Vec::<u8>::new();
+        let ping = loop {
+            // Nine bytes of header, and eight of payload.
+            if let Some(frame) = received.windows(17).find(|it| it.starts_with(PING_HEADER)) {
+                break &frame[9..];
+            }
             let bytes = client.read_some().await;
             assert!(!bytes.is_empty(), "a ping follows the first GOAWAY");
             received.extend(bytes);
-        }
+        };
         let started = Instant::now();
-        assert!(client.send(&raw::frame(raw::PING, ACK, 0, &received[received.len() - 8..])).await);
+        assert!(client.send(&raw::frame(raw::PING, ACK, 0, ping)).await);
         assert_eq!(client.ended().await.goaway, Some((0, String::new())));
         // A reset fails only the writes after the one that caused it.
         for _ in 0..3 {
             let update = raw::frame(raw::WINDOW_UPDATE, 0, 0, &1_u32.to_be_bytes());
-            assert!(client.send(&update).await || started.elapsed() >= LINGER, "{address} reset");
+            assert!(
+                client.send(&update).await || started.elapsed() >= CLOSE_WAIT,
+                "{address} reset"
+            );
         }
     }
     eventually("both sessions end", || fixture.sessions() == 0).await;

@@ -18,12 +18,12 @@ const BYTES_MAX: usize = 4 << 20;
 
 /// The wait for a client to close its side.
 #[derive(Debug)]
-pub struct Linger {
+pub struct CloseWait {
     timeout: Pin<Box<Sleep>>,
     discarded: usize,
 }
 
-impl Linger {
+impl CloseWait {
     /// Starts the timeout.
     pub fn start() -> Self {
         Self { timeout: Box::pin(tokio::time::sleep(TIMEOUT)), discarded: 0 }
@@ -61,8 +61,8 @@ mod tests {
         let (near, mut far) = tokio::io::duplex(64 * 1024);
         let gateway = async move {
             let started = Instant::now();
-            let mut linger = Linger::start();
-            poll_fn(|cx| linger.poll(&mut far, cx)).await;
+            let mut close_wait = CloseWait::start();
+            poll_fn(|cx| close_wait.poll(&mut far, cx)).await;
             started.elapsed().as_secs()
         };
         tokio::join!(gateway, client(near)).0
