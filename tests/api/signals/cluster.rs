@@ -116,7 +116,7 @@ async fn the_members_of_a_fleet_are_counted_by_state() {
     drop(other);
     metrics.show(r#"beegate_fleet_members{state="suspect"} 1"#).await;
     metrics.show(r#"beegate_fleet_members{state="usable"} 0"#).await;
-    metrics.until("beegate_gossip_suspicions_total", |count| count > 0.0).await;
+    metrics.until("beegate_gossip_probes_failed_total", |count| count > 0.0).await;
     metrics.until("beegate_fleet_announced_total", |count| count > 0.0).await;
 }
 

@@ -74,6 +74,8 @@ async fn the_admin_port_shows_commands_in_their_partition_and_in_the_history() {
             retry.pause(field).await;
         }
     };
+    // The thread that responds has then taken the first sample.
+    assert_eq!(get(admin, "/history").await.json()["interval_ms"], 5_000);
     assert!(soon(completion(&fixture).await).await.expect("no panic"));
     let (success, _) = first_point_with("p50_ms").await;
     broker.on_command(|arrived| arrived.fail(ErrorCode::InternalError, "a fault"));
