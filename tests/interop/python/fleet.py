@@ -20,6 +20,9 @@ from traffic import GRPC, Traffic
 LOCK_MS = 5_000
 # Calls that start within this many seconds of a kill may use an already broken connection.
 KILL_WINDOW = 1.0
+# If a reconnect still reaches the dying gateway, gRPC fails all calls until its next attempt: 1 s
+# later, with a jitter of 20 %.
+RECONNECT_BACKOFF = 1.2
 
 
 class Load(Traffic):
@@ -38,8 +41,11 @@ class Load(Traffic):
 
     def is_explained(self, began: float, error: grpc.aio.AioRpcError) -> bool:
         """Whether a killed gateway explains the failure of a call."""
+        window = KILL_WINDOW
+        if "failed to connect to all addresses" in (error.details() or ""):
+            window += RECONNECT_BACKOFF
         return error.code() == grpc.StatusCode.UNAVAILABLE and any(
-            began < kill + KILL_WINDOW and time.monotonic() > kill for kill in self.killed
+            began < kill + window and time.monotonic() > kill for kill in self.killed
         )
 
     def on_error(self, name: str, began: float, error: grpc.aio.AioRpcError) -> None:
