@@ -229,7 +229,7 @@ impl Budget {
     fn take_from_cache(&self, units: usize, max: usize) -> bool {
         let Handle { pool, cache: Some(cache) } = &**self.handle else { return false };
         let less = |have: usize| have.checked_sub(units);
-        if pool.taken.load(Acquire) <= max && cache.fetch_update(AcqRel, Acquire, less).is_ok() {
+        if pool.taken.load(Acquire) <= max && cache.try_update(AcqRel, Acquire, less).is_ok() {
             return true;
         }
         let batch = pool.batch();
@@ -247,7 +247,7 @@ impl Budget {
                 let retained =
                     |have: usize| if have + units > 2 * batch { batch } else { have + units };
                 let (Ok(had) | Err(had)) =
-                    cache.fetch_update(SeqCst, Acquire, |have| Some(retained(have)));
+                    cache.try_update(SeqCst, Acquire, |have| Some(retained(have)));
                 had + units - retained(had)
             }
             _ => units,
@@ -341,7 +341,7 @@ impl Pool {
     /// Takes units if the total stays at or below `max`. Otherwise returns the current total.
     fn take(&self, units: usize, max: usize) -> Result<(), usize> {
         let fits = |taken: usize| taken.checked_add(units).filter(|&sum| sum <= max);
-        self.taken.fetch_update(AcqRel, Acquire, fits).map(drop)
+        self.taken.try_update(AcqRel, Acquire, fits).map(drop)
     }
 
     /// How many units refill a cache; zero while more than half are taken.

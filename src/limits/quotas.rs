@@ -222,7 +222,7 @@ impl Quotas {
         let now = ms(now).saturating_add(1);
         let due =
             |last: u64| (last == 0 || now >= last.saturating_add(ms(LOG_EVERY))).then_some(now);
-        if self.logged_at.fetch_update(Relaxed, Relaxed, due).is_err() {
+        if self.logged_at.try_update(Relaxed, Relaxed, due).is_err() {
             self.suppressed.fetch_add(1, Relaxed);
             return;
         }

@@ -200,7 +200,7 @@ impl LoggedCounter {
         let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX).saturating_add(1);
         let interval = u64::try_from(LOG_INTERVAL.as_millis()).unwrap_or(u64::MAX);
         let due = |last: u64| (last == 0 || now >= last.saturating_add(interval)).then_some(now);
-        self.logged_at.fetch_update(Relaxed, Relaxed, due).is_ok()
+        self.logged_at.try_update(Relaxed, Relaxed, due).is_ok()
     }
 }
 

@@ -47,7 +47,7 @@ impl TokenBucket {
             wait = (full_at - now).saturating_sub(cost * (burst - 1));
             (wait == 0).then(|| full_at.saturating_add(cost))
         };
-        match self.full_at.fetch_update(Relaxed, Relaxed, take) {
+        match self.full_at.try_update(Relaxed, Relaxed, take) {
             Ok(_) => Ok(()),
             Err(_) => Err(Duration::from_nanos(wait)),
         }
@@ -56,7 +56,7 @@ impl TokenBucket {
     /// Returns an unused token.
     pub fn put_back(&self, rate: Rate) {
         let back = |full_at: u64| Some(full_at.saturating_sub(rate.cost));
-        let _always = self.full_at.fetch_update(Relaxed, Relaxed, back);
+        let _always = self.full_at.try_update(Relaxed, Relaxed, back);
     }
 
     /// Refills the bucket.

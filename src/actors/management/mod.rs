@@ -125,7 +125,7 @@ struct Running(Arc<State>);
 impl Running {
     fn begin(state: &Arc<State>) -> Option<Self> {
         let more = |running| (running < RUNNING_MAX).then_some(running + 1);
-        state.running.fetch_update(Relaxed, Relaxed, more).ok()?;
+        state.running.try_update(Relaxed, Relaxed, more).ok()?;
         Some(Self(Arc::clone(state)))
     }
 }
