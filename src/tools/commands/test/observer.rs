@@ -104,7 +104,7 @@ async fn forward(
     if head.method == Method::POST && head.uri.path() == PURGE {
         observer.purges += 1;
         // A purge does not say which test has ended, but the suite's log has times.
-        let time = jiff::Zoned::now().strftime("%T%.3f %Z").to_string();
+        let time = jiff::ZonedDateTime::now().strftime("%T%.3f %Z").to_string();
         let when = format!("Left by the test that ended at {time} (purge {})", observer.purges);
         observer.look(broker, &when).await;
     }
