@@ -261,6 +261,36 @@ fn files_have_a_module_comment() {
     assert!(undocumented.is_empty(), "without a module comment: {undocumented:?}");
 }
 
+/// A newer compiler finds more cases of a lint, and `cargo install` uses the user's compiler.
+#[test]
+fn only_unsafe_code_is_refused_by_a_lint_of_the_compiler() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut manifests = BTreeSet::from([root.join("Cargo.toml"), root.join("proto/Cargo.toml")]);
+    let mut refusals = Vec::new();
+    for (file, text) in sources() {
+        for attribute in text.lines().filter(|line| line.trim_start().starts_with('#')) {
+            if attribute.contains("deny(") || attribute.contains("forbid(") {
+                refusals.push(format!("{file}: {attribute}"));
+            }
+        }
+        manifests.insert(root.join("src").join(file).with_file_name("Cargo.toml"));
+    }
+    for manifest in manifests.iter().filter(|manifest| manifest.exists()) {
+        let text = fs::read_to_string(manifest).expect("readable");
+        let mut table = "";
+        for line in text.lines() {
+            if line.starts_with('[') {
+                table = line;
+            }
+            let is_refusal = line.contains("\"deny\"") || line.contains("\"forbid\"");
+            if is_refusal && table.ends_with("lints.rust]") {
+                refusals.push(line.to_owned());
+            }
+        }
+    }
+    assert_eq!(refusals, [r#"unsafe_code = "forbid""#]);
+}
+
 #[test]
 fn only_inline_tests_are_cut_from_a_file() {
     let code = "#[cfg(test)]\nmod tests;\nfn ships() {}\n";
