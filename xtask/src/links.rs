@@ -1,9 +1,8 @@
 //! The seeds with slow links, and the scenes in `tests/interop/python/distant`.
 
-use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use xtask::program;
 
 use crate::interop::tours::python;
@@ -22,9 +21,9 @@ pub fn run_suite(options: load::links::Options) -> Result<()> {
     run(scenes.env("BEEGATE_BINARY", gateway::build()?.canonicalize()?))
 }
 
-/// The scenes themselves check the right to make a namespace, because its lack is never an error.
+/// The scenes themselves try to make a namespace with a TUN device, because a container may lack
+/// the device or the right, and that is never an error.
 fn prerequisites() -> Result<()> {
-    ensure!(Path::new("/dev/net/tun").exists(), "distant clients need Linux with /dev/net/tun");
     for name in ["cc", "ip", "python3", "unshare"] {
         program(name)?;
     }
