@@ -133,6 +133,9 @@ jobs:
     timeout-minutes: 20
     permissions:
       contents: write
+      # For the attestation.
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v6
         with:
@@ -151,6 +154,10 @@ jobs:
           combined=beegate-${GITHUB_REF_NAME#v}.tgz
           deploy/npm/combine.sh "$combined" ./*.tgz
           sha256sum "$combined" >> SHA256SUMS
+      # The checksums come from the same place as the files, so they do not show who built them.
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: SHA256SUMS
       - name: Publish the release
         env:
           GH_TOKEN: ${{ github.token }}

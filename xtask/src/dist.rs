@@ -8,7 +8,9 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 
 use crate::gateway::target_folder;
-use crate::{cargo, output, root, run, skipped, virtual_environment};
+use crate::{cache, cargo, output, root, run, skipped, virtual_environment};
+
+const CARGO_AUDITABLE: &str = "cargo-auditable@0.7.8";
 
 /// The target triple of the shipped binary for this machine.
 pub fn target() -> Result<String> {
@@ -20,15 +22,18 @@ pub fn build(packages: &[&str]) -> Result<PathBuf> {
     if !cfg!(target_os = "linux") {
         return build_dynamic(packages);
     }
-    build_static(cargo(), &target_folder(), packages)
+    build_static(&[], &target_folder(), packages)
 }
 
-/// Like [`build`] on Linux, with a prepared `cargo` and in this target directory.
-pub fn build_static(mut cargo: Command, folder: &Path, packages: &[&str]) -> Result<PathBuf> {
-    let (tools, target) = (static_toolchain()?, target()?);
-    let path = std::env::join_paths([tools].into_iter().chain(crate::search_path()))?;
+/// Like [`build`] on Linux, with these flags for rustc and in this target directory.
+pub fn build_static(flags: &[&str], folder: &Path, packages: &[&str]) -> Result<PathBuf> {
+    let target = target()?;
+    let mut cargo = cargo_auditable(vec![static_toolchain()?])?;
+    if !flags.is_empty() {
+        cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
+    }
     // When cargo asks zig to strip debug information, it also strips the names of functions.
-    cargo.env("PATH", path).env("CARGO_PROFILE_DIST_STRIP", "none");
+    cargo.env("CARGO_PROFILE_DIST_STRIP", "none");
     compile(cargo.args(["zigbuild", "--target", &target, "--target-dir"]).arg(folder), packages)?;
     Ok(folder.join(target).join("dist"))
 }
@@ -43,8 +48,22 @@ pub fn build_for_tests(packages: &[&str]) -> Result<PathBuf> {
 
 /// Like [`build`], but with this machine's C library.
 pub fn build_dynamic(packages: &[&str]) -> Result<PathBuf> {
-    compile(cargo().arg("build"), packages)?;
+    compile(cargo_auditable(Vec::new())?.arg("build"), packages)?;
     Ok(target_folder().join("dist"))
+}
+
+/// A cargo that lists a binary's crates in it, for scanners. It also finds the programs in `tools`.
+pub fn cargo_auditable(mut tools: Vec<PathBuf>) -> Result<Command> {
+    let prefix = std::path::absolute(cache()?)?.join(CARGO_AUDITABLE);
+    if !prefix.join("bin/cargo-auditable").exists() {
+        let install = ["install", "--locked", "--debug", CARGO_AUDITABLE, "--root"];
+        run(cargo().args(install).arg(&prefix).env_remove("CARGO_TARGET_DIR"))?;
+    }
+    tools.push(prefix.join("bin"));
+    tools.extend(crate::search_path());
+    let mut cargo = cargo();
+    cargo.arg("auditable").env("PATH", std::env::join_paths(tools)?);
+    Ok(cargo)
 }
 
 fn compile(cargo: &mut Command, packages: &[&str]) -> Result<()> {

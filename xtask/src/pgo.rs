@@ -28,9 +28,7 @@ pub fn build() -> Result<PathBuf> {
 }
 
 fn build_with(flags: &[&str], folder: &Path) -> Result<PathBuf> {
-    let mut cargo = crate::cargo();
-    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
-    Ok(dist::build_static(cargo, folder, &["beegate"])?.join("beegate"))
+    Ok(dist::build_static(flags, folder, &["beegate"])?.join("beegate"))
 }
 
 /// Installs the `llvm-profdata` that matches the compiler.

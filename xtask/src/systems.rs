@@ -35,7 +35,7 @@ fn lint(target: &str, selection: &[&str]) -> Result<()> {
 pub fn build_for_windows(profile: &str) -> Result<PathBuf> {
     dist::install_target(WINDOWS)?;
     let build = ["build", "--locked", "--package", "beegate", "--target", WINDOWS];
-    run(cargo().args(build).args(["--profile", profile]))?;
+    run(dist::cargo_auditable(Vec::new())?.args(build).args(["--profile", profile]))?;
     let folder = if profile == "dev" { "debug" } else { profile };
     Ok(target_folder().join(WINDOWS).join(folder).join("beegate.exe"))
 }

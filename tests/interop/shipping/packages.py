@@ -7,11 +7,13 @@ discarded (see service.py). That part needs root.
 """
 
 import hashlib
+import json
 import os
 import re
 import sys
 import tarfile
 import tempfile
+import zlib
 from pathlib import Path
 
 import image
@@ -45,6 +47,17 @@ def checksums(folder: Path) -> list[Path]:
     return files
 
 
+def listed_crates(binary: Path) -> set[str]:
+    """The names in the section that `cargo auditable` writes, and that scanners read."""
+    with tempfile.TemporaryDirectory() as folder:
+        section = Path(folder, "section")
+        run(["objcopy", f"--dump-section=.dep-v0={section}", binary, Path(folder, "copy")])
+        if not section.exists():
+            return set()
+        packages = json.loads(zlib.decompress(section.read_bytes()))["packages"]
+    return {package["name"] for package in packages}
+
+
 def archive(file: Path, folder: Path) -> None:
     """Unpacks the archive, and checks its contents and its binary."""
     with tarfile.open(file) as tar:
@@ -67,6 +80,8 @@ def archive(file: Path, folder: Path) -> None:
     if LINUX:
         code, headers, error = run(["readelf", "--program-headers", "--dynamic", binary])
         report(code == 0 and not re.search("INTERP|NEEDED", headers), "the binary is static", headers + error)
+        absent = {"beegate", "actix-http", "h2", "rustls"} - listed_crates(binary)
+        report(not absent, "the binary lists its crates for scanners", str(absent))
     version = run([binary, "--version"])[1]
     code, commit, _ = run(["git", "-C", ROOT, "rev-parse", "HEAD"])
     if code == 0:
