@@ -53,7 +53,7 @@ pub enum Mode {
     /// Run the JSON cases of `beegate test` through the Java library.
     #[command(long_flag = "json-cases")]
     JsonCases,
-    /// Run only the newest SDKs with the API contract, and MCP.
+    /// Run only the newest version of each client, the API contract, and MCP.
     #[command(long_flag = "newest")]
     Newest,
     /// Check that the libraries' job streams outlive tokens and restarts.
@@ -110,7 +110,7 @@ pub fn run(mode: Mode) -> Result<()> {
         }
         Mode::Starters => starters::check(&gateway::build()?),
         Mode::JsonCases => json_cases::check(&gateway::build()?),
-        Mode::Newest => newest::check(&Libraries::prepare()?, &gateway::build()?),
+        Mode::Newest => newest_clients(),
         Mode::JobStreams => job_streams::check(&Tours::prepare()?, &gateway::build()?),
         Mode::Recorded => recorded::run(&Tours::prepare()?, &gateway::build()?),
         Mode::Upstream => upstream::check(),
@@ -129,6 +129,20 @@ pub fn run(mode: Mode) -> Result<()> {
             fleet::run(&Tours::prepare()?, binary, brokers)
         }),
     }
+}
+
+/// The tours of each client's newest version against the embedded broker.
+fn newest_clients() -> Result<()> {
+    let tours = Tours::prepare()?;
+    let libraries = Libraries::prepare()?;
+    let binary = gateway::build()?;
+    let log = cache()?.join("interop-newest-clients.log");
+    let gateway = Gateway::start(&binary, Backend::Embedded, &[], log)?;
+    let target = Target { embedded: url(gateway.admin), ..Target::beegate(&gateway) };
+    tours.run(&target)?;
+    libraries.run(&target)?;
+    gateway.stop()?;
+    newest::check(&libraries, &binary)
 }
 
 /// All tours against the embedded broker.
