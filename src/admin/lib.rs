@@ -12,6 +12,7 @@
 mod access;
 mod actors;
 mod aliases;
+mod audit;
 mod auth_metrics;
 mod backlog;
 mod clock;
@@ -269,7 +270,10 @@ impl Admin {
             Endpoint::Index => self.index(),
             Endpoint::Actors => actors::all(request, gateway),
             Endpoint::Actor => actors::one(request, gateway, variable),
-            Endpoint::Management => management::handle(request, payload, gateway, variable).await,
+            Endpoint::Management => {
+                let serving = management::handle(request, payload, gateway, variable);
+                audit::actuator(request, gateway, serving).await
+            }
             Endpoint::UnknownActuator => Miss::NotFound.response(request),
             Endpoint::Gateway => json(&self.overview.snapshot(gateway)),
             Endpoint::Problems => workers::problems(request, &self.diagnosis).await,

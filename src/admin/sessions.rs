@@ -7,10 +7,11 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::audit;
 use super::responses::problem;
 use beegate_actors::gateway::{Gateway, SessionStatus};
-use beegate_model::{ActorSnapshot, Frontend, event};
-use beegate_request_log::{Client, Headers, Operation, Status};
+use beegate_model::{ActorSnapshot, event};
+use beegate_request_log::{Operation, Status};
 
 /// How many sessions are listed; there may be thousands.
 const LISTED_MAX: usize = 200;
@@ -75,11 +76,7 @@ pub(super) fn end(request: &HttpRequest, gateway: &Gateway, id: &str) -> HttpRes
 /// Responds with 202, because the admin port never waits for an actor.
 fn terminate(request: &HttpRequest, gateway: &Gateway, id: u64) -> HttpResponse {
     let peer = request.peer_addr();
-    let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
-    let headers = Headers { user_agent, ..Headers::default() };
-    // The log entry has the operator's address and the id of the session that is ended.
-    let client = Client::new(id, peer, None);
-    let entry = gateway.request_log().begin(&client, Frontend::Rest, TERMINATE, headers);
+    let entry = audit::begin(request, gateway, TERMINATE, Some(id));
     let response = if gateway.terminate_session(id) {
         let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
         event!(Info, "session_terminated", session = id, by = peer);

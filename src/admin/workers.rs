@@ -1,18 +1,18 @@
 //! `/workers`: lists the job types of the fleet with their workers, and disconnects a worker.
 //! `/problems` takes the same parameters.
 
-use actix_web::http::{Method, StatusCode, header};
+use actix_web::http::{Method, StatusCode};
 use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::{Deserialize, Serialize};
 
+use super::audit;
 use super::backlog::Backlog;
 use super::listing::{Listing, confirmations, job_types_of, name_of, suggestion};
 use super::problems::Diagnosis;
 use super::responses::{bad_request, json as json_response, problem, wrong_method};
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
-use beegate_model::Frontend;
-use beegate_request_log::{Client, Headers, Operation, Status};
+use beegate_request_log::{Operation, Status};
 use beegate_rest_model::admin::{Disconnection, JobType, State, Workers};
 
 /// How disconnecting a worker appears in the request and audit logs.
@@ -129,10 +129,7 @@ pub(super) async fn delete(request: &HttpRequest, gateway: &Gateway, name: &str)
     if request.method() != Method::DELETE {
         return wrong_method(request, Method::DELETE);
     }
-    let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
-    let headers = Headers { user_agent, ..Headers::default() };
-    let client = Client::new(0, request.peer_addr(), None);
-    let mut entry = gateway.request_log().begin(&client, Frontend::Rest, DISCONNECT, headers);
+    let mut entry = audit::begin(request, gateway, DISCONNECT, None);
     entry.note().name("worker", name);
     let response = match Query::from_query(request.query_string()) {
         Ok(Query(parameters)) => disconnect(request, gateway, name.to_owned(), parameters).await,

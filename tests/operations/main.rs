@@ -2,6 +2,7 @@
 
 mod actors;
 mod aliases;
+mod audit;
 mod camunda_versions;
 mod commands;
 mod debugging;

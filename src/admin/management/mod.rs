@@ -78,6 +78,10 @@ async fn respond(
     }
     let body = body(payload).await?;
     let Parsed { operation, format } = endpoint.parse(method, request.query_string(), &body)?;
+    beegate_request_log::note(|note| {
+        note.name("operation", operation.name());
+        note.name("parameters", &format!("{operation:?}"));
+    });
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
     let result = gateway.manage(operation.clone(), peer).await;
     let outcome = result.map_err(|error| Refused::Failed { error, format })?;

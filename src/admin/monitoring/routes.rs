@@ -63,6 +63,13 @@ pub(super) enum Access {
     OnlyErrors,
 }
 
+impl Access {
+    /// Whether the route can change the cluster or the embedded broker.
+    pub(super) fn may_change_brokers(self) -> bool {
+        matches!(self, Self::OnlyWithManagement | Self::ChangesIfLocal | Self::OnlyLocalWithBroker)
+    }
+}
+
 /// What a route does.
 #[derive(Clone, Copy)]
 pub(super) enum Endpoint {

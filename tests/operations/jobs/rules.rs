@@ -162,6 +162,13 @@ async fn invalid_and_foreign_requests_change_nothing() {
     let body = change(&gateway, "POST", "io.camunda:a%2Fb%20%C3%A4/pause", default).await;
     assert_eq!(body["rules"][0]["job_type"], "io.camunda:a/b ä");
 
+    for (duration, is_warned) in [("3600", true), ("3600s", false)] {
+        let body = change(&gateway, "POST", "t/pause", json!({ "duration": duration })).await;
+        let warning = body["warning"].as_str().expect("the type is unknown");
+        let unit = "; the duration 3600 means 3600ms; write the unit that you mean";
+        assert_eq!(warning.ends_with(unit), is_warned, "{warning}");
+    }
+
     let guarded = Process::start(&["admin.token=0123456789abcdef"]).await;
     assert_eq!(admin(&guarded, "POST /job-types/t/pause", json!({})).await.0, 401);
 }
