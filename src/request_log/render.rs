@@ -140,11 +140,7 @@ impl Entry {
         }
         if let Some(about) = &note.about {
             let (name, text) = about.parts();
-            if text.is_truncated() {
-                visit(name, Value::String(&format!("{}…", text.as_str())));
-            } else {
-                visit(name, Value::String(text.as_str()));
-            }
+            visit(name, Value::String(&text.marked()));
         }
         for (field, name) in &note.names {
             visit(field, Value::String(name));
@@ -153,7 +149,7 @@ impl Entry {
             visit("physical_tenant", Value::String(name));
         }
         if let Some(tenant) = &note.tenant {
-            visit("tenant", Value::String(tenant.as_str()));
+            visit("tenant", Value::String(&tenant.marked()));
         }
         if note.more_tenants > 0 {
             visit("more_tenants", Value::Number(note.more_tenants.into()));
@@ -280,6 +276,16 @@ mod tests {
         assert_eq!(text, expected);
         assert!(full().line("audit", true).starts_with(r#"{"log":"audit","time":"2023"#));
         serde_json::from_str::<serde_json::Value>(&json).expect("JSON");
+    }
+
+    #[test]
+    fn a_tenant_that_is_cut_has_a_mark() {
+        let mut entry = full();
+        for (length, mark) in [(31, ""), (32, "…")] {
+            entry.note.tenant = Some(crate::Short::new(&"t".repeat(length)));
+            let line = entry.line("audit", false);
+            assert!(line.contains(&format!(" tenant={}{mark} ", "t".repeat(31))), "{line}");
+        }
     }
 
     proptest! {

@@ -1,5 +1,6 @@
 //! An inline string that stores a prefix of client input without allocating.
 
+use std::borrow::Cow;
 use std::fmt;
 
 /// A string of at most `N` bytes. `N` must be below 256.
@@ -31,10 +32,10 @@ impl<const N: usize> Short<N> {
         std::str::from_utf8(prefix).unwrap_or_default()
     }
 
-    /// Whether the input was longer.
+    /// The stored prefix, followed by `…` if the input was longer.
     #[must_use]
-    pub fn is_truncated(&self) -> bool {
-        self.truncated
+    pub fn marked(&self) -> Cow<'_, str> {
+        if self.truncated { format!("{}…", self.as_str()).into() } else { self.as_str().into() }
     }
 }
 
@@ -57,7 +58,7 @@ mod tests {
             ("abcä", "abc", true),
         ] {
             let short = Short::<4>::new(input);
-            assert_eq!((short.as_str(), short.is_truncated()), (prefix, truncated), "{input}");
+            assert_eq!((short.as_str(), short.truncated), (prefix, truncated), "{input}");
         }
     }
 }
