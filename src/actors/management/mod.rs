@@ -216,6 +216,10 @@ impl ManagementParts {
             return Ok(outcome);
         }
         let targets = targets(operation, &self.shared.view())?;
+        // The JVM gateway reports such a change as a success, although no broker has got it.
+        if targets.is_empty() && operation.changes() && !self.shared.config().compatibility.exact {
+            return Err(ManagementError::IncompleteTopology("no broker is known".to_owned()));
+        }
         let deadline = began + self.timeout(operation);
         let requests = targets.into_iter().map(|target| async move {
             let response = self.request(operation, &target, deadline).await;
