@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::calls::{PROVIDER_DOWN, REST_API_DOWN};
-use super::facts::{Facts, Finding, list};
+use super::facts::{Facts, Finding, list, qualified};
 use super::kinds::Kind;
 use beegate_actors::gateway::MemberOutcome;
 use beegate_fleet::{AuthenticationFailure, UnauthenticatedPeer, VanishedGateway};
@@ -59,7 +59,7 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     }
     found.extend(facts.actors.iter().filter_map(stuck));
     found.extend(restarted(&facts.actors));
-    found.extend(facts.gateways.iter().filter_map(unreachable));
+    found.extend(facts.gateways.iter().filter_map(|member| unreachable(member, facts)));
     found.extend(facts.fleet.vanished.iter().map(vanished));
     found.extend(skew(&facts.gateways));
     found.extend(facts.fleet.unauthenticated.iter().map(unauthenticated));
@@ -119,9 +119,25 @@ fn restarted(actors: &[ActorSnapshot]) -> impl Iterator<Item = Finding> {
     })
 }
 
-fn unreachable(MemberOutcome { member_id, error, .. }: &MemberOutcome) -> Option<Finding> {
-    let summary = format!("No report from gateway {member_id}");
-    Some(Finding::new(Kind::GatewayUnreachable, member_id, summary, error.clone()?))
+fn unreachable(member: &MemberOutcome, facts: &Facts) -> Option<Finding> {
+    let mut evidence = member.error.clone()?;
+    // A gateway gets slots only in a round that every member has answered.
+    let mut limited = Vec::new();
+    for job_type in &facts.job_types {
+        if job_type.rules.iter().any(|rule| rule.concurrent.is_some()) {
+            let name = &job_type.report.name;
+            limited.push(qualified(&name.job_type, &name.physical_tenant));
+        }
+    }
+    if !limited.is_empty() {
+        evidence = format!(
+            "{}. Meanwhile, job types with a `concurrent` limit may get no jobs: {}.",
+            evidence.trim_end_matches('.'),
+            list(limited)
+        );
+    }
+    let summary = format!("No report from gateway {}", member.member_id);
+    Some(Finding::new(Kind::GatewayUnreachable, &member.member_id, summary, evidence))
 }
 
 fn vanished(VanishedGateway { member_id, grpc, .. }: &VanishedGateway) -> Finding {

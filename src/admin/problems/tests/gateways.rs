@@ -35,3 +35,21 @@ fn only_a_gateway_that_never_had_a_broker_counts_its_absence_from_the_start() {
     assert_eq!([5_999, 6_000].map(|at| first_verdict(at, true)), [false, true]);
     assert!(!first_verdict(60_000, false), "a short loss is no problem");
 }
+
+#[test]
+fn an_unreachable_gateway_names_the_job_types_with_a_limit_on_jobs_in_progress() {
+    let rate = Gateway::new().after(60, |stage| {
+        stage.rule(State::Ok, "limit", None);
+        stage.facts.gateways[1].error = Some("no response".into());
+    });
+    assert_eq!(kinds(&rate), ["gateway_unreachable"]);
+    assert_eq!(rate[0].evidence, "no response");
+    let slots = Gateway::new().after(60, |stage| {
+        stage.rule(State::Ok, "concurrency", Some(4));
+        stage.facts.gateways[1].error = Some("no response".into());
+    });
+    assert_eq!(
+        slots[0].evidence,
+        "no response. Meanwhile, job types with a `concurrent` limit may get no jobs: pay."
+    );
+}
