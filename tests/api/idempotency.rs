@@ -3,7 +3,7 @@
 use beegate::api::grpc::proto as pb;
 use tonic::{Code, Request as Call};
 
-use crate::fixture::{Fixture, creation, empty_process};
+use crate::fixture::{Fixture, creation, empty_process, poll, task_process};
 use crate::http::{Request, Response};
 
 fn with_key<T>(key: &str, request: T) -> Call<T> {
@@ -65,8 +65,35 @@ async fn the_same_request_over_rest_creates_once() {
     let awaited = r#"{"processDefinitionId":"quick","awaitCompletion":true}"#;
     let refused = create("one", awaited).await;
     assert_eq!(refused.status, 400, "{refused:?}");
-    assert!(refused.json()["detail"].as_str().is_some_and(|text| text.contains("idempotency")));
+    assert_eq!(
+        refused.json()["detail"],
+        "Expected every request with the same idempotency key to be the same, but the key was used \
+         for a different request, or the caller's tenants have changed since then; if this is a \
+         retry, search for the instance first, because a new key starts another one"
+    );
     let first = instance(&create("three", awaited).await);
     assert_eq!(instance(&create("three", awaited).await), first);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retry_does_not_start_a_cancelled_instance_again() {
+    let fixture = Fixture::start(|config| config.idempotency.enabled = true).await;
+    fixture.deploy(&task_process("slow", "work")).await.expect("deployed");
+    let body = r#"{"processDefinitionId":"slow","awaitCompletion":true,"requestTimeout":60000}"#;
+    let create = Request::new("POST", "/v2/process-instances").json(body);
+    let create = create.header("Idempotency-Key", "one");
+    let cancel = async {
+        let polled = fixture.client().await.activate_jobs(poll("work", 1, 60_000)).await;
+        let batch = polled.expect("polls").into_inner().message().await.expect("no error");
+        let key = batch.expect("a job").jobs[0].process_instance_key;
+        let path = format!("/v2/process-instances/{key}/cancellation");
+        assert_eq!(fixture.post(&path, b"{}").await.status, 204);
+    };
+    let (first, ()) = tokio::join!(create.send(fixture.rest), cancel);
+    for response in [first, create.send(fixture.rest).await] {
+        assert_eq!(response.status, 409, "{response:?}");
+        assert!(response.body.contains("but it was cancelled"), "{response:?}");
+    }
     fixture.end().await;
 }

@@ -24,12 +24,12 @@ fn enabled() -> Config {
 }
 
 /// Sends a creation with a key, in its own task.
-fn create(session: &SessionHandle, key: &'static str, command: Command) -> Call {
+pub(super) fn create(session: &SessionHandle, key: &'static str, command: Command) -> Call {
     let session = session.clone();
     tokio::spawn(async move { session.execute_once(key.as_bytes(), None, command, None).await.0 })
 }
 
-async fn response_of(created: Call) -> Result<Reply, GatewayError> {
+pub(super) async fn response_of(created: Call) -> Result<Reply, GatewayError> {
     tokio::time::timeout(TEST_TIMEOUT, created)
         .await
         .expect("a response in time")
@@ -189,7 +189,7 @@ async fn joined_as(name: &str, contact: &Member, fleet: &str) -> (Gateway, StopO
     joined_with(name, contact, |config| config.fleet.cluster_id = fleet.to_owned()).await
 }
 
-async fn joined_with(
+pub(super) async fn joined_with(
     name: &str,
     contact: &Member,
     change: impl FnOnce(&mut Config),
@@ -390,7 +390,7 @@ async fn an_interrupted_caller_may_retry_unless_its_gateway_loses_the_key() {
 }
 
 /// Waits for a fleet of two, and returns keys that the neighbour of `relay` owns.
-async fn keys_of_neighbour<const N: usize>(relay: &Gateway) -> [&'static str; N] {
+pub(super) async fn keys_of_neighbour<const N: usize>(relay: &Gateway) -> [&'static str; N] {
     let unused = messenger(Address::new("127.0.0.1", 1));
     let peers = Peers::new(relay.shared().clone(), unused, relay.fleet().clone());
     eventually("authenticated", || !peers.others().is_empty()).await;

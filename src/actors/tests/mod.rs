@@ -16,6 +16,7 @@ mod peers;
 mod polls;
 mod probes;
 mod procedures;
+mod relays;
 mod releases;
 mod scenes;
 mod threads;
