@@ -36,6 +36,7 @@ mod security;
 mod settings;
 mod signals;
 mod stand_in;
+mod starting;
 mod subsystems;
 mod test_command;
 mod trees;
