@@ -131,7 +131,26 @@ def check_lifecycle(cluster):
     report(state() == (3, image, secret), "a forced one restores replicaCount")
 
 
+def check_backlog_secret(cluster: Cluster) -> None:
+    """Checks when the notes warn that `backlog.existingSecret` gives the gateways no credentials."""
+    is_named = "backlog.existingSecret names" in cluster.upgrade(GUIDE)
+    report(is_named, "the notes warn about a missing Secret for the backlog")
+    for keys, config, is_usable in [
+        (["username", "password"], "", False),
+        (["username", "password"], "workers.backlog.interval = '10s'", False),
+        (["CAMUNDA_BASIC_AUTH_USERNAME", "CAMUNDA_BASIC_AUTH_PASSWORD"], "", True),
+        (["CAMUNDA_CLIENT_ID", "CAMUNDA_CLIENT_SECRET", "CAMUNDA_OAUTH_URL"], "", True),
+        (["CAMUNDA_BASIC_AUTH_PASSWORD"], "workers.backlog.user = 'demo'", True),
+    ]:
+        cluster.create("v1", "Secret", {"name": "credentials"}, stringData=dict.fromkeys(keys, "text"))
+        notes = cluster.upgrade(GUIDE | {"config": config})
+        verdict = "accept" if is_usable else "warn about"
+        report(("not counted" in notes) != is_usable, f"they {verdict} the keys {keys} with {config!r}", notes)
+        cluster.run("kubectl delete secret credentials")
+
+
 def check_alerts(cluster):
+    cluster.create("v1", "Secret", {"name": "credentials"}, stringData={"CAMUNDA_CLIENT_ID": "beegate"})
     kinds = ["ServiceMonitor", "PrometheusRule"]
     for kind in kinds:
         cluster.define("monitoring.coreos.com", "v1", kind)
@@ -141,6 +160,7 @@ def check_alerts(cluster):
         found = [one["kind"] for one in cluster.get(",".join(kinds))["items"]]
         warns = "WARNING" in notes
         report(found == wanted and warns != bool(wanted), f"with the Prometheus Operator it creates {wanted}", notes)
+    cluster.run("kubectl delete secret credentials")
 
 
 def check_values(cluster):
@@ -267,6 +287,7 @@ def main():
     with Servers() as servers:
         cluster = Cluster(servers)
         check_lifecycle(cluster)
+        check_backlog_secret(cluster)
         check_alerts(cluster)
         check_values(cluster)
         check_traffic(servers, cluster)
