@@ -4,10 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use beegate::api::grpc::proto as pb;
-use serde_json::Value;
+use harness::Retry;
+use harness::certificates::Authority;
+use harness::process::{Broker, take};
+use serde_json::{Value, json};
 
+use crate::dev_process::Folder;
 use crate::exposition::{Family, read};
 use crate::process::{Process, poll};
+use crate::requests::request;
 
 pub fn repository(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -34,22 +39,27 @@ pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
     read(&text)
 }
 
-/// Rows of the table in docs/reference/metrics.md: name and kind.
-fn documented() -> BTreeMap<String, String> {
-    let text = repository("docs/reference/metrics.md");
-    let rows = text.lines().filter_map(|line| line.strip_prefix("| `"));
-    let row = |row: &str| {
-        let (name, rest) = row.split_once("` | ")?;
-        let (kind, _) = rest.split_once(" |")?;
-        ["counter", "gauge", "histogram"]
-            .contains(&kind)
-            .then(|| (name.to_owned(), kind.to_owned()))
-    };
-    rows.filter_map(row).collect()
+/// A row of a table in docs/reference/metrics.md.
+struct Row {
+    kind: String,
+    labels: BTreeSet<String>,
 }
 
-/// Names of metrics in all expressions of the dashboard.
-fn on_dashboard() -> BTreeSet<String> {
+/// The rows by their metric's name.
+fn documented() -> BTreeMap<String, Row> {
+    let mut rows = BTreeMap::new();
+    for line in repository("docs/reference/metrics.md").lines() {
+        let cells: Vec<_> = line.split('|').map(str::trim).collect();
+        if let ["", name, kind @ ("counter" | "gauge" | "histogram"), labels, ..] = cells[..] {
+            let labels = labels.split('`').skip(1).step_by(2).map(str::to_owned).collect();
+            rows.insert(name.trim_matches('`').to_owned(), Row { kind: kind.to_owned(), labels });
+        }
+    }
+    rows
+}
+
+/// The queries of the dashboard's panels and variables.
+fn queries() -> Vec<String> {
     fn expressions(value: &Value, found: &mut Vec<String>) {
         match value {
             Value::Object(fields) => {
@@ -74,8 +84,13 @@ fn on_dashboard() -> BTreeSet<String> {
     let mut found = Vec::new();
     expressions(&dashboard, &mut found);
     assert!(found.len() > 20, "{found:?}");
+    found
+}
+
+/// Names of metrics in all expressions of the dashboard.
+fn on_dashboard() -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for expression in &found {
+    for expression in &queries() {
         let words = expression.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let ours =
             ["beegate_", "zeebe_", "grpc_server_", "http_server_", "process_", "jvm_", "system_"];
@@ -93,7 +108,9 @@ async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     let families = scraped("").await;
     let exported: BTreeMap<String, String> =
         families.iter().map(|(name, family)| (name.clone(), family.kind.clone())).collect();
-    assert_eq!(exported, documented(), "docs/reference/metrics.md");
+    let kinds: BTreeMap<String, String> =
+        documented().into_iter().map(|(name, row)| (name, row.kind)).collect();
+    assert_eq!(exported, kinds, "docs/reference/metrics.md");
 
     for name in on_dashboard() {
         let known = families.iter().any(|(family, parsed)| {
@@ -123,4 +140,91 @@ async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     assert!(
         (value("zeebe_gateway_topology_partition_roles", ("partition", "1")) - 3.0).abs() < 1e-9
     );
+}
+
+/// A gateway with job rules of every kind, whose worker has failed its jobs.
+async fn with_failing_worker() -> Process {
+    let rules = r#"
+        [workers]
+        paused = ["mail tenant=acme"]
+        limits = ["mail rate=1 concurrent=1 tenant=acme"]
+        protected = ["pay after=1 grace=1h"]
+    "#;
+    let gateway = Process::embedded(rules).await;
+    gateway.deploy("pay").await;
+    let mut client = gateway.client().await;
+    let missing = pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() };
+    client.complete_job(missing).await.expect_err("there is no such job");
+    assert_ne!(gateway.get(&gateway.rest, "/v2/topology").await, "");
+    gateway
+}
+
+/// A gateway without a broker, which has refused a handshake and a caller, and holds a command.
+async fn with_refusals() -> Process {
+    let folder = Folder::new();
+    let issued = Authority::new("test").issue("gateway");
+    let users = format!("[{{ name = 'demo', password_hash = '{}' }}]", crate::verify::RIGHT_HASH);
+    let settings = [
+        "cluster.name=other",
+        "cluster.request_timeout=100ms",
+        "authentication.mode=basic",
+        &format!("authentication.users={users}"),
+        "admin.tls.enabled=true",
+        &format!("admin.tls.certificate_chain_file={}", folder.write("chain", &issued.chain)),
+        &format!("admin.tls.private_key_file={}", folder.write("key", &issued.key)),
+    ];
+    let gateway = Process::starting(Broker::start(), &settings).await;
+    let _refused = harness::web::get(&gateway.admin).await;
+    let body = json!({"processDefinitionId": "pay"});
+    let creation = request(&gateway.rest, "POST /v2/process-instances", body);
+    let response = creation.basic_auth("demo", Some("right")).send().await.expect("a response");
+    assert_eq!(response.status(), 503);
+    gateway
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "the process's metrics come from /proc")]
+async fn every_metric_has_the_labels_that_the_manual_lists() {
+    let (working, refusing) = tokio::join!(with_failing_worker(), with_refusals());
+    let mut client = working.client().await;
+    let mut unseen = documented();
+    let mut retry = Retry::default();
+    while !unseen.is_empty() {
+        for job_key in take(&mut client, "pay", 10).await {
+            let failure = pb::FailJobRequest { job_key, retries: 2, ..Default::default() };
+            client.fail_job(failure).await.expect("fails");
+        }
+        for gateway in [&working, &refusing] {
+            for (name, family) in read(&gateway.get(&gateway.monitoring, "/metrics").await) {
+                if family.samples.is_empty() {
+                    continue;
+                }
+                let Some(row) = unseen.remove(&name) else { continue };
+                let labels =
+                    family.samples.into_iter().flat_map(|(_, labels, _)| labels.into_keys());
+                let labels: BTreeSet<_> = labels.filter(|label| label != "le").collect();
+                assert_eq!(labels, row.labels, "{name} in docs/reference/metrics.md");
+            }
+        }
+        retry.pause(&format!("this test causes no series of {:?}", unseen.keys())).await;
+    }
+}
+
+#[test]
+fn every_panel_shows_only_the_selected_gateways() {
+    let selected = r#"{job=~"$job",namespace=~"$namespace",instance=~"$instance""#;
+    let names = on_dashboard();
+    for query in queries().iter().filter(|query| !query.starts_with("label_values(")) {
+        let words = query.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let metrics = words.filter(|word| names.contains(*word)).count();
+        assert_eq!(query.matches(selected).count(), metrics, "{query}");
+    }
+}
+
+#[test]
+fn panels_add_up_the_cores_of_gateways_but_not_their_views_of_one_cluster() {
+    let queries = queries().join("\n");
+    for aggregation in ["/ sum(system_cpu_count{", "max(zeebe_gateway_job_stream_servers{"] {
+        assert!(queries.contains(aggregation), "{aggregation}");
+    }
 }
