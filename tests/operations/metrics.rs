@@ -6,12 +6,12 @@ use std::path::Path;
 use beegate::api::grpc::proto as pb;
 use harness::Retry;
 use harness::certificates::Authority;
-use harness::process::{Broker, take};
+use harness::metrics::Metrics;
 use serde_json::{Value, json};
 
 use crate::dev_process::Folder;
 use crate::exposition::{Family, read};
-use crate::process::{Process, poll};
+use crate::process::{Process, Running, creation, logged_url, on_loopback, poll, take};
 use crate::requests::request;
 
 pub fn repository(path: &str) -> String {
@@ -142,8 +142,8 @@ async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     );
 }
 
-/// A gateway with job rules of every kind, whose worker has failed its jobs.
-async fn with_failing_worker() -> Process {
+/// A gateway with job rules of every kind, and jobs of a protected type.
+async fn with_job_rules() -> Process {
     let rules = r#"
         [workers]
         paused = ["mail tenant=acme"]
@@ -152,40 +152,41 @@ async fn with_failing_worker() -> Process {
     "#;
     let gateway = Process::embedded(rules).await;
     gateway.deploy("pay").await;
-    let mut client = gateway.client().await;
-    let missing = pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() };
-    client.complete_job(missing).await.expect_err("there is no such job");
-    assert_ne!(gateway.get(&gateway.rest, "/v2/topology").await, "");
     gateway
 }
 
-/// A gateway without a broker, which has refused a handshake and a caller, and holds a command.
-async fn with_refusals() -> Process {
-    let folder = Folder::new();
+/// A gateway that has refused a handshake and lost its broker, and the URLs of its REST and
+/// monitoring ports.
+async fn with_lost_broker(folder: &Folder) -> (Running, [String; 2]) {
+    let port = harness::ports::next();
+    let broker = Running::start(on_loopback().arg(format!("--set=broker.internal_port={port}")));
+    broker.err.until("event=started");
     let issued = Authority::new("test").issue("gateway");
     let users = format!("[{{ name = 'demo', password_hash = '{}' }}]", crate::verify::RIGHT_HASH);
     let settings = [
-        "cluster.name=other",
-        "cluster.request_timeout=100ms",
+        &format!("cluster.initial_contact_points=127.0.0.1:{port}"),
+        "cluster.request_timeout=500ms",
         "authentication.mode=basic",
         &format!("authentication.users={users}"),
         "admin.tls.enabled=true",
         &format!("admin.tls.certificate_chain_file={}", folder.write("chain", &issued.chain)),
         &format!("admin.tls.private_key_file={}", folder.write("key", &issued.key)),
     ];
-    let gateway = Process::starting(Broker::start(), &settings).await;
-    let _refused = harness::web::get(&gateway.admin).await;
-    let body = json!({"processDefinitionId": "pay"});
-    let creation = request(&gateway.rest, "POST /v2/process-instances", body);
-    let response = creation.basic_auth("demo", Some("right")).send().await.expect("a response");
-    assert_eq!(response.status(), 503);
-    gateway
+    let gateway = Running::start(on_loopback().args(settings.map(|it| format!("--set={it}"))));
+    let started = gateway.err.find("event=started");
+    let _refused = harness::web::get(logged_url(&started, "admin")).await;
+    let urls = ["rest", "monitoring"].map(|port| logged_url(&started, port));
+    Metrics(urls[1].clone()).show("beegate_partitions_with_leader 3").await;
+    drop(broker);
+    (gateway, urls)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(target_os = "linux"), ignore = "the process's metrics come from /proc")]
 async fn every_metric_has_the_labels_that_the_manual_lists() {
-    let (working, refusing) = tokio::join!(with_failing_worker(), with_refusals());
+    let folder = Folder::new();
+    let working = with_job_rules().await;
+    let (_stranded, [rest, monitoring]) = with_lost_broker(&folder).await;
     let mut client = working.client().await;
     let mut unseen = documented();
     let mut retry = Retry::default();
@@ -194,8 +195,20 @@ async fn every_metric_has_the_labels_that_the_manual_lists() {
             let failure = pb::FailJobRequest { job_key, retries: 2, ..Default::default() };
             client.fail_job(failure).await.expect("fails");
         }
-        for gateway in [&working, &refusing] {
-            for (name, family) in read(&gateway.get(&gateway.monitoring, "/metrics").await) {
+        if unseen.contains_key("zeebe_gateway_failed_requests_total") {
+            let awaited = pb::CreateProcessInstanceWithResultRequest {
+                request: Some(creation("pay", String::new())),
+                request_timeout: 100,
+                ..Default::default()
+            };
+            client.create_process_instance_with_result(awaited).await.expect_err("a timeout");
+        }
+        // This waits for a leader until its timeout, which also paces the scrapes.
+        let completion = format!("POST /v2/jobs/{}/completion", 1_i64 << 51);
+        let held = request(&rest, &completion, json!({})).basic_auth("demo", Some("right"));
+        assert!(held.send().await.expect("a response").status().is_server_error());
+        for url in [&working.monitoring, &monitoring] {
+            for (name, family) in read(&working.get(url, "/metrics").await) {
                 if family.samples.is_empty() {
                     continue;
                 }

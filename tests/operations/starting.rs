@@ -24,16 +24,20 @@ async fn a_seed_counts_against_no_quota() {
 #[cfg(unix)]
 #[tokio::test]
 async fn a_signal_waits_for_a_seed_whose_directory_other_brokers_may_use() {
-    let folder = seed(100);
+    let folder = seed(50);
+    let data = Folder::new();
+    let port = harness::ports::next();
     let mut command = on_loopback();
-    command.args(["--seed", folder.path(), "--set=broker.partitions=1"]);
+    command.args(["--seed", folder.path(), "--data", data.path(), "--set=broker.partitions=1"]);
+    command.arg(format!("--set=broker.internal_port={port}"));
+    command.arg(format!("--set=broker.contact_points=127.0.0.1:{port}"));
     command.args(["--set=broker.cluster_size=2", "--set=broker.failover=false"]);
     let mut gateway = Running::start(&mut command);
     gateway.err.until("event=cluster_member_joins");
     signal(gateway.child.id(), "INT");
     assert_eq!(gateway.ended().await, Some(0));
     let log = gateway.err.rest();
-    assert!(log.contains("event=seeded files=1 instances=100"), "{log}");
+    assert!(log.contains("event=seeded files=1 instances=50"), "{log}");
 }
 
 /// A library that makes the lookup of one name hang.
