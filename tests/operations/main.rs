@@ -2,6 +2,7 @@
 
 mod actors;
 mod aliases;
+mod audit;
 mod camunda_versions;
 mod commands;
 mod debugging;
@@ -35,6 +36,7 @@ mod security;
 mod settings;
 mod signals;
 mod stand_in;
+mod starting;
 mod subsystems;
 mod test_command;
 mod trees;
