@@ -189,6 +189,11 @@ impl<'a> Transaction<'a> {
         self.left.replace(self.left.get().saturating_sub(1)) > 0
     }
 
+    /// Whether less than half of the step budget is left.
+    pub fn has_spent_half_its_budget(&self) -> bool {
+        self.left.get() < self.config.max_steps / 2
+    }
+
     /// The budget for the evaluation of one expression or decision.
     pub fn budget(&self) -> Budget {
         Budget::new(self.config.max_expression_steps)

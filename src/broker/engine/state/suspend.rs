@@ -33,7 +33,7 @@ impl State {
     }
 
     /// Resumes a process instance. Its deferred steps run after all postponed ones, and its
-    /// deferred timers are due now.
+    /// deferred timers fire now, in the order of their due dates.
     pub fn resume(&mut self, process_instance: Key, now: Millis) {
         let Some(it) = self.suspensions.remove(process_instance) else {
             return;
@@ -41,7 +41,8 @@ impl State {
 
         for key in it.timers {
             if let Some(timer) = self.timers.get(key).cloned() {
-                self.timers.insert(Timer { due: now, ..timer }, &mut self.schedule);
+                let due = timer.due.min(now);
+                self.timers.insert(Timer { due, ..timer }, &mut self.schedule);
             }
         }
         let mut free = self.jobs.release(process_instance);

@@ -13,6 +13,7 @@ mod conditions;
 mod cycles;
 mod decisions;
 mod deployment;
+mod due_timers;
 mod errors;
 mod escalations;
 mod event_sub_processes;
