@@ -6,12 +6,11 @@
 use bytes::Bytes;
 
 use super::context::{Context, Failure};
-use super::{compensation, expression, lifecycle, subscriptions};
+use super::{compensation, expression, lifecycle, output_collection, subscriptions};
 use crate::execution::overload;
 use crate::execution::transaction::Transaction;
-use crate::state::{ElementInstance, Entries, Event, IncidentKind, Loop, Name, Part, Phase, Step};
-use crate::variables::scope;
-use beegate_bpmn::MultiInstance;
+use crate::state::{ElementInstance, Entries, Event, IncidentKind, Name, Part, Phase, Step};
+use beegate_bpmn::{LoopOutput, MultiInstance};
 use beegate_feel::Value;
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
@@ -115,13 +114,14 @@ pub fn completed(
     };
     if let Some(output) = &model.output {
         let value = expression::evaluate(tx, context.key, &output.element)?.value;
-        check_collection(tx, body, &output.collection, index)?;
+        output_collection::declare(tx, body, output);
+        check_collection(tx, body, output, index)?;
         let value = expression::charged_bytes(tx, &value);
         if let Some(reason) = overload::refuses_output(tx, value.len()) {
             overload::hold(tx, context.key, context.process_instance, reason);
             return Ok(());
         }
-        scope::collect_output(tx, body, index, value);
+        output_collection::collect(tx, body, output, index, value);
     }
     let enough = is_completion_condition_met(tx, context, body, model)?;
     compensation::register_inner(tx, context);
@@ -138,24 +138,25 @@ pub fn completed(
     Ok(())
 }
 
-/// Fails if something replaced the output collection by a value that has no item at `index`.
+/// Fails if the output collection has no item at `index`.
 fn check_collection(
     tx: &Transaction<'_>,
     body: Key,
-    name: &str,
+    output: &LoopOutput,
     index: usize,
 ) -> Result<(), Failure> {
-    let size = tx.state.loops.get(body).map_or(0, Loop::output_len);
-    let problem = match scope::overwritten_output(tx.state, body) {
-        Some(found) => format!("because the type of the output collection is: {found}"),
-        None if index >= size => {
+    let problem = match output_collection::size(tx.state, body, output) {
+        Err(found) => format!("because the type of the output collection is: {found}"),
+        Ok(size) if index >= size => {
             format!("at position {} because the size of the collection is: {size}", index + 1)
         }
-        None => return Ok(()),
+        Ok(_) => return Ok(()),
     };
     let message = format!(
-        "Unable to update an item in output collection '{name}' {problem}. Something else sets a \
-         variable of this name."
+        "Unable to update an item in output collection '{}' {problem}. Something else sets a \
+         variable of this name, or a migration has added it. Set it in the element instance \
+         '{body}', to a list as long as the input collection.",
+        output.collection
     );
     Err(Failure::new(IncidentKind::ExtractValue, message))
 }
@@ -182,16 +183,4 @@ fn is_completion_condition_met(
         number("numberOfTerminatedInstances", begun.saturating_sub(active + completed)),
     ];
     expression::evaluate_after(tx, context.key, &counts, condition)?.boolean()
-}
-
-/// Propagates the output collection to the activity's scope.
-pub fn propagate_output(tx: &mut Transaction<'_>, context: &Context) {
-    let Some(target) = context.scope else { return };
-    let Some(name) = tx.state.loops.get(context.key).and_then(|found| found.output_name()) else {
-        return;
-    };
-    let name = name.clone();
-    if let Some(value) = scope::own(tx.state, context.key, &name) {
-        scope::propagate_from(tx, context.key, target, vec![(name, value)]);
-    }
 }

@@ -64,5 +64,5 @@ pub use stored_definition::{KnownDefinitions, with_definitions};
 pub use stored_values::{ReadValues, WrittenValues};
 pub use timers::{Every, Repetition, Timer};
 pub use user_tasks::{TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate};
-pub use variables::{Entries, Name, Variables, document, entries};
+pub use variables::{Entries, Name, Variables, document, entries, list};
 pub use waits::{Delivery, MessageWait};

@@ -12,7 +12,6 @@ use crate::state::{
 };
 use crate::trigger::condition;
 use beegate_model::Key;
-use beegate_wire::msgpack::{Kind, Reader};
 use beegate_wire::record::Document;
 
 /// A local variable of a scope.
@@ -138,20 +137,4 @@ pub fn collect_output(tx: &mut Transaction<'_>, key: Key, index: usize, value: B
     let affected = condition::affected(tx, key, name.map(|name| (name, true)).into_iter());
     tx.emit_variables(key, Event::LoopCollected { key, index, value });
     condition::check(tx, affected);
-}
-
-/// The MsgPack type of the value that replaced a scope's output collection, if it is not a list.
-pub fn overwritten_output(state: &State, scope: Key) -> Option<&'static str> {
-    let name = state.loops.get(scope)?.output_name()?;
-    let value = state.variables.value(scope, name)?;
-    Some(match Reader::new(&value).kind().ok()? {
-        Kind::Nil => "NIL",
-        Kind::Bool => "BOOLEAN",
-        Kind::Int => "INTEGER",
-        Kind::Float => "FLOAT",
-        Kind::Str => "STRING",
-        Kind::Map => "MAP",
-        Kind::Array => return None,
-        _ => "BINARY",
-    })
 }

@@ -359,6 +359,7 @@ tables!(
     validation,
     behaviours,
     instances,
+    migrations,
     deployments,
     agents,
     variables,
