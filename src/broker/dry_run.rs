@@ -67,7 +67,7 @@ pub fn unknown_functions(xml: &str, release: Option<Release>) -> Vec<(u32, Strin
     let mut found = Vec::new();
     for node in parts.flat_map(|part| part.descendants()).filter(Node::is_element) {
         for text in expressions(node) {
-            let calls = beegate_feel::unknown_calls(text, release, &defined).into_iter();
+            let calls = beegate_feel::unknown_calls(&text, release, &defined).into_iter();
             found.extend(calls.map(|call| (document.text_pos_at(node.range().start).row, call)));
         }
     }
@@ -88,16 +88,33 @@ fn function_name<'a>(node: Node<'a, '_>) -> Option<&'a str> {
 }
 
 /// The FEEL in an element that a broker evaluates.
-fn expressions<'a>(node: Node<'a, '_>) -> Vec<&'a str> {
+fn expressions(node: Node<'_, '_>) -> Vec<String> {
+    // Comments may split the text.
+    let text: String = node.children().filter(Node::is_text).filter_map(|it| it.text()).collect();
     let parent = node.parent_element().map_or("", |parent| parent.tag_name().name());
     match (parent, node.tag_name().name()) {
         // Headers and properties are for connectors, which have functions of their own.
         (_, "header" | "property" | "documentation" | "description") => Vec::new(),
         ("textAnnotation" | "annotationEntry", _) => Vec::new(),
-        (_, "text") => Vec::from_iter(node.text()),
+        (_, "text") => vec![text],
         _ => {
-            let values = node.attributes().map(|attribute| attribute.value()).chain(node.text());
-            values.filter_map(|value| value.trim_start().strip_prefix('=')).collect()
+            let values =
+                node.attributes().map(|attribute| attribute.value()).chain([text.as_str()]);
+            let sources = values.filter_map(|value| value.trim_start().strip_prefix('='));
+            sources.map(str::to_owned).collect()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_after_a_comment_is_found() {
+        let found =
+            unknown_functions("<a><b><condition><!--c-->=nope(1)</condition></b></a>", None);
+        assert_eq!(found.len(), 1);
+        assert!(found[0].1.contains("nope"), "{found:?}");
     }
 }

@@ -18,8 +18,11 @@ pub enum IntervalError {
     /// The string is not a duration.
     #[error("'{0}' is not a duration of the form 'PnYnMnDTnHnMnS'")]
     NotADuration(String),
-    /// The string is not a repeating interval.
-    #[error("'{0}' is not a repeating interval of the form 'Rn/PnYnMnDTnHnMnS'")]
+    /// The string is not a repeating interval. Callers have tried it as a cron expression.
+    #[error(
+        "'{0}' is not a repeating interval of the form 'Rn/PnYnMnDTnHnMnS', or a cron expression \
+         of the form 'second minute hour day month weekday', such as '0 0 9 * * MON-FRI'"
+    )]
     NotACycle(String),
     /// The string is not a date and time.
     #[error("'{0}' is not a date and time of the form 'YYYY-MM-DDThh:mm:ss+hh:mm'")]
