@@ -3,6 +3,7 @@
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use super::tables::{ALL, AUXILIARY, of_instances};
+use beegate_engine::{Change, Record};
 use beegate_model::Key;
 
 type Written = rusqlite::Result<()>;
@@ -32,10 +33,24 @@ pub fn clear(database: &Connection) -> Written {
     database.execute_batch(&all)
 }
 
-/// Deletes all but the newest `retained` finished process instances, with their related rows.
+/// Gives the next number to the process instance that a record ends, if it ends one. Dates do not
+/// tell the order of ending, because the clock can stop or move back.
+pub fn number_end(database: &Connection, record: &Record) -> Written {
+    let Change::ElementEnded { element_ref, .. } = &record.change else { return Ok(()) };
+    if element_ref.scope.is_some() {
+        return Ok(());
+    }
+    let sql = "UPDATE \"process-instances\" SET endOrder = 1 + coalesce((SELECT max(endOrder) \
+        FROM \"process-instances\" WHERE endDate IS NOT NULL), 0) \
+        WHERE processInstanceKey = ? AND endOrder IS NULL";
+    database.prepare_cached(sql)?.execute([element_ref.key.0]).map(drop)
+}
+
+/// Deletes all finished process instances but the `retained` that ended last, with their related
+/// rows. Those that an earlier release has indexed have no number, and go first.
 pub fn prune_finished(database: &Connection, retained: usize) -> Written {
     let old = "SELECT processInstanceKey FROM \"process-instances\" WHERE endDate IS NOT NULL \
-        ORDER BY endDate DESC, processInstanceKey DESC LIMIT -1 OFFSET ?";
+        ORDER BY endOrder DESC, endDate DESC, processInstanceKey DESC LIMIT -1 OFFSET ?";
     let mut select = database.prepare_cached(old)?;
     let keys = select.query_map(params![retained as i64], |row| row.get::<_, i64>(0))?;
     delete_instances(database, &keys.collect::<rusqlite::Result<Vec<_>>>()?)

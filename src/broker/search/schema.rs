@@ -23,6 +23,7 @@ const EXTRA: &str = r#"
     CREATE INDEX "process versions" ON "process-definitions" (processDefinitionId, tenantId, version);
     CREATE INDEX "decision versions" ON "decision-definitions" (decisionDefinitionId, tenantId, version);
     CREATE INDEX "open jobs" ON jobs (type) WHERE endTime IS NULL;
+    CREATE INDEX "finished instances" ON "process-instances" (endOrder, endDate) WHERE endDate IS NOT NULL;
     CREATE TABLE partitions (partition INTEGER PRIMARY KEY) STRICT;
     CREATE TABLE told (partition INTEGER PRIMARY KEY, position INTEGER) STRICT;
     CREATE TABLE unfilled (name TEXT NOT NULL, "column" TEXT) STRICT;"#;

@@ -114,6 +114,7 @@ pub static PROCESS_INSTANCES: Table = Table {
         text("businessId"),
         key("businessIdSince").visibility(Visibility::Private),
         date("suspendedDate"),
+        number("endOrder").visibility(Visibility::Private),
     ],
     indices: &[
         "processDefinitionKey, state, startDate",

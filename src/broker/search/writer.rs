@@ -260,6 +260,7 @@ impl Writer {
         }
         write_positions(&self.database, batch)?;
         for record in batch.iter().flat_map(Write::records) {
+            retention::number_end(&self.database, record)?;
             self.added += usize::from(records::adds_history(record));
             self.elements.extend(records::ends_element_in(record));
         }

@@ -227,6 +227,7 @@ async fn new_tables_and_columns_are_filled_and_the_history_stays() {
     broker.stop();
     let earlier = "DROP TABLE jobs; DROP TABLE roles; \
         DROP INDEX \"variables by value\"; ALTER TABLE variables DROP value; \
+        DROP INDEX \"finished instances\"; \
         DROP INDEX \"process-instances by endDate\"; ALTER TABLE \"process-instances\" DROP endDate; \
         INSERT INTO forms (formKey, formId) VALUES (1, 'in no log')";
     Connection::open(dir.path().join("search.db")).unwrap().execute_batch(earlier).unwrap();

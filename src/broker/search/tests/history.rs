@@ -1,4 +1,4 @@
-//! Bounds on the history that no finished instance takes with it.
+//! Bounds on the history.
 
 use super::*;
 use beegate_wire::record::DecisionEvaluationRecord;
@@ -35,6 +35,47 @@ async fn only_the_newest_evaluations_and_job_failures_stay() {
     assert_eq!((kept.len(), &kept[9]["result"]), (10, &json!("\"299\"")));
     let statistics = fixture.items("jobs/statistics/by-types", json!({})).await;
     assert_eq!(statistics[0]["failed"]["count"], 10);
+}
+
+#[tokio::test]
+async fn the_instance_that_ended_last_stays_although_the_clock_moved_back() {
+    let mut fixture = Fixture::new(1);
+    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", &literal_decision("echo", "x"));
+    fixture.create("o-1");
+    fixture.create("o-2");
+    let instances = fixture.items("process-instances/search", json!({})).await;
+    let mut records = Vec::new();
+    // The instance with the lower key ends last, and at the earlier date.
+    for instance in instances.iter().rev() {
+        fixture.now -= 86_400_000;
+        let key = combinations::key(instance, "processInstanceKey");
+        let record = ProcessInstanceRecord::default().to_bytes();
+        records.extend(fixture.execute(CommandKind::CancelProcessInstance, key, record));
+    }
+    // The history is pruned after this many additions.
+    records.extend((0..500).flat_map(|_| fixture.evaluation("1")));
+    fixture.search.publish(ONE, records);
+    let kept = fixture.items("process-instances/search", json!({})).await;
+    assert_eq!(kept.len(), 1);
+    assert_eq!(kept[0]["processInstanceKey"], instances[0]["processInstanceKey"]);
+}
+
+#[tokio::test]
+async fn deleting_a_decision_instance_deletes_its_whole_evaluation() {
+    let mut fixture = Fixture::new(10);
+    let inner = "<decision id='inner' name='inner'>\
+        <literalExpression><text>1</text></literalExpression></decision></definitions>";
+    let required = "<informationRequirement><requiredDecision href='#inner'/>\
+        </informationRequirement><literalExpression>";
+    let model = literal_decision("echo", "x").replace("<literalExpression>", required);
+    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", &model.replace("</definitions>", inner));
+    let records = fixture.evaluation("1");
+    fixture.search.publish(ONE, records);
+    let instances = fixture.items("decision-instances/search", json!({})).await;
+    assert_eq!(instances.len(), 2);
+    let key = combinations::key(&instances[0], "decisionEvaluationKey");
+    fixture.query(&format!("decision-instances/{key}/deletion"), json!({})).await;
+    assert_eq!(fixture.items("decision-instances/search", json!({})).await.len(), 0);
 }
 
 #[tokio::test]
