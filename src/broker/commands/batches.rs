@@ -188,7 +188,20 @@ async fn send(
         Reply::Error(error) => Err(failed(&error.message)),
         Reply::Response(response) => match response.rejection_type {
             RejectionType::NullVal => Ok(()),
-            RejectionType::NotFound => Err(ItemError::Ended(Outcome::Gone)),
+            RejectionType::NotFound => {
+                // The target may be what is missing, and a skipped item has no message.
+                if matches!(item.change, Change::Migrate(_)) {
+                    let cause = &response.rejection_reason;
+                    event!(
+                        Warn,
+                        "migration_skipped",
+                        batch = item.batch,
+                        key,
+                        cause = quoted(cause)
+                    );
+                }
+                Err(ItemError::Ended(Outcome::Gone))
+            }
             // It is already in the requested state, possibly through this item before a restart.
             RejectionType::InvalidState
                 if matches!(item.change, Change::Cancel | Change::Suspend | Change::Resume) =>

@@ -164,6 +164,17 @@ async fn modifications_and_migrations_succeed_or_report_the_reason() {
     let body = json!({"filter": every, "migrationPlan": plan});
     let batch = all(&broker, "process-instances/migration", body).await;
     assert_eq!(counts(&batch), [2, 2, 0]);
+
+    let events = harness::events::Events::capture();
+    let unknown = json!({"targetProcessDefinitionKey": "4711", "mappingInstructions": [step]});
+    let body = json!({"filter": every, "migrationPlan": unknown});
+    let batch = all(&broker, "process-instances/migration", body).await;
+    let skipped = json!({"batchOperationKey": batch["batchOperationKey"], "state": "SKIPPED"});
+    let items = found(&broker, "batch-operation-items", skipped).await;
+    assert_eq!(items.len(), 2);
+    let line = events.logged(&format!("key={}", items[0]["itemKey"].as_str().unwrap())).await;
+    assert!(line.starts_with("WARN event=migration_skipped batch="), "{line}");
+    assert!(line.ends_with("no process definition found with key '4711'\""), "{line}");
     broker.stop();
 }
 
