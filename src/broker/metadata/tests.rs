@@ -105,3 +105,24 @@ async fn a_change_after_a_check_of_permissions_copies_nothing() {
         earlier = grants;
     }
 }
+
+#[test]
+fn a_user_is_an_administrator_through_a_group() {
+    let member = |owner_type: &str, owner: &str, member_type: &str, member: &str| {
+        let id = json!([owner_type, owner, member_type, member]).to_string();
+        let fields = json!({"ownerType": owner_type, "ownerId": owner,
+            "entityType": member_type, "entityId": member});
+        entry("members", &id, fields)
+    };
+    let has_administrator = |entries: &[Entry]| {
+        let config = beegate_config::Config::defaults().broker;
+        Authority::new(&config, Metadata::new(None, entries)).unwrap().has_administrator()
+    };
+    let mut entries = vec![
+        entry("users", "ann", json!({"username": "ann"})),
+        member("ROLE", "admin", "GROUP", "operators"),
+    ];
+    assert!(!has_administrator(&entries));
+    entries.push(member("GROUP", "operators", "USER", "ann"));
+    assert!(has_administrator(&entries));
+}

@@ -40,6 +40,12 @@ impl ApiRequest {
     pub fn parameter(&self, name: &str) -> Option<&str> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
+
+    /// A boolean query parameter. Like Camunda, this ignores case.
+    #[must_use]
+    pub fn flag(&self, name: &str) -> Option<bool> {
+        self.parameter(name)?.to_ascii_lowercase().parse().ok()
+    }
 }
 
 /// A response.

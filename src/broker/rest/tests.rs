@@ -98,3 +98,10 @@ async fn ids_that_are_words_of_other_paths_are_not_special() {
         assert_eq!(send(&search, request(&path, &Json::Null)).await, user);
     }
 }
+
+#[test]
+fn a_flag_ignores_case() {
+    let request = request("variables/search?truncateValues=False&withTenants=TRUE", &json!({}));
+    assert_eq!(request.flag("truncateValues"), Some(false));
+    assert_eq!(request.flag("withTenants"), Some(true));
+}

@@ -17,7 +17,7 @@ use crate::search::{incidents, lookups, statistics, waits};
 
 /// The page of `rows` that a call requests.
 fn page(database: &Connection, call: &Call, rows: Rows<'_>) -> ApiResult<Json> {
-    let full_values = call.request.parameter("truncateValues") == Some("false");
+    let full_values = call.request.flag("truncateValues") == Some(false);
     Ok(paging::search(database, paging::request(&call.request.body)?, rows, full_values)?)
 }
 

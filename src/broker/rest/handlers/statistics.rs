@@ -99,7 +99,7 @@ pub fn jobs_by_error(database: &Connection, call: &Call) -> ApiResult {
 /// Usage metrics.
 pub fn usage(database: &Connection, Call { request, .. }: &Call) -> ApiResult {
     let range = window(|name| request.parameter(name), ["startTime", "endTime"])?;
-    let with_tenants = request.parameter("withTenants") == Some("true");
+    let with_tenants = request.flag("withTenants") == Some(true);
     let usage = statistics::usage(database, range, request.parameter("tenantId"), with_tenants)?;
     Ok(ApiResponse::Json(usage))
 }
