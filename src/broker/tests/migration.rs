@@ -21,9 +21,10 @@ use beegate_wire::record::{JobRecord, Record as _};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/7f1798d");
 
-fn unpack() -> tempfile::TempDir {
+/// A data directory with the compressed files of a folder.
+pub fn unpack_folder(folder: &str) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(RELEASED).unwrap() {
+    for entry in fs::read_dir(folder).unwrap() {
         let packed = entry.unwrap().path();
         if packed.extension().is_some_and(|extension| extension == "gz") {
             let mut bytes = Vec::new();
@@ -32,6 +33,11 @@ fn unpack() -> tempfile::TempDir {
             fs::write(dir.path().join(packed.file_stem().unwrap()), bytes).unwrap();
         }
     }
+    dir
+}
+
+fn unpack() -> tempfile::TempDir {
+    let dir = unpack_folder(RELEASED);
     let progress = dir.path().join("exporter-1.json");
     let text = fs::read_to_string(&progress).unwrap();
     fs::write(progress, text.replace("file:events.jsonl", &target(dir.path()))).unwrap();

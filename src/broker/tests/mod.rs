@@ -20,6 +20,7 @@ mod recovery;
 mod scenarios;
 mod script;
 mod siblings;
+mod stored_models;
 mod task_listeners;
 mod upgrade;
 

@@ -34,12 +34,12 @@ const FILES: [(&str, &[u8]); 2] = [
     ("search.db", include_bytes!("released/waiting/search.db")),
 ];
 
-fn text<'a>(item: &'a Json, field: &str) -> &'a str {
+pub fn text<'a>(item: &'a Json, field: &str) -> &'a str {
     item[field].as_str().unwrap()
 }
 
 /// Sends a command about the entity whose key is in this field of `item`.
-async fn send(
+pub async fn send(
     broker: &BrokerHandle,
     kind: CommandKind,
     (item, field): (&Json, &str),
@@ -51,7 +51,7 @@ async fn send(
 }
 
 /// Does one round of everything that instances wait for.
-async fn work(broker: &BrokerHandle) {
+pub async fn work(broker: &BrokerHandle) {
     for incident in found(broker, "incidents", json!({"state": "ACTIVE"})).await {
         assert_eq!(incident["processDefinitionId"], "incident", "{incident}");
         send(broker, CommandKind::UpdateJobRetries, (&incident, "jobKey"), json!({"retries": 1}))
@@ -160,7 +160,7 @@ async fn repair(broker: &BrokerHandle) -> Vec<String> {
 }
 
 /// Pins the clock to a day of January 2031, and waits until no timer is due.
-async fn pin(broker: &BrokerHandle, day: u8) {
+pub async fn pin(broker: &BrokerHandle, day: u8) {
     let date = format!("2031-01-{day:02}T00:00:00Z");
     let time = date.parse::<jiff::Timestamp>().unwrap().as_millisecond();
     send(broker, CommandKind::PinClock, (&Json::Null, ""), json!({"time": time})).await;
