@@ -17,12 +17,11 @@ pub(super) fn client(
     header: ForwardedHeader,
     trusts: impl Fn(IpAddr) -> bool,
 ) -> Option<IpAddr> {
-    let elements = lines.iter().rev().flat_map(|line| line.rsplit(|byte| *byte == b','));
     let mut found = None;
-    for element in elements.take(PROXIES_MAX) {
+    for element in elements(lines) {
         let node = match header {
             ForwardedHeader::XForwardedFor => Some(element),
-            ForwardedHeader::Forwarded => node(element),
+            ForwardedHeader::Forwarded => parameter(element, b"for"),
         };
         // A node without an address (`unknown`, `_secret`) cannot be skipped.
         let Some(address) = node.and_then(address) else { break };
@@ -34,12 +33,30 @@ pub(super) fn client(
     found
 }
 
-/// The value of `for` in a `forwarded` element. A quoted comma or semicolon could only be part of
-/// an obfuscated name, which is not an address anyway.
-fn node(element: &[u8]) -> Option<&[u8]> {
+/// The `proto` in the lines of `forwarded`, from the outermost trusted proxy that states one.
+pub(super) fn scheme<'a>(lines: &[&'a [u8]], trusts: impl Fn(IpAddr) -> bool) -> Option<&'a str> {
+    let mut found = None;
+    for element in elements(lines) {
+        found = parameter(element, b"proto").or(found);
+        if !parameter(element, b"for").and_then(address).is_some_and(&trusts) {
+            break;
+        }
+    }
+    Some(std::str::from_utf8(found?).ok()?.trim().trim_matches('"'))
+}
+
+/// What each proxy has added, beginning with the nearest.
+fn elements<'a>(lines: &[&'a [u8]]) -> impl Iterator<Item = &'a [u8]> {
+    let lines = lines.iter().copied().rev();
+    lines.flat_map(|line| line.rsplit(|byte| *byte == b',')).take(PROXIES_MAX)
+}
+
+/// The value of a parameter in a `forwarded` element. A quoted comma or semicolon could only be
+/// part of an obfuscated name, which is not an address anyway.
+fn parameter<'a>(element: &'a [u8], wanted: &[u8]) -> Option<&'a [u8]> {
     element.split(|byte| *byte == b';').find_map(|pair| {
         let (name, value) = pair.split_at_checked(pair.iter().position(|byte| *byte == b'=')?)?;
-        name.trim_ascii().eq_ignore_ascii_case(b"for").then(|| value.get(1..)).flatten()
+        name.trim_ascii().eq_ignore_ascii_case(wanted).then(|| value.get(1..)).flatten()
     })
 }
 

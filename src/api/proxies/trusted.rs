@@ -55,6 +55,19 @@ impl Proxies {
         let latest = lines.get(lines.len().saturating_sub(LINES_MAX)..).unwrap_or_default();
         forwarded::client(latest, self.header, |address| self.trusts(address))
     }
+
+    /// The scheme that the client has used, if `peer` is a trusted proxy that states it in
+    /// `forwarded`, and `proxies.header` selects that header.
+    pub(crate) fn scheme_of<'a>(
+        &self,
+        peer: Option<SocketAddr>,
+        lines: impl FnOnce(&'static str) -> Vec<&'a [u8]>,
+    ) -> Option<&'a str> {
+        if self.header != ForwardedHeader::Forwarded || !self.trusts(peer?.ip()) {
+            return None;
+        }
+        forwarded::scheme(&lines(self.header.name()), |address| self.trusts(address))
+    }
 }
 
 #[cfg(test)]
