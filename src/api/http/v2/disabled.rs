@@ -25,9 +25,15 @@ impl DisabledApis {
 
     /// Refuses a request for `path` if its endpoint is switched off.
     pub(in crate::http) fn check(&self, endpoint: &Endpoint, path: &str) -> Result<(), Problem> {
-        let reason = if self.users && endpoint.path.starts_with("/v2/users") {
+        self.check_route(endpoint.path, path)
+    }
+
+    /// The same for a `route` that begins with `/v2`, and need not be an endpoint's.
+    pub(in crate::http) fn check_route(&self, route: &str, path: &str) -> Result<(), Problem> {
+        let api = route.strip_prefix("/v2/").and_then(|rest| rest.split('/').next());
+        let reason = if self.users && api == Some("users") {
             "Users API is disabled because the identity provider owns the users."
-        } else if self.groups && endpoint.path.starts_with("/v2/groups") {
+        } else if self.groups && api == Some("groups") {
             "Groups API is disabled because `authentication.groups_claim` is set."
         } else {
             return Ok(());
