@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::StatusCode;
 
 use super::api::Api;
-use crate::client::Header;
+use crate::client::{FetchError, Header};
 use crate::core::current_user::GroupSource;
 use beegate_model::event;
 
@@ -28,12 +28,17 @@ pub enum TenantChecks {
 pub(super) struct Settings {
     pub(super) tenant_checks: Option<TenantChecks>,
     pub(super) groups: Option<GroupSource>,
+    /// Whether one of them is unknown because its request has met an outage.
+    pub(super) is_incomplete: bool,
 }
 
 impl Settings {
     /// Those of the embedded broker.
-    pub(super) const EMBEDDED: Self =
-        Self { tenant_checks: Some(TenantChecks::On), groups: Some(GroupSource::Cluster) };
+    pub(super) const EMBEDDED: Self = Self {
+        tenant_checks: Some(TenantChecks::On),
+        groups: Some(GroupSource::Cluster),
+        is_incomplete: false,
+    };
 
     /// Asks the cluster with valid `credentials`. What it does not reveal stays as it is.
     pub(super) async fn refreshed(
@@ -46,6 +51,7 @@ impl Settings {
             let url = api.url(physical_tenant, path);
             let response = api.client.post(&url, credentials.clone(), body).await;
             response
+                .and_then(unless_outage)
                 .inspect_err(|error| {
                     event!(Warn, "setting_check_failed", url, cause = quoted(error))
                 })
@@ -56,11 +62,13 @@ impl Settings {
             post("/v2/groups/search", r#"{"page":{"limit":1}}"#),
         );
         let current = Self {
+            is_incomplete: (evaluation.is_none() && self.tenant_checks.is_none())
+                || (search.is_none() && self.groups.is_none()),
             tenant_checks: evaluation.and_then(tenant_checks).or(self.tenant_checks),
             groups: search.and_then(group_source).or(self.groups),
         };
         if current != self {
-            let Self { tenant_checks, groups } = current;
+            let Self { tenant_checks, groups, .. } = current;
             event!(
                 Info,
                 "cluster_settings",
@@ -80,6 +88,17 @@ impl TenantChecks {
             Self::Off => "off",
         }
     }
+}
+
+/// Tells a proxy's error from a response of the cluster, whose problems state their status.
+fn unless_outage((status, body): (StatusCode, Bytes)) -> Result<(StatusCode, Bytes), FetchError> {
+    let json: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+    let is_outage = match status.as_u16() {
+        200 => !json.is_object(),
+        404 | 429 | 500 => json["status"].is_null(),
+        other => matches!(other, 502..=504),
+    };
+    if is_outage { Err(FetchError::Status(status.as_u16())) } else { Ok((status, body)) }
 }
 
 fn tenant_checks((status, body): (StatusCode, Bytes)) -> Option<TenantChecks> {

@@ -156,8 +156,13 @@ async fn replay_rest(exact: bool) {
         }
         let expected =
             if exact { step["expect"].clone() } else { crate::vectors::expected_today(&step) };
-        assert_eq!(expected["status"], response.status, "{name}: {response:?}");
         checked += 1;
+        // Identity responds to this token with 500, which is no refusal.
+        if !exact && step["headers"]["Authorization"] == format!("Bearer {}", names["tok_noten"]) {
+            assert_eq!(response.status, 503, "{name}: {response:?}");
+            continue;
+        }
+        assert_eq!(expected["status"], response.status, "{name}: {response:?}");
         // An unknown path gets a problem document, as in 8.8.
         if !exact && name == "unknown path with token" {
             assert_eq!(response.json()["title"], "Not Found");
