@@ -22,13 +22,14 @@ pub(super) fn client(
     HttpClient::trusting(key, ca_file, CONNECT_TIMEOUT, egress).map_err(|error| error.to_string())
 }
 
-/// The errors do not contain the URL, because that of the embedded broker is a secret.
+/// Posts a request that changes nothing. The errors do not contain the URL, because that of the
+/// embedded broker is a secret.
 pub(super) async fn post(
     client: &HttpClient,
     request: Builder,
     body: String,
 ) -> Result<(StatusCode, Bytes), String> {
     let request = request.body(Full::from(body)).map_err(|error| error.to_string())?;
-    let response = client.fetch(request, TIMEOUT, RESPONSE_MAX).await?;
+    let response = client.read(client.request_repeatable(request), TIMEOUT, RESPONSE_MAX).await?;
     Ok((response.status(), response.into_body()))
 }
