@@ -4,8 +4,10 @@
 mod attacks;
 mod cluster;
 mod cluster_api;
+mod documents;
 mod passwords;
 pub mod provider;
+mod queue;
 mod quotas;
 mod recorded;
 mod streams;
@@ -250,7 +252,7 @@ async fn tenants_are_fetched_once_and_outlast_an_outage() {
     fixture.topology(&token).await.expect("passes");
     let other = signer().token(&claims("other"));
     let refused = fixture.topology(&other).await.expect_err("tenants are not known");
-    assert_eq!(refused.code(), Code::Unauthenticated);
+    assert_eq!(refused.code(), Code::Unavailable);
     assert!(refused.message().starts_with("Expected Identity"), "{refused}");
 }
 
@@ -349,7 +351,8 @@ async fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_cl
     for i in 0..200 {
         let unknown = Signer::rsa(&format!("x{i}"), RSA_2, "RS256").token(&claims);
         let refused = fixture.topology(&unknown).await.expect_err("unknown");
-        assert_eq!(refused.code(), Code::Unauthenticated);
+        // The second applies once a fetch has failed.
+        assert!(matches!(refused.code(), Code::Unauthenticated | Code::Unavailable), "{refused}");
     }
     let fetches = provider.requests("/keys") - before;
     let allowed = started.elapsed().as_millis() / 500 + 1;

@@ -6,7 +6,7 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
@@ -17,10 +17,13 @@ use super::memory::Memory;
 use super::metadata::Metadata;
 use super::space::{Reservation, Space};
 use beegate_config::{self as config, DocumentStore};
+use beegate_model::event;
 use beegate_runtime::clock::wall;
 
 /// The bytes charged for a document besides its content, id and metadata.
 const OVERHEAD: u64 = 512;
+const SHARED: &str = "The cluster has multi-tenancy, but all tenants share the documents in \
+    beegate's own store. To separate them, set multi_tenancy.enabled.";
 
 /// The store of this gateway.
 #[derive(Debug)]
@@ -31,6 +34,7 @@ pub struct Store {
     document_max: u64,
     /// Held during a sweep for expired documents.
     sweeping: tokio::sync::Mutex<()>,
+    sharing_warning: Once,
 }
 
 #[derive(Debug)]
@@ -68,7 +72,13 @@ impl Store {
             DocumentStore::None => None,
         };
         let document_max = config.max_document_size as u64;
-        Ok(Self { kind, name, space, document_max, sweeping: tokio::sync::Mutex::new(()) })
+        let sweeping = tokio::sync::Mutex::new(());
+        Ok(Self { kind, name, space, document_max, sweeping, sharing_warning: Once::new() })
+    }
+
+    /// Warns, once, that the tenants of the cluster share this store.
+    pub(super) fn warn_of_sharing(&self) {
+        self.sharing_warning.call_once(|| event!(Warn, "documents_shared", hint = quoted(SHARED)));
     }
 
     /// The `storeId` in requests; `None` without a store.
