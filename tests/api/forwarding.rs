@@ -1,7 +1,10 @@
 //! Forwarding to the cluster's REST API, which is a mock here.
 
 mod access;
+mod addresses;
 mod failover;
+mod messages;
+mod outages;
 mod refused_uploads;
 mod reloads;
 mod routes;

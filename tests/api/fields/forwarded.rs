@@ -1,5 +1,7 @@
 //! The gateway's rules hold for the commands that it leaves to a cluster, which are never a job's.
 
+use std::time::Duration;
+
 use beegate::config::{AuthenticationMode, Config};
 use harness::eventually;
 use harness::mock::{self, Response as Reply};
@@ -187,4 +189,18 @@ async fn a_forwarded_change_is_audited_with_its_names_and_nothing_else() {
         }
         assert!(!entry.to_string().contains("s3cret"), "{entry}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_forwarded_creation_may_await_its_result_for_its_request_timeout() {
+    let slow = |config: &mut Config| {
+        transparent(config);
+        let api = mock::serve(|_| Reply::new(FORWARDED).set_delay(Duration::from_millis(300)));
+        config.rest.reads_from = vec![api];
+        config.rest.reads_timeout = Duration::from_millis(100);
+    };
+    let cluster = Cluster::start("8.10.0", slow).await;
+    let body = json!({"processDefinitionId": "p", TAG: "v1", "awaitCompletion": true,
+        "requestTimeout": 90_000});
+    assert_eq!(send(&cluster, "POST /v2/process-instances", body).await.status, FORWARDED);
 }

@@ -8,6 +8,7 @@ use actix_web::HttpRequest;
 use actix_web::http::header::{CONNECTION, COOKIE, HOST, HeaderValue};
 use actix_web::web::Payload;
 use bytes::Bytes;
+use futures::stream::Peekable;
 use futures::{StreamExt as _, TryStreamExt as _};
 use http::uri::Authority;
 use http_body::Frame;
@@ -64,8 +65,9 @@ impl PublicAddress {
             forwarded("x-forwarded-port").and_then(|it| it.parse().ok()).map(NonZeroU16::get)
         });
         let lines = |name| headers.get_all(name).map(HeaderValue::as_bytes).collect();
+        let scheme = proxies.scheme_of(peer, lines).or_else(|| forwarded("x-forwarded-proto"));
         Self {
-            https: forwarded("x-forwarded-proto").map_or(tls, |scheme| scheme == "https"),
+            https: scheme.map_or(tls, |scheme| scheme.eq_ignore_ascii_case("https")),
             authority: host.and_then(|host| host.parse().ok()),
             port,
             prefix: line("x-forwarded-prefix").and_then(joined_prefix),
@@ -168,7 +170,7 @@ pub(super) enum UploadError {
 /// Copies the client's body into the pipe, as fast as the upstream reads it. Both timeouts limit
 /// pauses, because a large document on a slow link may take any time.
 pub(super) async fn upload(
-    mut payload: Payload,
+    mut payload: Peekable<Payload>,
     sender: Sender,
     body_timeout: Duration,
     stall_timeout: Duration,

@@ -1,0 +1,216 @@
+//! A proxy's error or a silence is neither a permission nor a refusal.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use beegate::config::{AuthenticationMode, Config, DocumentStore};
+use harness::Retry;
+use harness::mock::{self, Response};
+use harness::tokens::{Signer, jwks};
+use serde_json::json;
+
+use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search};
+use crate::fixture::Fixture;
+use crate::http::get;
+use crate::setup::{DEMO, demo_user};
+
+const ISSUER: &str = "https://idp.invalid";
+const SESSION: &str = "camunda-session=1";
+static SIGNER: LazyLock<Signer> = LazyLock::new(|| Signer::ecdsa("k1", "ES256"));
+
+/// What a proxy does in place of its server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage {
+    NotFound,
+    Page,
+    Unavailable,
+    Silence,
+}
+
+impl Outage {
+    pub const ALL: [Self; 4] = [Self::NotFound, Self::Page, Self::Unavailable, Self::Silence];
+
+    pub fn response(self) -> Response {
+        match self {
+            Self::NotFound => Response::new(404).set_body_string("404 page not found"),
+            Self::Page => Response::new(200).set_body_raw("<html>Back soon</html>", "text/html"),
+            Self::Unavailable => Response::new(503),
+            Self::Silence => Response::new(200).set_delay(Duration::from_secs(3600)),
+        }
+    }
+}
+
+/// The responses of an identity provider, and of a secured cluster without multi-tenancy. It accepts
+/// any credentials or session, and permits nothing on documents.
+pub fn true_response(request: &mock::Request) -> Response {
+    let headers = &request.headers;
+    let is_known = headers.contains_key("authorization") || headers.contains_key("cookie");
+    let (status, body) = match request.url.path() {
+        "/.well-known/openid-configuration" => {
+            (200, json!({"issuer": ISSUER, "jwks_uri": format!("{ISSUER}/keys")}))
+        }
+        "/keys" => return Response::new(200).set_body_string(jwks(&[&SIGNER])),
+        "/token" => (200, json!({"access_token": "t"})),
+        _ if !is_known => (401, json!({"status": 401})),
+        "/api/tenants/for-token" => (200, json!([{"tenantId": "a"}])),
+        "/v2/authentication/me" => {
+            (200, json!({"username": "demo", "tenants": [{"tenantId": "a"}]}))
+        }
+        "/v2/decision-definitions/evaluation" => {
+            (400, json!({"status": 400, "detail": "multi-tenancy is disabled"}))
+        }
+        path if path.starts_with("/v2/documents/") => (403, json!({"status": 403})),
+        _ => (200, json!({"items": [], "page": {"totalItems": 0}})),
+    };
+    Response::new(status).set_body_json(body)
+}
+
+/// Makes the gateway verify the tokens of [`bearer`] with the keys at `url`.
+pub fn trust_provider(config: &mut Config, url: &str) {
+    config.authentication.mode = AuthenticationMode::Oidc;
+    config.authentication.issuer = ISSUER.to_owned();
+    config.authentication.issuer_backend_url = url.into();
+}
+
+pub fn bearer() -> String {
+    let expiry = beegate::clock::wall().0 / 1000 + 3600;
+    let claims = json!({"sub": "ann", "aud": "zeebe-api", "iss": ISSUER, "exp": expiry});
+    format!("Bearer {}", SIGNER.token(&claims))
+}
+
+/// A call whose outcome depends on another server.
+#[derive(Clone, Copy, Debug)]
+enum Call {
+    Password,
+    Document,
+    ListedTenant,
+    Anonymous,
+    Session,
+    Token,
+    ExactToken,
+    Count,
+}
+
+impl Call {
+    fn config(self, url: &str) -> Config {
+        let mut config = forwarding_to(&[url.to_owned()]);
+        match self {
+            Self::Password | Self::Document | Self::ListedTenant => {
+                config.authentication.mode = AuthenticationMode::Cluster;
+                config.documents.store = DocumentStore::InMemory;
+            }
+            Self::Anonymous => config.authentication.mode = AuthenticationMode::Auto,
+            Self::Session => with_sessions(&mut config),
+            Self::Token | Self::ExactToken => {
+                trust_provider(&mut config, url);
+                config.rest.reads_from.clear();
+                config.authentication.identity_base_url = url.into();
+                config.multi_tenancy.enabled = true;
+                config.compatibility.exact = matches!(self, Self::ExactToken);
+            }
+            Self::Count => {
+                config.workers.backlog.client_id = "gate".to_owned();
+                config.workers.backlog.client_secret = "secret".to_owned();
+                config.workers.backlog.token_url = format!("{url}/token");
+            }
+        }
+        config
+    }
+
+    async fn status(self, fixture: &Fixture) -> u16 {
+        let topology = request("GET /v2/topology");
+        let request = match self {
+            Self::Password => topology.header("Authorization", DEMO),
+            Self::Document => request("GET /v2/documents/d").header("Authorization", DEMO),
+            Self::ListedTenant => request("POST /v2/signals/broadcast")
+                .header("Authorization", DEMO)
+                .json(r#"{"signalName": "s", "tenantId": "a"}"#),
+            Self::Anonymous => topology,
+            Self::Session => search().header("Cookie", SESSION),
+            Self::Token | Self::ExactToken => topology.header("Authorization", &bearer()),
+            Self::Count => return get(fixture.open_monitoring(), "/job-types/a").await.status,
+        };
+        let response = request.send(fixture.rest).await;
+        if matches!(self, Self::ListedTenant) && response.status == 503 {
+            // There is no broker, so a command that was let in would get 503 too.
+            assert!(response.body.contains("Cannot verify credentials"), "{response:?}");
+        }
+        response.status
+    }
+}
+
+fn with_sessions(config: &mut Config) {
+    config.authentication.mode = AuthenticationMode::Basic;
+    config.authentication.users = vec![demo_user(&[])];
+    config.rest.forward_paths = prefixes(["/operate"]);
+}
+
+#[actix_rt::test]
+async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
+    for (path, call, true_status, outage_status) in [
+        ("/v2/authentication/me", Call::Password, 200, 503),
+        ("/v2/documents/", Call::Document, 403, 503),
+        ("/v2/decision-definitions/evaluation", Call::ListedTenant, 400, 503),
+        ("/v2/topology", Call::Anonymous, 401, 503),
+        ("/v2/topology", Call::Session, 200, 503),
+        ("/.well-known/", Call::Token, 200, 503),
+        ("/keys", Call::Token, 200, 503),
+        ("/api/tenants/", Call::Token, 200, 503),
+        ("/api/tenants/", Call::ExactToken, 200, 401),
+        ("/token", Call::Count, 200, 503),
+        ("/v2/jobs/search", Call::Count, 200, 503),
+    ] {
+        for outage in Outage::ALL {
+            let url = mock::serve(move |request| {
+                if request.url.path().starts_with(path) {
+                    outage.response()
+                } else {
+                    true_response(request)
+                }
+            });
+            let mut config = call.config(&url);
+            if outage == Outage::Silence {
+                config.authentication.timeout = Duration::from_millis(200);
+                config.rest.reads_timeout = Duration::from_millis(200);
+            }
+            let fixture = gateway(config);
+            let mut status = call.status(&fixture).await;
+            // With the short timeout, a busy machine may delay the keys too.
+            let mut retry = Retry::default();
+            while outage == Outage::Silence && status == 503 && outage_status != 503 {
+                retry.pause("the keys do not arrive").await;
+                status = call.status(&fixture).await;
+            }
+            assert_eq!(status, outage_status, "{path} {call:?} {outage:?}");
+        }
+        let fixture = gateway(call.config(&mock::serve(true_response)));
+        let mut retry = Retry::default();
+        while call.status(&fixture).await != true_status {
+            retry.pause(&format!("{call:?} does not get {true_status}")).await;
+        }
+    }
+}
+
+#[actix_rt::test]
+async fn an_unchecked_caller_reaches_only_addresses_that_have_demanded_credentials() {
+    let reply =
+        |status| format!("HTTP/1.1 {status} \r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+    let is_probe = |request: &str| request.starts_with("get /v2/topology ");
+    for probe_status in [404, 503] {
+        let secured =
+            Cluster::with(move |it| Some(reply(if is_probe(it) { 401 } else { 503 }))).await;
+        let open = Cluster::with(move |it| {
+            Some(if is_probe(it) { reply(probe_status) } else { FOUND.to_owned() })
+        })
+        .await;
+        let mut config = forwarding_to(&[open.base(), secured.base()]);
+        with_sessions(&mut config);
+        let fixture = gateway(config);
+        for stranger in [search().header("Cookie", SESSION), request("GET /cluster/v2/topology")] {
+            assert_eq!(stranger.send(fixture.rest).await.status, 503, "{probe_status}");
+        }
+        assert_eq!((secured.count(), open.count()), (2, 0), "{probe_status}");
+        let user = search().header("Authorization", DEMO);
+        assert_eq!(user.send(fixture.rest).await.status, 200, "{probe_status}");
+    }
+}
