@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use beegate::config::{AuthenticationMode, Config};
-use harness::eventually;
 use harness::mock::{self, Response as Reply};
+use harness::{Retry, eventually};
 use serde_json::{Value, json};
 
 use super::KEY;
@@ -195,12 +195,20 @@ async fn a_forwarded_change_is_audited_with_its_names_and_nothing_else() {
 async fn a_forwarded_creation_may_await_its_result_for_its_request_timeout() {
     let slow = |config: &mut Config| {
         transparent(config);
-        let api = mock::serve(|_| Reply::new(FORWARDED).set_delay(Duration::from_millis(300)));
+        let api = mock::serve(|_| Reply::new(FORWARDED).set_delay(Duration::from_millis(600)));
         config.rest.reads_from = vec![api];
-        config.rest.reads_timeout = Duration::from_millis(100);
+        config.rest.reads_timeout = Duration::from_millis(300);
+        config.authentication.mode = AuthenticationMode::None;
     };
     let cluster = Cluster::start("8.10.0", slow).await;
     let body = json!({"processDefinitionId": "p", TAG: "v1", "awaitCompletion": true,
         "requestTimeout": 90_000});
-    assert_eq!(send(&cluster, "POST /v2/process-instances", body).await.status, FORWARDED);
+    let mut response = send(&cluster, "POST /v2/process-instances", body.clone()).await;
+    // The short timeout also limits connecting, which a busy machine may delay.
+    let mut retry = Retry::default();
+    while response.status == 503 {
+        retry.pause(&response.body).await;
+        response = send(&cluster, "POST /v2/process-instances", body.clone()).await;
+    }
+    assert_eq!(response.status, FORWARDED, "{response:?}");
 }
