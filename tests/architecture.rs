@@ -30,6 +30,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Identity",
             "LastToken",
             "Lease",
+            "Protection",
             "Refusal",
             "SharedSubject",
             "StartError",
