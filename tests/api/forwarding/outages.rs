@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use beegate::config::{AuthenticationMode, Config, DocumentStore};
 use harness::Retry;
+use harness::events::Events;
 use harness::mock::{self, Response};
 use harness::tokens::{Signer, jwks};
 use serde_json::json;
@@ -147,6 +148,7 @@ fn with_sessions(config: &mut Config) {
 
 #[actix_rt::test]
 async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
+    let events = Events::capture();
     for (path, call, true_status, outage_status) in [
         ("/v2/authentication/me", Call::Password, 200, 503),
         ("/v2/documents/", Call::Document, 403, 503),
@@ -189,6 +191,7 @@ async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
             retry.pause(&format!("{call:?} does not get {true_status}")).await;
         }
     }
+    events.logged_with("WARN event=setting_check_failed", "evaluation cause=\"status 404\"").await;
 }
 
 #[actix_rt::test]
