@@ -12,8 +12,25 @@ use super::intent;
 use super::protocol::ValueType;
 use super::release::Release;
 
+/// Whether a command's record names its tenant. Other commands address an entity by its key, and
+/// the tenant in their records is a default.
+enum Naming {
+    Tenant,
+    NoTenant,
+}
+
+/// Whether a command may start process instances.
+enum Starting {
+    Start,
+    NoStart,
+}
+
 macro_rules! command_kinds {
-    ($($(#[$meta:meta])* $kind:ident = $value_type:ident, $module:ident::$intent:ident, $class:ident $(since $since:ident)?;)*) => {
+    ($(
+        $(#[$meta:meta])*
+        $kind:ident = $value_type:ident, $module:ident::$intent:ident,
+            $class:ident, $naming:ident, $starting:ident $(since $since:ident)?;
+    )*) => {
         /// Every command a gateway sends to a partition (command-api §1.4).
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
         pub enum CommandKind {
@@ -42,6 +59,18 @@ macro_rules! command_kinds {
                 match self { $(Self::$kind => stringify!($intent),)* }
             }
 
+            /// Whether the command's record names its tenant.
+            #[must_use]
+            pub const fn names_tenant(self) -> bool {
+                match self { $(Self::$kind => matches!(Naming::$naming, Naming::Tenant),)* }
+            }
+
+            /// Whether the command may start process instances.
+            #[must_use]
+            pub const fn starts_instances(self) -> bool {
+                match self { $(Self::$kind => matches!(Starting::$starting, Starting::Start),)* }
+            }
+
             /// The first release that supports the command; `None` if all do.
             #[must_use]
             pub fn since(self) -> Option<Release> {
@@ -50,7 +79,7 @@ macro_rules! command_kinds {
         }
 
         impl Class {
-            /// The class of a command: the table's last column.
+            /// The class of a command.
             #[must_use]
             pub const fn of(kind: CommandKind) -> Self {
                 match kind { $(CommandKind::$kind => Self::$class,)* }
@@ -59,144 +88,160 @@ macro_rules! command_kinds {
     };
 }
 
+// The columns: value type, intent, class, `Naming`, `Starting`, and the first release.
 command_kinds! {
     /// Deploy resources.
-    Deploy = Deployment, deployment::CREATE, Progress;
+    Deploy = Deployment, deployment::CREATE, Progress, Tenant, NoStart;
     /// Start a process instance.
-    CreateProcessInstance = ProcessInstanceCreation, process_instance_creation::CREATE, Creation;
+    CreateProcessInstance = ProcessInstanceCreation, process_instance_creation::CREATE,
+        Creation, Tenant, Start;
     /// Start a process instance and respond when it has completed.
-    CreateProcessInstanceWithResult =
-        ProcessInstanceCreation, process_instance_creation::CREATE_WITH_AWAITING_RESULT, Creation;
+    CreateProcessInstanceWithResult = ProcessInstanceCreation,
+        process_instance_creation::CREATE_WITH_AWAITING_RESULT, Creation, Tenant, Start;
     /// Cancel a process instance.
-    CancelProcessInstance = ProcessInstance, process_instance::CANCEL, Progress;
+    CancelProcessInstance = ProcessInstance, process_instance::CANCEL, Progress, NoTenant, NoStart;
     /// Modify a process instance.
-    ModifyProcessInstance = ProcessInstanceModification, process_instance_modification::MODIFY, Progress;
+    ModifyProcessInstance = ProcessInstanceModification, process_instance_modification::MODIFY,
+        Progress, NoTenant, NoStart;
     /// Migrate a process instance.
-    MigrateProcessInstance = ProcessInstanceMigration, process_instance_migration::MIGRATE, Progress;
+    MigrateProcessInstance = ProcessInstanceMigration, process_instance_migration::MIGRATE,
+        Progress, NoTenant, NoStart;
     /// Publish a message.
-    PublishMessage = Message, message::PUBLISH, Creation;
+    PublishMessage = Message, message::PUBLISH, Creation, Tenant, Start;
     /// Correlate a message and respond with the instance that it reached.
-    CorrelateMessage = MessageCorrelation, message_correlation::CORRELATE, Progress since V8_6;
+    CorrelateMessage = MessageCorrelation, message_correlation::CORRELATE,
+        Progress, Tenant, Start since V8_6;
     /// Broadcast a signal.
-    BroadcastSignal = Signal, signal::BROADCAST, Creation;
+    BroadcastSignal = Signal, signal::BROADCAST, Creation, Tenant, Start;
     /// Activate a batch of jobs.
-    ActivateJobs = JobBatch, job_batch::ACTIVATE, Poll;
+    ActivateJobs = JobBatch, job_batch::ACTIVATE, Poll, NoTenant, NoStart;
     /// Complete a job.
-    CompleteJob = Job, job::COMPLETE, Completion;
+    CompleteJob = Job, job::COMPLETE, Completion, NoTenant, NoStart;
     /// Fail a job.
-    FailJob = Job, job::FAIL, Completion;
+    FailJob = Job, job::FAIL, Completion, NoTenant, NoStart;
     /// Throw a BPMN error from a job.
-    ThrowError = Job, job::THROW_ERROR, Completion;
+    ThrowError = Job, job::THROW_ERROR, Completion, NoTenant, NoStart;
     /// Set a job's retries.
-    UpdateJobRetries = Job, job::UPDATE_RETRIES, Completion;
+    UpdateJobRetries = Job, job::UPDATE_RETRIES, Completion, NoTenant, NoStart;
     /// Set a job's timeout.
-    UpdateJobTimeout = Job, job::UPDATE_TIMEOUT, Completion;
+    UpdateJobTimeout = Job, job::UPDATE_TIMEOUT, Completion, NoTenant, NoStart;
     /// Set a job's retries and timeout (REST, brokers from 8.6).
-    UpdateJob = Job, job::UPDATE, Completion since V8_6;
+    UpdateJob = Job, job::UPDATE, Completion, NoTenant, NoStart since V8_6;
     /// Resolve an incident.
-    ResolveIncident = Incident, incident::RESOLVE, Progress;
+    ResolveIncident = Incident, incident::RESOLVE, Progress, NoTenant, NoStart;
     /// Set variables of a scope.
-    SetVariables = VariableDocument, variable_document::UPDATE, Progress;
+    SetVariables = VariableDocument, variable_document::UPDATE, Progress, NoTenant, NoStart;
     /// Evaluate a decision.
-    EvaluateDecision = DecisionEvaluation, decision_evaluation::EVALUATE, Creation;
+    EvaluateDecision = DecisionEvaluation, decision_evaluation::EVALUATE, Creation, Tenant, NoStart;
     /// Delete a deployed resource.
-    DeleteResource = ResourceDeletion, resource_deletion::DELETE, Progress;
+    DeleteResource = ResourceDeletion, resource_deletion::DELETE, Progress, NoTenant, NoStart;
     /// Assign a user task.
-    AssignUserTask = UserTask, user_task::ASSIGN, Progress;
+    AssignUserTask = UserTask, user_task::ASSIGN, Progress, NoTenant, NoStart;
     /// Claim a user task.
-    ClaimUserTask = UserTask, user_task::CLAIM, Progress;
+    ClaimUserTask = UserTask, user_task::CLAIM, Progress, NoTenant, NoStart;
     /// Update a user task.
-    UpdateUserTask = UserTask, user_task::UPDATE, Progress;
+    UpdateUserTask = UserTask, user_task::UPDATE, Progress, NoTenant, NoStart;
     /// Complete a user task.
-    CompleteUserTask = UserTask, user_task::COMPLETE, Progress;
+    CompleteUserTask = UserTask, user_task::COMPLETE, Progress, NoTenant, NoStart;
     /// Pin the brokers' clock.
-    PinClock = Clock, clock::PIN, Progress since V8_6;
+    PinClock = Clock, clock::PIN, Progress, NoTenant, NoStart since V8_6;
     /// Reset the brokers' clock to the system time.
-    ResetClock = Clock, clock::RESET, Progress since V8_6;
+    ResetClock = Clock, clock::RESET, Progress, NoTenant, NoStart since V8_6;
     /// Fire a timer before it is due. Only the embedded broker accepts this from clients.
-    TriggerTimer = Timer, timer::TRIGGER, Progress;
+    TriggerTimer = Timer, timer::TRIGGER, Progress, NoTenant, NoStart;
     /// Suspend a process instance.
-    SuspendProcessInstance = ProcessInstance, process_instance::SUSPEND, Progress since V8_10;
+    SuspendProcessInstance = ProcessInstance, process_instance::SUSPEND,
+        Progress, NoTenant, NoStart since V8_10;
     /// Resume a process instance.
-    ResumeProcessInstance = ProcessInstance, process_instance::RESUME, Progress since V8_10;
+    ResumeProcessInstance = ProcessInstance, process_instance::RESUME,
+        Progress, NoTenant, NoStart since V8_10;
     /// Assign a business id to a process instance.
-    AssignBusinessId =
-        ProcessInstanceBusinessId, process_instance_business_id::ASSIGN, Progress since V8_10;
+    AssignBusinessId = ProcessInstanceBusinessId, process_instance_business_id::ASSIGN,
+        Progress, NoTenant, NoStart since V8_10;
     /// Evaluate root-level conditional start events.
-    EvaluateConditional =
-        ConditionalEvaluation, conditional_evaluation::EVALUATE, Creation since V8_9;
+    EvaluateConditional = ConditionalEvaluation, conditional_evaluation::EVALUATE,
+        Creation, Tenant, Start since V8_9;
     /// Evaluate a FEEL expression.
-    EvaluateExpression = Expression, expression::EVALUATE, Creation since V8_9;
+    EvaluateExpression = Expression, expression::EVALUATE, Creation, Tenant, NoStart since V8_9;
     /// Activate elements of an ad-hoc sub-process.
-    ActivateAdHocActivities =
-        AdHocSubProcessInstruction, ad_hoc_sub_process_instruction::ACTIVATE, Progress since V8_8;
+    ActivateAdHocActivities = AdHocSubProcessInstruction, ad_hoc_sub_process_instruction::ACTIVATE,
+        Progress, NoTenant, NoStart since V8_8;
     /// Read a deployed resource.
-    FetchResource = Resource, resource::FETCH, Progress since V8_7;
+    FetchResource = Resource, resource::FETCH, Progress, NoTenant, NoStart since V8_7;
     /// Cancel a batch operation.
     CancelBatchOperation = BatchOperationLifecycleManagement,
-        batch_operation_lifecycle_management::CANCEL, Progress since V8_8;
+        batch_operation_lifecycle_management::CANCEL, Progress, NoTenant, NoStart since V8_8;
     /// Suspend a batch operation.
     SuspendBatchOperation = BatchOperationLifecycleManagement,
-        batch_operation_lifecycle_management::SUSPEND, Progress since V8_8;
+        batch_operation_lifecycle_management::SUSPEND, Progress, NoTenant, NoStart since V8_8;
     /// Resume a batch operation.
     ResumeBatchOperation = BatchOperationLifecycleManagement,
-        batch_operation_lifecycle_management::RESUME, Progress since V8_8;
+        batch_operation_lifecycle_management::RESUME, Progress, NoTenant, NoStart since V8_8;
     /// Create a cluster variable.
-    CreateClusterVariable = ClusterVariable, cluster_variable::CREATE, Progress since V8_9;
+    CreateClusterVariable = ClusterVariable, cluster_variable::CREATE,
+        Progress, Tenant, NoStart since V8_9;
     /// Update a cluster variable.
-    UpdateClusterVariable = ClusterVariable, cluster_variable::UPDATE, Progress since V8_9;
+    UpdateClusterVariable = ClusterVariable, cluster_variable::UPDATE,
+        Progress, Tenant, NoStart since V8_9;
     /// Delete a cluster variable.
-    DeleteClusterVariable = ClusterVariable, cluster_variable::DELETE, Progress since V8_9;
+    DeleteClusterVariable = ClusterVariable, cluster_variable::DELETE,
+        Progress, Tenant, NoStart since V8_9;
     /// Create a global task listener.
-    CreateGlobalListener = GlobalListener, global_listener::CREATE, Progress since V8_9;
+    CreateGlobalListener = GlobalListener, global_listener::CREATE,
+        Progress, NoTenant, NoStart since V8_9;
     /// Update a global task listener.
-    UpdateGlobalListener = GlobalListener, global_listener::UPDATE, Progress since V8_9;
+    UpdateGlobalListener = GlobalListener, global_listener::UPDATE,
+        Progress, NoTenant, NoStart since V8_9;
     /// Delete a global task listener.
-    DeleteGlobalListener = GlobalListener, global_listener::DELETE, Progress since V8_9;
+    DeleteGlobalListener = GlobalListener, global_listener::DELETE,
+        Progress, NoTenant, NoStart since V8_9;
     /// Delete a user.
-    DeleteUser = User, user::DELETE, Progress since V8_8;
+    DeleteUser = User, user::DELETE, Progress, NoTenant, NoStart since V8_8;
     /// Create a group of users.
-    CreateGroup = Group, group::CREATE, Progress since V8_8;
+    CreateGroup = Group, group::CREATE, Progress, NoTenant, NoStart since V8_8;
     /// Update a group.
-    UpdateGroup = Group, group::UPDATE, Progress since V8_8;
+    UpdateGroup = Group, group::UPDATE, Progress, NoTenant, NoStart since V8_8;
     /// Delete a group.
-    DeleteGroup = Group, group::DELETE, Progress since V8_8;
+    DeleteGroup = Group, group::DELETE, Progress, NoTenant, NoStart since V8_8;
     /// Add a member to a group.
-    AddToGroup = Group, group::ADD_ENTITY, Progress since V8_8;
+    AddToGroup = Group, group::ADD_ENTITY, Progress, NoTenant, NoStart since V8_8;
     /// Remove a member from a group.
-    RemoveFromGroup = Group, group::REMOVE_ENTITY, Progress since V8_8;
+    RemoveFromGroup = Group, group::REMOVE_ENTITY, Progress, NoTenant, NoStart since V8_8;
     /// Create a role.
-    CreateRole = Role, role::CREATE, Progress since V8_8;
+    CreateRole = Role, role::CREATE, Progress, NoTenant, NoStart since V8_8;
     /// Update a role.
-    UpdateRole = Role, role::UPDATE, Progress since V8_8;
+    UpdateRole = Role, role::UPDATE, Progress, NoTenant, NoStart since V8_8;
     /// Delete a role.
-    DeleteRole = Role, role::DELETE, Progress since V8_8;
+    DeleteRole = Role, role::DELETE, Progress, NoTenant, NoStart since V8_8;
     /// Assign a role to a member.
-    AddToRole = Role, role::ADD_ENTITY, Progress since V8_8;
+    AddToRole = Role, role::ADD_ENTITY, Progress, NoTenant, NoStart since V8_8;
     /// Unassign a role from a member.
-    RemoveFromRole = Role, role::REMOVE_ENTITY, Progress since V8_8;
+    RemoveFromRole = Role, role::REMOVE_ENTITY, Progress, NoTenant, NoStart since V8_8;
     /// Create a tenant.
-    CreateTenant = Tenant, tenant::CREATE, Progress since V8_8;
+    CreateTenant = Tenant, tenant::CREATE, Progress, NoTenant, NoStart since V8_8;
     /// Update a tenant.
-    UpdateTenant = Tenant, tenant::UPDATE, Progress since V8_8;
+    UpdateTenant = Tenant, tenant::UPDATE, Progress, NoTenant, NoStart since V8_8;
     /// Delete a tenant.
-    DeleteTenant = Tenant, tenant::DELETE, Progress since V8_8;
+    DeleteTenant = Tenant, tenant::DELETE, Progress, NoTenant, NoStart since V8_8;
     /// Add a member to a tenant.
-    AddToTenant = Tenant, tenant::ADD_ENTITY, Progress since V8_8;
+    AddToTenant = Tenant, tenant::ADD_ENTITY, Progress, NoTenant, NoStart since V8_8;
     /// Remove a member from a tenant.
-    RemoveFromTenant = Tenant, tenant::REMOVE_ENTITY, Progress since V8_8;
+    RemoveFromTenant = Tenant, tenant::REMOVE_ENTITY, Progress, NoTenant, NoStart since V8_8;
     /// Create a mapping rule.
-    CreateMappingRule = MappingRule, mapping_rule::CREATE, Progress since V8_8;
+    CreateMappingRule = MappingRule, mapping_rule::CREATE, Progress, NoTenant, NoStart since V8_8;
     /// Update a mapping rule.
-    UpdateMappingRule = MappingRule, mapping_rule::UPDATE, Progress since V8_8;
+    UpdateMappingRule = MappingRule, mapping_rule::UPDATE, Progress, NoTenant, NoStart since V8_8;
     /// Delete a mapping rule.
-    DeleteMappingRule = MappingRule, mapping_rule::DELETE, Progress since V8_8;
+    DeleteMappingRule = MappingRule, mapping_rule::DELETE, Progress, NoTenant, NoStart since V8_8;
     /// Create an authorization.
-    CreateAuthorization = Authorization, authorization::CREATE, Progress since V8_8;
+    CreateAuthorization = Authorization, authorization::CREATE,
+        Progress, NoTenant, NoStart since V8_8;
     /// Update an authorization.
-    UpdateAuthorization = Authorization, authorization::UPDATE, Progress since V8_8;
+    UpdateAuthorization = Authorization, authorization::UPDATE,
+        Progress, NoTenant, NoStart since V8_8;
     /// Delete an authorization.
-    DeleteAuthorization = Authorization, authorization::DELETE, Progress since V8_8;
+    DeleteAuthorization = Authorization, authorization::DELETE,
+        Progress, NoTenant, NoStart since V8_8;
 }
 
 impl CommandKind {

@@ -28,7 +28,7 @@ pub(crate) fn command(
         note(|note| note.key = Some(key));
     }
     log_name(command.kind.value_type(), &command.value).map_err(unreadable)?;
-    if !caller.has_multi_tenancy() || !names_tenant(command.kind.value_type()) {
+    if !caller.has_multi_tenancy() || !command.kind.names_tenant() {
         return Ok(None);
     }
     let tenant = text(Reader::new(&command.value), "tenantId").map_err(unreadable)?;
@@ -64,22 +64,6 @@ pub(super) fn jobs(job_type: &str, tenants: &[String], caller: &Caller) -> Vec<S
         note.more_tenants = own.len().saturating_sub(1).try_into().unwrap_or(u16::MAX);
     });
     own.into_iter().cloned().collect()
-}
-
-/// Other commands address an entity by its key, and the tenant in their records is a default.
-fn names_tenant(value_type: ValueType) -> bool {
-    matches!(
-        value_type,
-        ValueType::ClusterVariable
-            | ValueType::ConditionalEvaluation
-            | ValueType::DecisionEvaluation
-            | ValueType::Deployment
-            | ValueType::Expression
-            | ValueType::Message
-            | ValueType::MessageCorrelation
-            | ValueType::ProcessInstanceCreation
-            | ValueType::Signal
-    )
 }
 
 fn log_name(value_type: ValueType, record: &Bytes) -> Result<(), DecodeError> {

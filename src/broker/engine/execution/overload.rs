@@ -32,16 +32,7 @@ pub fn refuses(
             ),
         });
     }
-    let starts = matches!(
-        kind,
-        CommandKind::CreateProcessInstance
-            | CommandKind::CreateProcessInstanceWithResult
-            | CommandKind::PublishMessage
-            | CommandKind::CorrelateMessage
-            | CommandKind::BroadcastSignal
-            | CommandKind::EvaluateConditional
-    );
-    let message = starts.then(|| full(tx.config, tx.state))??;
+    let message = kind.starts_instances().then(|| full(tx.config, tx.state))??;
     let refusal = Response::Error { code: ErrorCode::ResourceExhausted, message };
     (!is_awaited(tx, kind, command)).then_some(refusal)
 }
