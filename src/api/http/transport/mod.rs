@@ -5,7 +5,6 @@ pub(super) mod cancellation;
 pub(super) mod closing;
 pub(super) mod connection;
 pub(super) mod framing;
-mod line_breaks;
+mod scanner;
 pub(super) mod socket;
-mod upgrade;
 pub(super) mod upload;
