@@ -94,6 +94,13 @@ impl Release {
     }
 }
 
+/// Orders version strings from the oldest to the newest.
+#[must_use]
+pub fn version_order(version: &str) -> (Release, u32) {
+    let patch = version.split(['.', '-', '+']).nth(2).and_then(|patch| patch.parse().ok());
+    (Release::of(version), patch.unwrap_or(u32::MAX))
+}
+
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.major, self.minor)

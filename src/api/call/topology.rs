@@ -6,23 +6,14 @@ use beegate_model::{BrokerView, ClusterView, Release};
 const EXACT_VERSION: &str = "8.6.0";
 
 /// The version reported as `gatewayVersion`. Clients enable features by it, and a feature works only
-/// if every leader supports it, so it is the version of the oldest leader.
-///
-/// While no partition has a leader, the oldest broker stands in, so that an election does not switch
-/// features off. A version that clients could not parse counts as the newest, as everywhere else.
+/// if every leader supports it. A version that clients could not parse counts as the newest, as
+/// everywhere else.
 pub fn gateway_version(cluster: &ClusterView, emulate_8_6: bool) -> &str {
-    if emulate_8_6 {
-        return EXACT_VERSION;
+    match cluster.cluster_version().filter(|_| !emulate_8_6) {
+        None => EXACT_VERSION,
+        Some(version) if numbers(version).is_some() => version,
+        Some(_) => Release::SUPPORTED_VERSION,
     }
-    let leaderless = cluster.oldest_leader().is_none();
-    let leads =
-        |broker: &BrokerView| cluster.partitions.iter().any(|p| p.leader == Some(broker.id));
-    let brokers = cluster.brokers.iter().filter(|broker| leaderless || leads(broker));
-    let versions = brokers.map(|broker| match numbers(&broker.version) {
-        Some(_) => broker.version.as_str(),
-        None => Release::SUPPORTED_VERSION,
-    });
-    versions.min_by_key(|version| numbers(version)).unwrap_or(EXACT_VERSION)
 }
 
 /// Major, minor and patch number of a version such as `8.10.0-alpha5`.

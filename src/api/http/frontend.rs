@@ -117,10 +117,7 @@ impl Frontend {
 
     /// Whether errors have the form of 8.8, as at the cluster's own gateway.
     pub(super) fn has_errors_of_8_8(&self) -> bool {
-        let cluster = self.gateway.view();
-        !self.emulate_8_6
-            && !cluster.partitions.is_empty()
-            && cluster.brokers.iter().all(|broker| broker.release() >= Release::V8_8)
+        !self.emulate_8_6 && self.gateway.view().release() >= Some(Release::V8_8)
     }
 
     /// Creates the frontend.

@@ -128,7 +128,7 @@ fn write(input: &Input<'_>, mut properties: Vec<(&str, Bytes)>) -> Result<Comman
 
 /// Brokers newer than 8.10 may have more constants, so they receive any value.
 fn check_constant(input: &Input<'_>, field: &str, value: &str, known: &str, out: &mut Violations) {
-    let newer = input.cluster.oldest_leader().is_some_and(|(_, it)| it.release() > Release::V8_10);
+    let newer = input.cluster.release() > Some(Release::V8_10);
     if value.is_empty() {
         out.missing(field);
     } else if !newer && !known.split(' ').any(|constant| constant == value) {
