@@ -25,8 +25,8 @@ pub(super) fn applies(request: &HttpRequest, frontend: &Frontend) -> bool {
     {
         return false;
     }
-    let keys = frontend.keys(&frontend.gateway.view());
-    media::response_format(request.headers(), keys).keys == KeyForm::String
+    let chosen = media::response_format(request.headers()).keys;
+    chosen.unwrap_or_else(|| frontend.keys(&frontend.gateway.view())) == KeyForm::String
 }
 
 /// Compares the body of a command with the schema of its endpoint.
