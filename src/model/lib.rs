@@ -41,7 +41,7 @@ pub use protocol::{
     AdminRequestType, BackupRequestType, BackupStatusCode, ErrorCode, PartitionHealth,
     PartitionRole, RecordType, RejectionType, StreamErrorCode, ValueType,
 };
-pub use release::{CamundaVersion, Release};
+pub use release::{CamundaVersion, Release, Requirement};
 pub use significance::Significance;
 pub use time::{Millis, UtcTime};
 

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// Major and minor number of a broker's version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Release {
     major: u32,
     minor: u32,
@@ -90,6 +90,26 @@ impl Release {
         match (numbers.next(), numbers.next()) {
             (Some(Ok(major)), Some(Ok(minor))) => Self::new(major, minor),
             _ => Self::NEWEST,
+        }
+    }
+}
+
+/// Something that a call relies on, and that older brokers would silently omit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Requirement {
+    /// A field of the request, and the first release that supports it.
+    Field(&'static str, Release),
+    /// The check of a tenant that the caller is not known to have.
+    TenantCheck,
+}
+
+impl Requirement {
+    /// The first release that meets it.
+    #[must_use]
+    pub fn since(self) -> Release {
+        match self {
+            Self::Field(_, since) => since,
+            Self::TenantCheck => Release::V8_8,
         }
     }
 }

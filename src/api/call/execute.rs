@@ -7,7 +7,8 @@ use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, Ses
 use beegate_auth::Lease;
 use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::{
-    ActivateJobs, Command, CommandKind, ErrorCode, RejectionType, Reply, StreamJobs, ValueType,
+    ActivateJobs, Authorization, Command, CommandKind, ErrorCode, RejectionType, Reply,
+    Requirement, StreamJobs, ValueType,
 };
 use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
@@ -29,11 +30,17 @@ pub(crate) struct Context<'a> {
 }
 
 /// Sends a command and waits for its reply.
-pub(crate) async fn execute(command: Command, call: &Context<'_>) -> Result<Reply, GatewayError> {
+pub(crate) async fn execute(
+    mut command: Command,
+    call: &Context<'_>,
+) -> Result<Reply, GatewayError> {
     let Context { caller, session, .. } = call;
     let kind = command.kind;
     let charged = account::command(&command, caller)?;
     let tenant = charged.as_ref().map(Short::as_str);
+    if caller.relies_on_brokers() && kind.names_tenant() && tenant.is_none() {
+        command.authorization.require(Requirement::TenantCheck);
+    }
     call.name_limit.check(&command, call.gateway)?;
     if Purpose::of(kind) == Purpose::Waiting {
         note(|note| note.waits = true);
@@ -107,21 +114,34 @@ pub(crate) fn missing_broker_hint(error: &GatewayError, gateway: &Gateway) -> Op
 }
 
 /// Polls for jobs, at most until the caller loses its access.
-pub(crate) fn poll(poll: ActivateJobs, caller: &Caller, session: SessionHandle) -> JobDeliveries {
+pub(crate) fn poll(
+    mut poll: ActivateJobs,
+    caller: &Caller,
+    session: SessionHandle,
+) -> JobDeliveries {
+    require_tenant_check(&mut poll.authorization, &poll.tenant_ids, caller);
     let tenants = account::jobs(&poll.job_type, &poll.tenant_ids, caller);
     session.with_job_quotas(tenants).activate_jobs(poll).end_when(caller.revoked())
 }
 
 /// Like [`poll`], for a stream.
 pub(crate) fn stream(
-    stream: StreamJobs,
+    mut stream: StreamJobs,
     library_polls: bool,
     caller: &Caller,
     session: SessionHandle,
 ) -> JobDeliveries {
+    require_tenant_check(&mut stream.authorization, &stream.tenant_ids, caller);
     let tenants = account::jobs(&stream.job_type, &stream.tenant_ids, caller);
     let deliveries = session.with_job_quotas(tenants).stream_jobs_for(stream, library_polls);
     deliveries.end_when(caller.revoked())
+}
+
+/// Keeps a poll or stream from brokers that would not check a tenant which is left to them.
+fn require_tenant_check(authorization: &mut Authorization, tenants: &[String], caller: &Caller) {
+    if caller.relies_on_brokers() && tenants.iter().any(|tenant| !caller.has_tenant(tenant)) {
+        authorization.require(Requirement::TenantCheck);
+    }
 }
 
 /// Returns the reply of a creation if its caller may still start that process. A stored reply has

@@ -11,11 +11,12 @@
 //! | It has not too many items | `grpc::items`, `http::json::items` | [`ITEMS_MAX`] |
 //! | The request is valid | `grpc::convert`, `http::v2` | |
 //! | The caller may use the tenant | [`Caller::tenant`] | `multi_tenancy` |
-//! | The brokers support its fields | [`VersionedFields::apply`] | the release of the oldest leader |
+//! | The brokers support its fields | [`VersionedFields::apply`] | the cluster's release |
 //! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
 //! | If it awaits a result, it leaves memory for other calls | [`execute()`] | `limits.request_bytes` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | A partition can accept it now | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
+//! | The brokers still support its fields, and check a tenant that was left to them | `routing::versions` | the cluster's release after any wait |
 //! | With an idempotency key, the caller may still start the process | [`execute()`] | `broker.authorizations` |
 //!
 //! [`RequestBytes`]: beegate_actors::gateway::RequestBytes

@@ -145,7 +145,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     violations.check()?;
     let mut fields = input.versioned();
     let (caller, named) = (input.caller, request.tenant_ids.unwrap_or_default());
-    let (tenant_ids, authorization) = if input.emulate_8_6 {
+    let (tenant_ids, mut authorization) = if input.emulate_8_6 {
         (named, caller.default_tenant_authorization())
     } else {
         let with_lease = request.with_lease == Some(true);
@@ -162,7 +162,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         max_jobs: request.max_jobs_to_activate.unwrap_or_default(),
         fetch_variables: request.fetch_variable.unwrap_or_default(),
         tenant_ids,
-        extra_properties: fields.properties(input.cluster)?,
+        extra_properties: fields.properties(input.cluster, &mut authorization)?,
         request_timeout_ms: request.request_timeout.unwrap_or_default(),
         authorization,
     })
