@@ -113,7 +113,7 @@ impl Dev {
         }
         let stopped_clock = broker.controls().stopped_clock();
         let view = gateway.view();
-        let version = view.oldest_leader().map_or("8", |(_, broker)| &broker.version);
+        let version = view.cluster_version().unwrap_or("8");
         print(self.arguments.announcement(config, addresses, version, stopped_clock));
         if let Some(hangups) = self.hangups {
             let watching = end_with_terminal(hangups, lifecycle.clone());

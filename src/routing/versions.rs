@@ -4,7 +4,10 @@
 //! version that the leader gossips (command-api §7.1). An unparseable version counts as the newest.
 
 use beegate_error::GatewayError;
-use beegate_model::{ClusterView, Command, CommandKind, DEFAULT_GROUP, PartitionId, Release};
+use beegate_model::{
+    Authorization, ClusterView, Command, CommandKind, DEFAULT_GROUP, PartitionId, Release,
+    Requirement,
+};
 use beegate_wire::record::{JobRecord, Record as _};
 
 /// The subject on which a broker of this release listens for `name` in a partition group. For the
@@ -17,15 +20,37 @@ pub fn subject(group: &str, name: &str, release: Release) -> String {
     }
 }
 
+/// Checks that brokers of this release meet the requirement of a call. An unknown release passes,
+/// because nothing is sent until it is known.
+///
+/// # Errors
+/// The kind of error with which a frontend refuses a new call in front of these brokers.
+pub fn check(authorization: &Authorization, release: Option<Release>) -> Result<(), GatewayError> {
+    match authorization.requirement() {
+        None => Ok(()),
+        Some(requirement) if release.is_none_or(|it| it >= requirement.since()) => Ok(()),
+        Some(Requirement::Field(field, since)) => Err(GatewayError::InvalidArgument(format!(
+            "Expected to send a request with field '{field}', but it needs brokers of version \
+             {since} or newer"
+        ))),
+        Some(Requirement::TenantCheck) => Err(GatewayError::TenantNotAuthorized(
+            "Expected to send a request for a tenant that the caller is not known to have, but \
+             brokers before 8.8 cannot check that"
+                .to_owned(),
+        )),
+    }
+}
+
 /// Converts a command to one that the partition's leader supports.
 ///
 /// # Errors
-/// [`GatewayError::Unsupported`] if there is no equivalent command.
+/// As [`check`], or [`GatewayError::Unsupported`] if there is no equivalent command.
 pub fn adapt(
     command: &mut Command,
     partition: PartitionId,
     view: &ClusterView,
 ) -> Result<(), GatewayError> {
+    check(&command.authorization, view.release())?;
     let Some(since) = command.kind.since() else { return Ok(()) };
     if command.authorization.is_own_tool() {
         return Ok(());
@@ -70,7 +95,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use beegate_model::{Authorization, Key, Route};
+    use beegate_model::{Key, Route};
     use harness::views::led_by;
 
     fn view(version: &str) -> ClusterView {

@@ -135,6 +135,10 @@ impl JobStreamActor {
             tenant_ids: shape.tenant_ids.clone(),
         };
         let Some(peer) = self.brokers.get(&broker) else { return };
+        // In a rolling upgrade, a follower may be older than all leaders.
+        if versions::check(&shape.authorization, Some(peer.release)).is_err() {
+            return self.parts.mailbox.send(Ended::Added(stream, broker, false));
+        }
         let metadata = match metadata.for_release(&shape.authorization, peer.release) {
             Ok(metadata) => with_properties(&metadata, &shape.extra_properties).expect("a record"),
             Err(error) => return event!(Error, "stream_not_told", cause = quoted(error)),
@@ -154,6 +158,19 @@ impl JobStreamActor {
             }
             Ended::Added(stream, broker, success)
         });
+    }
+
+    /// Ends a stream that the cluster has turned out to be too old for.
+    pub(super) fn end_if_unsupported(&mut self, stream: Uuid, out: &mut Effects) {
+        let Some(shape) = self.streams.params(stream) else { return };
+        let release = self.parts.shared.view().release();
+        let Err(error) = versions::check(&shape.authorization, release) else { return };
+        for id in self.streams.clients_of(stream) {
+            if let Some(client) = self.clients.remove(&id) {
+                client.caller.fail(error.clone());
+            }
+            self.close(id, out);
+        }
     }
 
     pub(super) fn remove(&self, stream: Uuid, broker: MemberId) {
