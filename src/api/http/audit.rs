@@ -10,7 +10,6 @@ use super::forward::Target;
 use super::frontend::Frontend;
 use super::json::{FromJson as _, for_each_field};
 use super::problem::Problem;
-use super::request::charset;
 use super::router::{Found, Router};
 use crate::call::offload_if_large;
 use beegate_request_log::{Operation, note};
@@ -76,7 +75,7 @@ pub(super) fn id_fields(operation: Operation, frontend: &Frontend) -> &'static [
 pub(super) async fn body(fields: &'static [&str], body: Bytes) -> Result<(), Problem> {
     offload_if_large(body.len(), move || {
         // Whoever executes the request reports that it is unreadable.
-        let _ = for_each_field(&charset::to_utf8(body), |field, json| {
+        let _ = for_each_field(&body, |field, json| {
             if fields.contains(&field)
                 && let Ok(Some(name)) = Option::<String>::from_json(json)
             {

@@ -7,6 +7,7 @@ use super::exchange::Exchange;
 use super::forward::Target;
 use super::json::items::{self, VariablesOf};
 use super::problem::Problem;
+use super::request::charset;
 use super::{audit, value_types};
 
 /// Who parses a body.
@@ -38,7 +39,8 @@ pub(super) async fn check(
     };
     let id_fields = audit::id_fields(operation, frontend);
     if !id_fields.is_empty() {
-        Box::pin(audit::body(id_fields, body.clone())).await?;
+        // A body for a cluster is still in its client's encoding.
+        Box::pin(audit::body(id_fields, charset::decode(request, body.clone()))).await?;
     }
     if let Some(variables) = variables
         && items::may_be_too_many(body)
