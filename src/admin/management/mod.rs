@@ -99,5 +99,5 @@ async fn read(mut payload: Payload) -> Result<Bytes, Refused> {
         }
         body.extend_from_slice(&chunk);
     }
-    Ok(body.into())
+    Ok(beegate_api::http::to_utf8(body.into()))
 }
