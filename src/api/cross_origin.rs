@@ -105,6 +105,11 @@ impl CrossOrigin {
         Self { allowed, guarded }
     }
 
+    /// The same policy for a port that requires credentials.
+    pub(crate) fn guarded(&self) -> Self {
+        Self { guarded: true, ..self.clone() }
+    }
+
     fn allows(&self, origin: &str) -> bool {
         self.allowed.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin))
     }
