@@ -15,8 +15,8 @@ use super::super::json::FromJson;
 use super::super::json::unreadable::{self, NULL_OR_EMPTY};
 use super::super::problem::Problem;
 use super::super::request::body::announced_length;
-use super::super::request::media;
 use super::super::request::multipart::{CHUNK, Names, form, missing_file, names, text};
+use super::super::request::{charset, media};
 use super::document::StoreError;
 use super::failure::Failure;
 use super::metadata::{ClientMetadata, Metadata};
@@ -215,6 +215,7 @@ async fn json<T: for<'a> FromJson<'a>>(part: &mut Field) -> Result<T, Failure> {
     if kind != media::JSON {
         return Err(Failure::MediaType(kind));
     }
+    let text = charset::to_utf8(text.freeze());
     let parsed = std::str::from_utf8(&text).ok().and_then(|text| T::from_json(text.trim()).ok());
     Ok(parsed.ok_or_else(|| unreadable::problem(&text, &T::schema(), NULL_OR_EMPTY))?)
 }
