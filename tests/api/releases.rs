@@ -48,6 +48,7 @@ impl Outage {
             eventually("the call waits", || {
                 fixture.observed("dispatcher")["waiting_for_retry"] == 1
                     || fixture.observed("job-activation")["open"] == 1
+                    || fixture.observed("job-streams")["clients"] == 1
             })
             .await;
             let mut view = ClusterView { version: 3, ..self.before.clone() };
@@ -198,7 +199,7 @@ async fn an_unlisted_tenant_waits_for_a_leader_and_reaches_only_one_that_checks_
 #[tokio::test]
 async fn the_gateway_version_and_the_form_of_errors_outlast_the_brokers() {
     for (last, has_errors_of_8_8) in [("8.7.4", false), ("8.9.4", true)] {
-        let outage = Outage::start(Some(last), |_| ()).await;
+        let outage = Outage::start(Some(last), |config| config.rest.reads_from.clear()).await;
         let rest = outage.cluster.fixture.rest;
         assert_eq!(get(rest, "/v2/topology").await.json()["gatewayVersion"], last);
         let error = Request::new("DELETE", "/v2/topology").send(rest).await.json();

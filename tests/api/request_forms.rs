@@ -43,9 +43,9 @@ async fn the_operators_ports_accept_a_byte_order_mark() {
     let marked = request.clone().body("application/json", &body[..]);
     let plain = request.body("application/json", &body[MARK.len()..]);
     let monitoring = fixture.open_monitoring();
-    let detail = plain.send(monitoring).await.json()["detail"].take();
-    assert!(detail.to_string().contains("no level"), "{detail}");
-    assert_eq!(marked.send(monitoring).await.json()["detail"], detail);
+    let message = plain.send(monitoring).await.json()["message"].take();
+    assert!(message.to_string().contains("no level"), "{message}");
+    assert_eq!(marked.send(monitoring).await.json()["message"], message);
 }
 
 #[tokio::test]
