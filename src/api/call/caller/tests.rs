@@ -237,7 +237,10 @@ fn the_filter_for_assigned_tenants_replaces_the_named_ones() {
     let sent = |caller: &Caller, named: &[&str], assigned| {
         let mut fields = VersionedFields::new(false);
         let tenants = fields.activation("Poll", caller, names(named), assigned, false).ok()?;
-        Some((tenants, fields.properties(&cluster_of(&["8.9.0"])).unwrap()))
+        Some((
+            tenants,
+            fields.properties(&cluster_of(&["8.9.0"]), &mut caller.authorization()).unwrap(),
+        ))
     };
     let filter = |name: &str| vec![("tenantFilter", property_bytes(&name.to_owned()))];
     for frontend in [Frontend::Grpc, Frontend::Rest] {
