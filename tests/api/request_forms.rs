@@ -36,16 +36,16 @@ async fn commands_and_searches_accept_the_same_encodings() {
 }
 
 #[tokio::test]
-async fn the_operators_ports_accept_a_byte_order_mark() {
+async fn the_admin_port_accepts_a_byte_order_mark() {
     let fixture = Fixture::without_brokers(config());
     let body = [MARK, br#"{"configuredLevel": "no level"}"#].concat();
-    let request = Request::new("POST", "/actuator/loggers/a");
+    let request = Request::new("POST", "/actuator/loggers/ROOT");
     let marked = request.clone().body("application/json", &body[..]);
     let plain = request.body("application/json", &body[MARK.len()..]);
-    let monitoring = fixture.open_monitoring();
-    let message = plain.send(monitoring).await.json()["message"].take();
+    let admin = fixture.open_admin();
+    let message = plain.send(admin).await.json()["message"].take();
     assert!(message.to_string().contains("no level"), "{message}");
-    assert_eq!(marked.send(monitoring).await.json()["message"], message);
+    assert_eq!(marked.send(admin).await.json()["message"], message);
 }
 
 #[tokio::test]
