@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// Major and minor number of a broker's version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Release {
     major: u32,
     minor: u32,
@@ -92,6 +92,33 @@ impl Release {
             _ => Self::NEWEST,
         }
     }
+}
+
+/// Something that a call relies on, and that older brokers would silently omit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Requirement {
+    /// A field of the request, and the first release that supports it.
+    Field(&'static str, Release),
+    /// The check of a tenant that the caller is not known to have.
+    TenantCheck,
+}
+
+impl Requirement {
+    /// The first release that meets it.
+    #[must_use]
+    pub fn since(self) -> Release {
+        match self {
+            Self::Field(_, since) => since,
+            Self::TenantCheck => Release::V8_8,
+        }
+    }
+}
+
+/// Orders version strings from the oldest to the newest.
+#[must_use]
+pub fn version_order(version: &str) -> (Release, u32) {
+    let patch = version.split(['.', '-', '+']).nth(2).and_then(|patch| patch.parse().ok());
+    (Release::of(version), patch.unwrap_or(u32::MAX))
 }
 
 impl fmt::Display for Release {
