@@ -4,6 +4,7 @@
 //! Invariants: without a configured quota nothing is looked up; a session caches its client's
 //! account, so it needs no lock; commands of [`Class::Completion`] are only counted.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -133,7 +134,8 @@ impl Quotas {
     /// Applies new quotas. Open calls are not affected.
     pub fn reconfigure(&self, quotas: &config::Quotas) {
         self.dry_run.store(quotas.dry_run, Relaxed);
-        self.clients.set(&quotas.client, quotas.client_overrides(), true);
+        let clients = quotas.client_overrides().map(with_canonical_addresses);
+        self.clients.set(&quotas.client, clients, true);
         self.tenants.set(&quotas.tenant, quotas.tenant_overrides(), self.multi_tenancy);
     }
 
@@ -246,6 +248,19 @@ impl Quotas {
             "tenants": self.tenants.snapshot(),
         })
     }
+}
+
+/// Adds each address in the form that names its account, such as `::1` for `[0::1]`. The names as
+/// written stay, because a token may have such a name, and come last, so that they take precedence.
+fn with_canonical_addresses(written: Vec<(String, config::Quota)>) -> Vec<(String, config::Quota)> {
+    let mut named = Vec::new();
+    for (name, quota) in &written {
+        if let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() {
+            named.push((address.to_canonical().to_string(), *quota));
+        }
+    }
+    named.extend(written);
+    named
 }
 
 fn refusal(of: Scope, account: &Account, over: Exceeded) -> GatewayError {
@@ -414,6 +429,28 @@ mod tests {
                 (&clients[1]["admitted"], &clients[2]),
                 (&json!(admitted + 1), &Value::Null)
             );
+        }
+    }
+
+    #[test]
+    fn a_quota_applies_to_its_address_in_any_spelling() {
+        for (entries, peer, expected) in [
+            (&["[::1] concurrency=1"][..], "[::1]:1", 1),
+            (&["2001:DB8:0:0:0:0:0:01 concurrency=1"], "[2001:db8::1]:1", 1),
+            (&["::ffff:10.0.0.1 concurrency=1"], "10.0.0.1:1", 1),
+            (&["10.0.0.1 concurrency=1"], "[::ffff:10.0.0.1]:1", 1),
+            (&["::1 concurrency=2", "[::1] concurrency=1"], "[::1]:1", 2),
+            (&["[::2] concurrency=1"], "[::1]:1", 3),
+        ] {
+            let mut config = Config::defaults();
+            config.quotas.clients = entries.iter().map(|entry| (*entry).to_owned()).collect();
+            let quotas = Quotas::new(&config);
+            let session = AccountCache::default();
+            let info = SessionInfo { peer: Some(peer.parse().unwrap()), ..INFO };
+            let wanted = QuotaUse::Work(Use::Call);
+            let admit = |_| quotas.admit(&session, &info, None, std::iter::empty(), wanted).ok();
+            let admitted: Vec<Held> = (0..3).filter_map(admit).collect();
+            assert_eq!(admitted.len(), expected, "{entries:?}");
         }
     }
 
