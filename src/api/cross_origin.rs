@@ -125,8 +125,8 @@ impl CrossOrigin {
         let foreign = |host: &str| !is_private(host) && !self.allows_host(host);
         if source.over_loopback && !self.guarded && source.host.is_some_and(foreign) {
             let detail = "This port was reached over loopback under a host name that a third party \
-                          could own. Use localhost or 127.0.0.1, add the page's origin to \
-                          rest.allowed_origins, or add the proxy to proxies.trusted";
+                          could own. Use localhost or 127.0.0.1. For REST, you can also add the \
+                          page's origin to rest.allowed_origins, or the proxy to proxies.trusted";
             let status = StatusCode::MISDIRECTED_REQUEST;
             return Some(Problem::new(status, "Misdirected Request", detail));
         }
@@ -241,6 +241,8 @@ mod tests {
         };
         let open = CrossOrigin::new(false, &["http://ops.example:8080".to_owned()]);
         assert_eq!(status(&open, evil, true), 421);
+        let advice = format!("{:?}", open.refusal_by(evil, true));
+        assert!(advice.contains("127.0.0.1. For REST, you can also add"), "{advice}");
         assert_eq!(
             status(&open, RequestOrigin { host: Some("ops.example:8080"), ..evil }, true),
             200
