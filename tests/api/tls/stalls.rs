@@ -313,6 +313,20 @@ async fn polls_streams_and_unused_connections_outlast_the_limits() {
 }
 
 #[tokio::test]
+async fn only_the_ports_for_operators_limit_the_streams_of_a_connection() {
+    let gateway = start(true).await;
+    for (port, streams) in
+        [(Monitoring, 1_024), (Admin, 1_024), (Grpc, i32::MAX as usize), (Rest, usize::MAX)]
+    {
+        let mut client = gateway.http2(port).await;
+        // The port's settings arrive before its first response.
+        let (response, _) = client.send_request(http2_post(port, "/nothing"), true).expect("sends");
+        soon(response).await.expect("a response");
+        assert_eq!(client.current_max_send_streams(), streams, "{port:?}");
+    }
+}
+
+#[tokio::test]
 async fn oversized_headers_are_refused() {
     let gateway = start(true).await;
     for port in [Rest, Monitoring, Admin] {
