@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use beegate_actors::gateway::Gateway;
 use beegate_model::DEFAULT_GROUP;
+use beegate_model::text::shortened;
 
 /// The gRPC metadata key that names a physical tenant.
 pub const HEADER: &str = "camunda-physical-tenant";
@@ -36,8 +37,8 @@ pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, 
     {
         return Err(Unknown::NoBrokers);
     }
-    let message = format!("physical tenant '{}' does not exist", String::from_utf8_lossy(name));
-    Err(Unknown::Absent(message))
+    let name = shortened(&String::from_utf8_lossy(name));
+    Err(Unknown::Absent(format!("physical tenant '{name}' does not exist")))
 }
 
 /// The caller's tenants within this physical tenant. Tenant names are not unique across physical

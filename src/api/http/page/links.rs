@@ -7,6 +7,9 @@ use actix_web::{HttpRequest, HttpResponse};
 
 use beegate_config::BasePath;
 
+/// A longer process id is not repeated, because anyone can leave thousands of redirects unread.
+const ID_BYTES_MAX: usize = 1024;
+
 /// The redirect for such an address; `None` for any other request.
 pub(in crate::http) fn redirect(request: &HttpRequest, base: &BasePath) -> Option<HttpResponse> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
@@ -43,7 +46,7 @@ fn view(path: &str, query: &str) -> Option<String> {
 /// values stay encoded, because the page's filter is a query too.
 fn instances(query: &str) -> Option<String> {
     let value = |prefix| query.split('&').find_map(|pair| pair.strip_prefix(prefix));
-    let process = value("process=").filter(|id| !id.is_empty())?;
+    let process = value("process=").filter(|id| !id.is_empty() && id.len() <= ID_BYTES_MAX)?;
     // Operate also has the version `all`.
     Some(match value("version=").and_then(|version| version.parse::<u32>().ok()) {
         Some(version) => format!("instances?process={process}&version={version}"),
