@@ -10,6 +10,7 @@ use tonic::metadata::MetadataValue;
 use super::response::Stop;
 use crate::call::IDEMPOTENCY_HEADERS;
 use crate::physical_tenant;
+use beegate_model::text::shortened;
 use beegate_request_log::Headers;
 
 /// The relevant headers, collected in one pass.
@@ -52,15 +53,16 @@ impl<'a> Head<'a> {
         head
     }
 
-    /// Rejects requests that are not gRPC or use an unsupported encoding.
+    /// Rejects requests that are not gRPC or use an unsupported encoding. The errors stay short,
+    /// because a client without credentials can leave thousands unread.
     pub fn check(&self, method: &Method) -> Result<(), Stop> {
         if method != Method::POST {
-            let text = format!("Method '{method}' is not supported");
+            let text = format!("Method '{}' is not supported", shortened(method.as_str()));
             return Err(Stop::NotGrpc(StatusCode::METHOD_NOT_ALLOWED, text));
         }
         if !self.content_type.is_some_and(|value| value.starts_with(b"application/grpc")) {
             let text = match self.content_type.map(String::from_utf8_lossy) {
-                Some(value) => format!("Content-Type '{value}' is not supported"),
+                Some(value) => format!("Content-Type '{}' is not supported", shortened(&value)),
                 None => "Content-Type is missing from the request".to_owned(),
             };
             return Err(Stop::NotGrpc(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
@@ -68,7 +70,8 @@ impl<'a> Head<'a> {
         match self.encoding {
             None | Some(b"gzip" | b"identity") => Ok(()),
             Some(name) => {
-                let text = format!("Can't find decompressor for {}", String::from_utf8_lossy(name));
+                let name = shortened(&String::from_utf8_lossy(name));
+                let text = format!("Can't find decompressor for {name}");
                 let mut status = Status::unimplemented(text);
                 let known = MetadataValue::from_static("gzip");
                 status.metadata_mut().insert("grpc-accept-encoding", known);

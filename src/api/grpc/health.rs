@@ -13,6 +13,7 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 use beegate_actors::gateway::Gateway;
 use beegate_auth::Authenticator;
+use beegate_model::text::shortened;
 
 /// The service names that clients can check.
 const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
@@ -58,7 +59,7 @@ impl Health for HealthService {
     ) -> Result<Response<HealthCheckResponse>, Status> {
         let service = request.into_inner().service;
         if !SERVICES.contains(&service.as_str()) {
-            return Err(Status::not_found(format!("unknown service {service}")));
+            return Err(Status::not_found(format!("unknown service {}", shortened(&service))));
         }
         Ok(Response::new(self.response()))
     }

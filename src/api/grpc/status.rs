@@ -15,6 +15,7 @@ use tonic_types::pb::{ErrorInfo, RetryInfo};
 
 use beegate_config::Compatibility;
 use beegate_error::{ErrorClass, GatewayError};
+use beegate_model::text::shortened;
 use beegate_request_log::{Blame, note};
 
 /// The maximum size of the two headers together, in bytes.
@@ -98,7 +99,8 @@ pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility
 
 /// The status of a path that names no rpc.
 pub fn method_not_found(path: &str) -> Status {
-    Status::unimplemented(format!("Method not found: {}", path.strip_prefix('/').unwrap_or(path)))
+    let method = shortened(path.strip_prefix('/').unwrap_or(path));
+    Status::unimplemented(format!("Method not found: {method}"))
 }
 
 /// The status of a message that is not valid protobuf, in the JVM gateway's wording.

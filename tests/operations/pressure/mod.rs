@@ -12,3 +12,4 @@ mod open_files;
 mod proxies;
 mod rest;
 mod restart;
+mod strangers;

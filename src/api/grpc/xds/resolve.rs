@@ -1,8 +1,8 @@
 //! Maintains the endpoint list as the fleet changes. Host names are resolved here, because IP
 //! addresses are the only form that clients of all languages accept.
 //!
-//! Invariants: a gateway that left is removed immediately, however long a lookup takes; a name that
-//! fails to resolve keeps its previous address.
+//! Invariants: a gateway that left is removed before the next lookups, so only those under way
+//! delay that; a name that fails to resolve keeps its previous address.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
