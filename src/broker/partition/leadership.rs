@@ -67,7 +67,7 @@ impl Leadership {
     /// All brokers of the cluster.
     pub fn brokers(&self) -> impl Iterator<Item = BrokerId> {
         let first = if self.is_alone() { self.node.0 } else { 0 };
-        (first..first + i32::from(self.cluster_size)).map(BrokerId)
+        (0..i32::from(self.cluster_size)).map(move |index| BrokerId(first + index))
     }
 
     /// The broker that leads a partition unless it was handed over.
