@@ -12,6 +12,6 @@ mod output;
 mod warning;
 
 pub use levels::{LevelError, Levels, level};
-pub use logger::{LogError, Logger, init, logger, observe};
+pub use logger::{LogError, Logger, init, logger, observe, warnings};
 pub use output::{FlushOnDrop, queue_panics};
 pub use warning::Warning;
