@@ -18,8 +18,10 @@ use beegate_model::{Millis, PartitionId, event};
 
 /// The format version. Increase it when older releases cannot read the file, and keep reading the
 /// old format. Version 1 had no number: it was a list of the name and each partition's last
-/// position.
-const FORMAT: u32 = 2;
+/// position. Version 3 names a server by a digest instead of its URL, and is written only for servers.
+const FORMAT: u32 = 3;
+/// The start of the name of a target that is a file.
+const FILE: &str = "file:";
 
 /// A record that is ready for export.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,17 +90,12 @@ impl Progress {
     #[must_use]
     pub fn load(dir: &Path, number: usize, name: &str, now: Millis) -> Self {
         let own = path(dir, number);
-        let files = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-        let is_exporters = |path: &PathBuf| {
-            let file = path.file_name().unwrap_or_default().to_string_lossy();
-            file.starts_with("exporter-") && file.ends_with(".json") && *path != own
-        };
         // Its number changes when an earlier entry of the configuration is added or removed.
-        let others = files.filter(is_exporters);
+        let others = files(dir).filter(|file| *file != own);
         for file in std::iter::once(own.clone()).chain(others) {
             let known = fs::read(&file).map_err(|error| error.to_string());
             match known.and_then(|bytes| read(&bytes)) {
-                Ok(stored) if stored.to == name => {
+                Ok(stored) if stored.target() == stored_name(name) => {
                     let first = if stored.first > 0 { stored.first } else { Self::new(now).first };
                     return Self { first, partitions: stored.partitions };
                 }
@@ -117,11 +114,10 @@ impl Progress {
     /// # Errors
     /// The file cannot be written.
     pub fn save(&self, dir: &Path, number: usize, name: &str) -> io::Result<()> {
-        let file = path(dir, number);
-        let draft = file.with_extension("draft");
-        let (to, partitions) = (name.to_owned(), self.partitions.clone());
-        let stored = ProgressFile { format: FORMAT, to, first: self.first, partitions };
-        fs::write(&draft, serde_json::to_vec(&stored)?).and_then(|()| fs::rename(&draft, file))
+        let format = if name.starts_with(FILE) { 2 } else { FORMAT };
+        let partitions = self.partitions.clone();
+        let stored = ProgressFile { format, to: stored_name(name), first: self.first, partitions };
+        stored.write(&path(dir, number))
     }
 }
 
@@ -149,6 +145,47 @@ pub fn path(dir: &Path, number: usize) -> PathBuf {
     dir.join(format!("exporter-{number}.json"))
 }
 
+/// The progress files in a directory.
+fn files(dir: &Path) -> impl Iterator<Item = PathBuf> {
+    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.filter(|path| {
+        let file = path.file_name().unwrap_or_default().to_string_lossy();
+        file.starts_with("exporter-") && file.ends_with(".json")
+    })
+}
+
+/// Replaces the URLs in files of earlier formats, also in those of targets that were removed.
+pub fn remove_urls(dir: &Path) {
+    for file in files(dir) {
+        // `Progress::load` reports a file that cannot be read.
+        let Ok(Ok(stored)) = fs::read(&file).map(|bytes| read(&bytes)) else { continue };
+        let to = stored.target();
+        if to != stored.to
+            && let Err(error) = (ProgressFile { format: FORMAT, to, ..stored }).write(&file)
+        {
+            event!(
+                Warn,
+                "exporter_file_not_upgraded",
+                file = file.display(),
+                cause = quoted(error)
+            );
+        }
+    }
+}
+
+/// How a progress file names a target. A server's user, path and query may be secret, so it gets a
+/// digest. That leaves out the password, which can change while the server stays the same.
+fn stored_name(name: &str) -> String {
+    if name.starts_with(FILE) {
+        return name.to_owned();
+    }
+    let (scheme, rest) = name.split_once("://").unwrap_or(("", name));
+    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    let (login, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let user = login.split(':').next().unwrap_or_default();
+    beegate_auth::fingerprint(&format!("{scheme}://{user}@{host}{path}"))
+}
+
 #[derive(Serialize, Deserialize)]
 struct ProgressFile {
     format: u32,
@@ -159,13 +196,26 @@ struct ProgressFile {
     partitions: BTreeMap<u16, Partition>,
 }
 
+impl ProgressFile {
+    /// The [`stored_name`] of its target.
+    fn target(&self) -> String {
+        if self.format < FORMAT { stored_name(&self.to) } else { self.to.clone() }
+    }
+
+    fn write(&self, file: &Path) -> io::Result<()> {
+        let draft = file.with_extension("draft");
+        fs::write(&draft, serde_json::to_vec(self)?)?;
+        fs::rename(&draft, file)
+    }
+}
+
 fn read(bytes: &[u8]) -> Result<ProgressFile, String> {
     if let Ok((to, positions)) = serde_json::from_slice(bytes) {
         return Ok(ProgressFile { format: 1, to, first: 0, partitions: from_format_1(positions) });
     }
     let stored: ProgressFile = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     let format = stored.format;
-    if format != FORMAT {
+    if !(2..=FORMAT).contains(&format) {
         return Err(format!("format {format} is of a later release; this one reads {FORMAT}"));
     }
     Ok(stored)

@@ -9,7 +9,7 @@ use http_body_util::Full;
 
 use super::opensearch;
 use super::progress::Exported;
-use beegate_config::{HttpUrl, SecretUrl};
+use beegate_config::{HttpUrl, SecretUrl, UrlError};
 use beegate_model::event;
 use beegate_tls::{Egress, HttpClient};
 
@@ -27,6 +27,8 @@ pub struct Server {
     runtime: tokio::runtime::Runtime,
     client: HttpClient,
     url: SecretUrl,
+    /// The path and query of `url`, where a webhook has its secret.
+    secret_parts: Vec<String>,
     /// Whether it is OpenSearch or Elasticsearch.
     bulk: bool,
     /// The value types whose index template is installed.
@@ -40,18 +42,22 @@ impl Server {
     pub fn new(name: &str) -> Result<Self, String> {
         let bulk = name.strip_prefix("opensearch:");
         let url = bulk.unwrap_or(name).trim_end_matches('/').to_owned();
-        if !url.starts_with("http://") && !url.starts_with("https://") {
-            return Err("it must start with file:, http:, https: or opensearch:".to_owned());
-        }
-        url.parse::<HttpUrl>().map_err(|error| format!("it {error}"))?;
+        let parsed = url.parse::<HttpUrl>().map_err(|error| match error {
+            UrlError::Scheme => "it must start with file:, http:, https: or opensearch:".to_owned(),
+            error => format!("it {error}"),
+        })?;
         let client = HttpClient::trusting("SSL_CERT_FILE", "", TIMEOUT, Egress::Environment)
             .map_err(|error| error.to_string())?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
+        let mut secret_parts = vec![parsed.uri.path().to_owned()];
+        secret_parts.extend(parsed.uri.query().map(str::to_owned));
+        secret_parts.retain(|part| part.len() > 1);
         Ok(Self {
             runtime,
             client,
             url: url.into(),
+            secret_parts,
             bulk: bulk.is_some(),
             prepared: BTreeSet::new(),
             skipped: 0,
@@ -104,7 +110,19 @@ impl Server {
         let response =
             self.runtime.block_on(self.client.fetch(request, TIMEOUT, RESPONSE_BYTES))?;
         let (status, body) = (response.status(), response.into_body());
-        if status.is_success() { Ok(body) } else { Err(describe_error(status, &body)) }
+        if status.is_success() { Ok(body) } else { Err(self.describe_error(status, &body)) }
+    }
+
+    /// Describes an error response by its status and the start of its body.
+    fn describe_error(&self, status: StatusCode, body: &Bytes) -> String {
+        const TEXT: usize = 300;
+        let mut text = String::from_utf8_lossy(body).into_owned();
+        // Many servers quote the request, as in "Cannot POST /path".
+        for part in &self.secret_parts {
+            text = text.replace(part, "******");
+        }
+        let text: String = text.chars().filter(|c| !c.is_control()).take(TEXT).collect();
+        format!("status {status} {}", text.replace('"', "'"))
     }
 }
 
@@ -119,12 +137,4 @@ fn batch(records: &[Exported], line: impl Fn(&Exported) -> String) -> (String, u
         }
     }
     (body, count)
-}
-
-/// Describes an error response by its status and the start of its body.
-fn describe_error(status: StatusCode, body: &Bytes) -> String {
-    const TEXT: usize = 300;
-    let text = String::from_utf8_lossy(&body[..body.len().min(TEXT)]);
-    let text: String = text.chars().filter(|c| !c.is_control()).collect();
-    format!("status {status} {}", text.replace('"', "'"))
 }

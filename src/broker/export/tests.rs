@@ -1,14 +1,16 @@
 //! Tests of exporters against files and mock servers.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 
 use harness::mock::{self, Response};
 use serde_json::{Value, json};
 
-use super::opensearch;
-use super::progress::{Exported, Progress};
+use super::progress::{self, Exported, Progress};
 use super::target::Target;
+use super::{Exporters, opensearch};
+use beegate_config::SecretUrl;
 use beegate_engine::{Change, Record};
 use beegate_model::{Key, Millis, PartitionId};
 
@@ -73,6 +75,74 @@ fn progress_of_the_first_release_is_loaded() {
     let mut progress = Progress::load(dir.path(), 1, "file:a", NOW);
     // The second record of event 3.
     assert_eq!(positions(&progress.number(ONE, &[event(3), event(4)])), [196_610]);
+}
+
+/// A file as releases with format 2 wrote it, after the export of three events.
+fn write_format_2(dir: &Path, number: usize, target: &str) {
+    let text = format!(
+        r#"{{"format":2,"to":"{target}","first":100,"partitions":{{"1":{{"taken":3,"position":103,"counts":{{}}}}}}}}"#
+    );
+    std::fs::write(progress::path(dir, number), text).unwrap();
+}
+
+/// Starts and stops exporters, and returns the position from which each would continue.
+fn continuing_from(dir: &Path, targets: &[&str]) -> Vec<u64> {
+    let targets = Vec::from_iter(targets.iter().copied().map(SecretUrl::from));
+    let exporters = Exporters::start(&targets, Some(dir), &Arc::default()).unwrap();
+    exporters.stored().map(|(_, positions)| positions.get(&ONE).copied().unwrap_or(0)).collect()
+}
+
+#[test]
+fn a_server_keeps_its_progress_and_no_file_keeps_a_secret() {
+    let dir = tempfile::tempdir().unwrap();
+    let target = "http://ann:s3cret@127.0.0.1:1/s3cret?key=s3cret";
+    write_format_2(dir.path(), 1, target);
+    write_format_2(dir.path(), 2, "http://s3cret@127.0.0.1:1/removed");
+    assert_eq!(continuing_from(dir.path(), &[target]), [3]);
+    for number in [1, 2] {
+        let text = std::fs::read_to_string(progress::path(dir.path(), number)).unwrap();
+        assert!(text.starts_with(r#"{"format":3,"#) && !text.contains("s3cret"), "{text}");
+    }
+    let next = Progress::load(dir.path(), 1, target, NOW).number(ONE, &[event(3), event(4)]);
+    assert_eq!(positions(&next), [104]);
+    let others = [
+        "http://ann:new-password@127.0.0.1:1/s3cret?key=s3cret",
+        "http://s3cret@127.0.0.1:1/removed",
+        "http://ann:s3cret@127.0.0.1:1/other?key=s3cret",
+        "http://ann:s3cret@127.0.0.1:1/s3cret?key=other",
+        "http://bob:s3cret@127.0.0.1:1/s3cret?key=s3cret",
+    ];
+    assert_eq!(continuing_from(dir.path(), &others), [3, 3, 0, 0, 0]);
+}
+
+#[test]
+fn progress_of_format_3_is_loaded() {
+    let dir = tempfile::tempdir().unwrap();
+    // From `printf http://ann@127.0.0.1:1/a | sha256sum`.
+    let to = "80e3f29901cea9beb66e1cdf4337648737c5f246a9d045fd76ba7edbf6d367db";
+    let partitions = json!({"1": {"taken": 3, "position": 103, "counts": {}}});
+    let stored = json!({"format": 3, "to": to, "first": 100, "partitions": partitions});
+    std::fs::write(progress::path(dir.path(), 1), stored.to_string()).unwrap();
+    assert_eq!(continuing_from(dir.path(), &["http://ann:pw@127.0.0.1:1/a"]), [3]);
+}
+
+#[test]
+fn targets_that_are_added_in_front_do_not_overwrite_the_progress_of_another() {
+    let dir = tempfile::tempdir().unwrap();
+    let targets = Vec::from_iter((0..20).map(|number| format!("http://127.0.0.1:1/{number}")));
+    write_format_2(dir.path(), 1, &targets[19]);
+    let found = continuing_from(dir.path(), &Vec::from_iter(targets.iter().map(String::as_str)));
+    assert_eq!(found, [vec![0; 19], vec![3]].concat());
+}
+
+#[test]
+fn an_error_does_not_repeat_the_path_of_a_webhook() {
+    let (url, _requests) = server(&[(404, "Cannot POST /hooks/s3cret?key=s3cret")]);
+    // A scheme may be in capitals.
+    let url = url.replace("http:", "HTTP:");
+    let mut target = Target::open(&format!("{url}/hooks/s3cret?key=s3cret")).unwrap();
+    let error = target.export(&numbered(&mut Progress::new(NOW), 1)).unwrap_err();
+    assert_eq!(error, "status 404 Not Found Cannot POST ******?******");
 }
 
 #[test]
