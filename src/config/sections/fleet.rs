@@ -270,19 +270,22 @@ impl Brokers {
             }
             Self::Network(network, bits) => {
                 let host = host.trim_matches(['[', ']']).parse::<IpAddr>();
-                host.is_ok_and(|host| prefix(host, *bits) == prefix(*network, *bits))
+                host.is_ok_and(|host| {
+                    host.is_ipv4() == network.is_ipv4()
+                        && prefix(host, *bits) == prefix(*network, *bits)
+                })
             }
         }
     }
 }
 
-/// An address's family and its first `bits` bits.
-fn prefix(address: IpAddr, bits: u32) -> (bool, u128) {
+/// The first `bits` bits of an address.
+fn prefix(address: IpAddr, bits: u32) -> u128 {
     let (length, number) = match address {
         IpAddr::V4(v4) => (32, u128::from(v4.to_bits())),
         IpAddr::V6(v6) => (128, v6.to_bits()),
     };
-    (address.is_ipv4(), number.checked_shr(length - bits).unwrap_or_default())
+    number.checked_shr(length - bits).unwrap_or_default()
 }
 
 /// Matches a string against a pattern with `*` wildcards, in time proportional to the product of
@@ -347,6 +350,7 @@ mod tests {
         assert!(one("0.0.0.0/0=a", "255.1.1.1"));
         assert!(!one("0.0.0.0/0=a", "::1"));
         assert!(one("::/0=a", "fe80::1"));
+        assert!(!one("fd00::/64=a", "10.0.0.1"));
         assert!(one("10.0.0.1/32=a", "10.0.0.1") && !one("10.0.0.1/32=a", "10.0.0.2"));
         assert!(!one("10.0.0.0/8=a", "ten.example"));
     }
