@@ -82,4 +82,6 @@ mod reference_tests;
 #[cfg(test)]
 mod schema_tests;
 #[cfg(test)]
+mod secret_tests;
+#[cfg(test)]
 mod shipped_tests;

@@ -28,8 +28,11 @@ impl SecretUrl {
     /// The scheme and host, for clients and logs. A webhook has its secret in the path.
     #[must_use]
     pub fn origin(&self) -> String {
-        let masked = self.to_string();
+        let masked = masked_webhook(&self.0);
         let Some((scheme, rest)) = masked.split_once("://") else { return masked };
+        if scheme.starts_with("file") {
+            return masked;
+        }
         let authority = rest.split(['/', '?']).next().unwrap_or_default();
         format!("{scheme}://{}", authority.rsplit('@').next().unwrap_or_default())
     }
@@ -99,16 +102,32 @@ pub(super) fn is_secret(key: &str) -> bool {
 /// The value of a key as it may be printed.
 pub(super) fn printable(key: &str, text: &str) -> String {
     let key = key.to_ascii_lowercase();
-    let names_url = ["url", "endpoint", "issuer", "export_to", "reads_from"];
+    let names_url = ["url", "endpoint", "issuer", "reads_from"];
+    let names_address = key.contains("contact") || key.contains("advertised");
     if is_secret(&key) && !text.is_empty() {
         MASK.to_owned()
-    } else if names_url.iter().any(|end| key.ends_with(end))
+    } else if key.ends_with("export_to") {
+        masked_webhook(text)
+    } else if names_address
+        || names_url.iter().any(|end| key.ends_with(end))
         || (text.contains("://") && !key.ends_with("claim"))
     {
         masked_url(text)
     } else {
         text.to_owned()
     }
+}
+
+/// The value of a setting that beegate does not use, as it may be printed. It could be any
+/// program's secret, in any syntax, so only a short word under a harmless name is shown.
+pub(super) fn printable_foreign(name: &str, text: &str) -> String {
+    const WORD_MAX: usize = 16;
+    let name = name.to_ascii_lowercase();
+    let words = ["auth", "credential", "key", "licen", "pass", "pw", "salt", "secret", "token"];
+    let is_suspect = is_secret(&name) || words.iter().any(|word| name.contains(word));
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-*".contains(c);
+    let is_word = text.len() <= WORD_MAX && text.chars().all(is_plain);
+    if is_word && !is_suspect { text.to_owned() } else { MASK.to_owned() }
 }
 
 /// Masks the strings of a key's value wherever a message quotes them.
@@ -135,10 +154,7 @@ fn masked_url(url: &str) -> String {
     if url.starts_with("file:") {
         return url.to_owned();
     }
-    let is_scheme = |scheme: &str| !scheme.contains(['@', '?']);
-    let after_scheme =
-        url.find("://").filter(|end| is_scheme(&url[..*end])).map_or(0, |end| end + 3);
-    let (scheme, rest) = url.split_at(after_scheme);
+    let (scheme, rest) = split_scheme(url);
     let (user, address) = match rest.rsplit_once('@') {
         // The `@` may belong to the query, so what follows need not be the host.
         Some((before, _)) if before.contains('?') => return format!("{scheme}{MASK}"),
@@ -148,6 +164,26 @@ fn masked_url(url: &str) -> String {
     match address.split_once('?') {
         Some((address, _)) => format!("{scheme}{user}{address}?{MASK}"),
         None => format!("{scheme}{user}{address}"),
+    }
+}
+
+/// Also masks the path, where a webhook has its secret.
+fn masked_webhook(url: &str) -> String {
+    let (scheme, rest) = split_scheme(url);
+    match rest.split_once('/') {
+        _ if url.starts_with("file:") => url.to_owned(),
+        // The `/` may belong to a password, so neither side need be the host.
+        Some((_, path)) if path.contains('@') => format!("{scheme}{MASK}"),
+        Some((_, "")) | None => masked_url(url),
+        Some((authority, _)) => format!("{}/{MASK}", masked_url(&format!("{scheme}{authority}"))),
+    }
+}
+
+/// Splits a URL after its `://`. The first part is empty if it has no scheme.
+pub(super) fn split_scheme(url: &str) -> (&str, &str) {
+    match url.split_once("://") {
+        Some((scheme, _)) if !scheme.contains(['@', '?']) => url.split_at(scheme.len() + 3),
+        _ => ("", url),
     }
 }
 
@@ -164,18 +200,32 @@ mod tests {
                 "opensearch:https://******@host:9200/a?******",
                 "opensearch:https://host:9200",
             ),
-            ("http://ann:p/w@x@host", "http://******@host", "http://host"),
+            ("http://ann:p/w@x@host", "http://******@host", "http://******"),
             ("http://ann:p?w@host", "http://******", "http://******"),
             ("http://host?mail=a@b&key=1", "http://******", "http://******"),
             ("ann:pw@host:9200", "******@host:9200", "******@host:9200"),
             ("ann:pw@host?next=http://b", "******@host?******", "******@host?******"),
             ("file:a@b.jsonl", "file:a@b.jsonl", "file:a@b.jsonl"),
+            ("file:///a/b.jsonl", "file:///a/b.jsonl", "file:///a/b.jsonl"),
         ] {
             let secret = SecretUrl::from(url);
             assert_eq!(secret.to_string(), printed);
             assert_eq!(format!("{secret:?}"), format!("{printed:?}"));
             assert_eq!(secret.origin(), origin);
             assert_eq!(secret.expose(), url);
+        }
+    }
+
+    #[test]
+    fn an_exporter_prints_no_path() {
+        for (target, printed) in [
+            ("https://ann:pw@host/hooks/key?a", "https://******@host/******"),
+            ("https://host/hooks/team@key", "https://******"),
+            ("host/hooks/key", "host/******"),
+            ("opensearch:http://host:9200/", "opensearch:http://host:9200/"),
+            ("file:out/events.jsonl", "file:out/events.jsonl"),
+        ] {
+            assert_eq!(printable("broker.export_to", target), printed);
         }
     }
 

@@ -49,7 +49,9 @@ pub(super) mod duration {
 
     pub(crate) fn serialize<S: Serializer>(value: &Duration, to: S) -> Result<S::Ok, S::Error> {
         let millis = value.as_millis();
-        if millis.is_multiple_of(1000) {
+        if !value.subsec_nanos().is_multiple_of(1_000_000) {
+            to.serialize_str(&format!("{}ns", value.as_nanos()))
+        } else if millis.is_multiple_of(1000) {
             to.serialize_str(&format!("{}s", millis / 1000))
         } else {
             to.serialize_str(&format!("{millis}ms"))
@@ -57,8 +59,10 @@ pub(super) mod duration {
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+        /// People write huge numbers for "never", which would overflow when added to a time.
+        const CENTURY: Duration = Duration::from_secs(100 * 365 * 86_400);
         let text = String::deserialize(from)?;
-        parse(&text).map_err(de::Error::custom)
+        Ok(parse(&text).map_err(de::Error::custom)?.min(CENTURY))
     }
 }
 

@@ -10,6 +10,7 @@ mod dev;
 mod dev_cluster;
 mod dev_process;
 mod embedded;
+mod every_key;
 mod explanations;
 mod exposition;
 mod idle;

@@ -54,6 +54,22 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     gateway.metrics().show("beegate_config_waiting_for_restart 0").await;
 }
 
+#[tokio::test]
+async fn a_reload_logs_new_warnings_and_keeps_the_levels_that_were_set_at_runtime() {
+    let gateway = Process::embedded("").await;
+    let logger = "/loggers/beegate.gossip";
+    let request = web::client().post(format!("{}{logger}", gateway.admin));
+    let response = request.json(&json!({"configuredLevel": "ERROR"})).send().await;
+    response.expect("a response").error_for_status().expect("accepted");
+
+    gateway.rewrite("[limits]\nin_flight = 77\n[long_polling]\ntimeout = 30");
+    gateway.signal("HUP");
+    let warning = gateway.logged("event=configuration ").await;
+    assert!(warning.contains("`long_polling.timeout` = 30 means 30ms"), "{warning}");
+    gateway.metrics().show("beegate_limit{limit=\"limits.in_flight\"} 77").await;
+    assert_eq!(gateway.admin_json(logger).await["configuredLevel"], "ERROR");
+}
+
 /// Opens a named pipe, which waits for its writer.
 fn open_pipe(path: std::path::PathBuf) -> std::fs::File {
     let (sender, opened) = std::sync::mpsc::channel();

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use super::names::{self, JvmName};
+use super::names::{self, JvmName};
 use super::spelling::{canonical, same};
 use crate::error::{ConfigError, Source};
-use crate::secret::printable;
+use crate::secret::{printable, printable_foreign};
 
 /// One option with its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,8 +23,18 @@ impl Setting {
         self.text.split(',').map(str::trim).filter(|item| !item.is_empty())
     }
 
+    /// Its value, as a message may quote it.
+    pub(crate) fn printable(&self) -> String {
+        match names::jvm(&self.name) {
+            None | Some(JvmName::Ignored { .. } | JvmName::Refused { .. }) => {
+                printable_foreign(&self.name, &self.text)
+            }
+            Some(_) => printable(&self.name, &self.text),
+        }
+    }
+
     pub(super) fn refuse(&self, why: &str) -> ConfigError {
-        let cause = format!("= `{}` cannot be honoured: {why}", printable(&self.name, &self.text));
+        let cause = format!("= `{}` cannot be honoured: {why}", self.printable());
         ConfigError::BadValue { at: self.at.clone(), key: self.name.clone(), cause }
     }
 }

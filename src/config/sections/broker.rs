@@ -19,6 +19,7 @@ pub struct Broker {
     pub node_id: i32,
     pub partitions: u16,
     pub cluster_size: u16,
+    #[serde(deserialize_with = "crate::host::contact_points")]
     pub contact_points: Vec<String>,
     pub failover: bool,
     pub data: String,

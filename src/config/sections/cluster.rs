@@ -13,6 +13,7 @@ use crate::value;
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Cluster {
     pub name: String,
+    #[serde(deserialize_with = "crate::host::contact_points")]
     pub initial_contact_points: Vec<String>,
     pub member_id: String,
     #[serde(deserialize_with = "crate::host::deserialize")]

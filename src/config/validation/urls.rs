@@ -1,7 +1,7 @@
 //! Validation of the URLs that are in use.
 
 use crate::config::Config;
-use crate::secret::SecretUrl;
+use crate::secret::printable;
 use crate::sections::authentication::AuthenticationMode::{Identity, Oidc};
 use crate::url::{HttpUrl, UrlError};
 
@@ -9,9 +9,12 @@ type Parser<'a> = &'a dyn Fn(&str) -> Result<HttpUrl, UrlError>;
 
 impl Config {
     pub(super) fn validate_urls(&self, errors: &mut Vec<String>) {
+        if self.embedded_broker() && self.broker.export_to.iter().any(|it| it.expose() == "file:") {
+            errors.push("`broker.export_to` has `file:`, which lacks a path".to_owned());
+        }
         let mut check = |key: &str, text: &str, parse: Parser<'_>| {
             if let Err(error) = parse(text) {
-                errors.push(format!("`{key}` has `{}`, which {error}", SecretUrl::from(text)));
+                errors.push(format!("`{key}` has `{}`, which {error}", printable(key, text)));
             }
         };
         let for_callers = |text: &str| HttpUrl::base(text)?.anonymous();
