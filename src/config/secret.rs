@@ -174,8 +174,10 @@ fn masked_webhook(url: &str) -> String {
         _ if url.starts_with("file:") => url.to_owned(),
         // The `/` may belong to a password, so neither side need be the host.
         Some((_, path)) if path.contains('@') => format!("{scheme}{MASK}"),
-        Some((_, "")) | None => masked_url(url),
-        Some((authority, _)) => format!("{}/{MASK}", masked_url(&format!("{scheme}{authority}"))),
+        Some((authority, path)) if !path.is_empty() && !authority.contains('?') => {
+            format!("{}/{MASK}", masked_url(&format!("{scheme}{authority}")))
+        }
+        _ => masked_url(url),
     }
 }
 

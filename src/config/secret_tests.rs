@@ -86,7 +86,7 @@ fn contact_points_and_webhooks_show_no_secret() {
 fn convert_shows_no_secret_of_a_setting_that_it_leaves_out() {
     for (name, value) in [
         ("my.api-key", "s3cret"),
-        ("my.apiKeys[0]", "s3cret"),
+        ("my.apiKeys", "s3cret"),
         ("my.credentials.value", "s3cret"),
         ("my.db.pwd", "s3cret"),
         ("my.login", "ann:s3cret"),

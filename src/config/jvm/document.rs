@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use super::names::{self, JvmName};
-use super::names::{self, JvmName};
 use super::spelling::{canonical, same};
 use crate::error::{ConfigError, Source};
 use crate::secret::{printable, printable_foreign};
