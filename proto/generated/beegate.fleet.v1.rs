@@ -22,6 +22,9 @@ pub struct GatewaysResponse {
     /// Peers that claim to belong to this fleet but are not authenticated, if requested.
     #[prost(message, repeated, tag = "3")]
     pub strangers: ::prost::alloc::vec::Vec<Stranger>,
+    /// The prefix of the REST paths of the gateway that responds, such as /zeebe; empty if it has none.
+    #[prost(string, tag = "4")]
+    pub rest_base_path: ::prost::alloc::string::String,
 }
 /// An unauthenticated peer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

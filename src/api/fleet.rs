@@ -20,6 +20,7 @@ pub struct Fleet {
     /// Whether all gateways are listed, or only this one with its load balancer's address.
     internal: bool,
     topology: TopologyAddresses,
+    rest_base_path: String,
 }
 
 /// A client's fleet query.
@@ -42,6 +43,9 @@ pub struct FleetResponse {
     pub(crate) gateways: Vec<GatewayEntry>,
     /// The gateway that the client should use for each partition.
     pub mapping: Vec<PartitionEntry>,
+    /// Only gRPC reports it, because a caller over REST has already used it.
+    #[serde(skip)]
+    pub(crate) rest_base_path: String,
 }
 
 /// A gateway in a response.
@@ -112,7 +116,8 @@ impl Fleet {
             false => fleet.topology_addresses,
         };
         let internal = fleet.internal_load_balancing;
-        Self { handle: gateway.fleet().clone(), internal, topology }
+        let rest_base_path = config.rest.base_path.clone().into();
+        Self { handle: gateway.fleet().clone(), internal, topology, rest_base_path }
     }
 
     /// The handle of the fleet actor.
@@ -137,7 +142,8 @@ impl Fleet {
             gateway: if self.internal { one.gateway } else { own.unwrap_or_default().to_owned() },
         };
         let gateways = self.named(&view, fleet_query).into_iter().map(GatewayEntry::new).collect();
-        FleetResponse { gateways, mapping: mapping.into_iter().map(mapped).collect() }
+        let mapping = mapping.into_iter().map(mapped).collect();
+        FleetResponse { gateways, mapping, rest_base_path: self.rest_base_path.clone() }
     }
 
     /// The gRPC addresses that clients should currently use, one per line.

@@ -124,6 +124,7 @@ fn message(fleet_response: FleetResponse) -> pb::GatewaysResponse {
         gateways: fleet_response.gateways.into_iter().map(gateway).collect(),
         mapping: fleet_response.mapping.into_iter().map(mapped).collect(),
         strangers: Vec::new(),
+        rest_base_path: fleet_response.rest_base_path,
     }
 }
 

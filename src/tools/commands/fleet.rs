@@ -76,7 +76,7 @@ pub(crate) async fn run(client: &Client) -> Result<ExitCode, CallError> {
 
 impl Fleet {
     fn new(address: &str, response: GatewaysResponse) -> Self {
-        let GatewaysResponse { gateways, mapping, strangers } = response;
+        let GatewaysResponse { gateways, mapping, strangers, .. } = response;
         let mapped = |one: pb::PartitionMapping| Mapping {
             partition: one.partition,
             broker: one.broker,
@@ -182,6 +182,7 @@ mod tests {
                 grpc: "elsewhere:26500".to_owned(),
                 because: "does not know fleet.secret".to_owned(),
             }],
+            rest_base_path: String::new(),
         };
         let fleet = Fleet::new("one:26500", response);
         insta::assert_snapshot!(fleet.tables(), @r"
