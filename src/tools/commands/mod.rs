@@ -19,6 +19,7 @@ pub mod health;
 pub mod incidents;
 pub mod instances;
 mod job_secrets;
+mod job_sources;
 pub mod job_types;
 pub mod jobs;
 pub mod listing;
