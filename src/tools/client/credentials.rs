@@ -168,7 +168,11 @@ pub(super) fn first_line(file: &Path) -> Result<String, CallError> {
     let opened = std::fs::File::open(file);
     match opened.and_then(|opened| opened.take(SECRET_MAX + 1).read_to_string(&mut content)) {
         Ok(length) if length as u64 > SECRET_MAX => Err(CallError::file(file, "is too large")),
-        Ok(_) => Ok(content.lines().find(|line| !line.is_empty()).unwrap_or_default().to_owned()),
+        Ok(_) => {
+            // Programs on Windows may begin a file with a byte order mark.
+            let mut lines = content.trim_start_matches('\u{feff}').lines();
+            Ok(lines.find(|line| !line.is_empty()).unwrap_or_default().to_owned())
+        }
         Err(error) => Err(CallError::file(file, error)),
     }
 }
@@ -198,6 +202,13 @@ mod tests {
         let none = format!("{basic} CAMUNDA_AUTH_STRATEGY=NONE");
         assert_eq!(header(None, &none).await, "none");
         assert_eq!(header(Some("a"), &none).await, "Basic YTpvcGVuc2VzYW1l");
+    }
+
+    #[test]
+    fn a_byte_order_mark_is_no_part_of_a_secret() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, "\u{feff}opensesame\r\n").expect("written");
+        assert_eq!(first_line(file.path()).expect("readable"), "opensesame");
     }
 
     #[tokio::test]

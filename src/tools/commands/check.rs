@@ -62,6 +62,9 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
             return ExitCode::from(BAD_CONFIGURATION);
         }
     }
+    if arguments.camunda.is_some() {
+        warn("note: no model was checked; name files or folders, such as `.`");
+    }
     let ok = !arguments.strict || warnings.is_empty();
     let (mode, source) = (json!(loaded.config.authentication.mode), loaded.mode_source());
     if arguments.json {

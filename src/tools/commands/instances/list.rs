@@ -79,7 +79,8 @@ fn variable_filters(wanted: &[(String, String)]) -> Vec<Value> {
     for (name, value) in wanted {
         let spellings = [Json::of(value), Json::from_text(value)].map(|json| json.to_string());
         let mut longer = Vec::new();
-        for spelling in BTreeSet::from(spellings) {
+        let escaped = spellings.clone().map(|json| with_escaped_emoji(&json));
+        for spelling in BTreeSet::from_iter(spellings.into_iter().chain(escaped)) {
             for mut combination in combinations.clone() {
                 combination.push(json!({"name": name, "value": spelling}));
                 longer.push(combination);
@@ -90,8 +91,21 @@ fn variable_filters(wanted: &[(String, String)]) -> Vec<Value> {
     combinations.into_iter().map(|variables| json!({"variables": variables})).collect()
 }
 
+/// JSON as brokers write it: characters beyond 16 bits, such as emoji, become two escapes.
+fn with_escaped_emoji(json: &str) -> String {
+    let mut escaped = String::new();
+    for character in json.chars() {
+        match character.encode_utf16(&mut [0; 2]) {
+            [high, low] => escaped += &format!("\\u{high:04X}\\u{low:04X}"),
+            _ => escaped.push(character),
+        }
+    }
+    escaped
+}
+
 pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
     let ListArguments { state, with_incident, variable, tag, list } = arguments;
+    client.backoff.enable();
     let filter = json!({
         "state": state.map(|state| format!("{state:?}").to_uppercase()),
         "hasIncident": with_incident.then_some(true),
