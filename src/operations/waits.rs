@@ -113,17 +113,27 @@ fn user_task(assignee: Option<&String>, user_task_key: Option<Key>, job_key: Opt
     wait(WaitKind::UserTask { user_task_key, job_key }, format!("{user} to complete it"))
 }
 
-fn message(subscription: &Subscription, process: Option<&Process>) -> Option<Wait> {
-    let element_id = subscription.element_id.clone();
-    let is_open = match subscription.message_subscription_state.as_str() {
+/// Whether a subscription of this process waits for a message.
+pub fn is_open(subscription: &Subscription, process: Option<&Process>) -> bool {
+    match subscription.message_subscription_state.as_str() {
         // The subscription of a non-interrupting event stays open after a message.
-        "CORRELATED" => !process?.element(element_id.as_ref()?)?.interrupts,
+        "CORRELATED" => {
+            let id = subscription.element_id.as_deref().unwrap_or_default();
+            process.and_then(|process| process.element(id)).is_some_and(|event| !event.interrupts)
+        }
         state => state != "DELETED",
-    };
+    }
+}
+
+fn message(subscription: &Subscription, process: Option<&Process>) -> Option<Wait> {
+    if !is_open(subscription, process) {
+        return None;
+    }
+    let element_id = subscription.element_id.clone();
     let message_name = subscription.message_name.clone();
     let correlation_key = subscription.correlation_key.clone().unwrap_or_default();
     let text = format!("the message '{message_name}' with the key '{correlation_key}'");
-    is_open.then(|| wait(WaitKind::Message { message_name, correlation_key, element_id }, text))
+    Some(wait(WaitKind::Message { message_name, correlation_key, element_id }, text))
 }
 
 fn timer(timer: &Timer) -> Wait {

@@ -3,6 +3,7 @@
 
 mod limits;
 mod projects;
+mod verdicts;
 mod warnings;
 mod workers;
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use serde_json::json;
 use tonic::Code;
 
 use super::actions::Driver;
@@ -23,6 +24,8 @@ use crate::commands::{check, deploy};
 use crate::error::CallError;
 use crate::output::warn;
 use crate::project::models::{self, Model};
+use beegate_operations::Rest as _;
+use beegate_rest_model::items::Incident;
 
 const PURGED: &str =
     "what a worker set up before this case, such as a cluster variable, was purged";
@@ -138,7 +141,7 @@ impl<'a> Suite<'a> {
             warnings.extend(warnings::of_repetitions(broker, &case.steps).await?);
             warnings.extend(warnings::of_gateways(broker).await?);
             self.hits.collect(broker).await?;
-            return Ok(None);
+            return Ok(self.rejected_but_used().await?.map(rejection).map(Explained::error));
         };
         let (expected, actual) = match failure {
             Failure::Mismatch { expected, actual } => (Some(expected), actual),
@@ -163,6 +166,31 @@ impl<'a> Suite<'a> {
         cause.extend(diagnosis::describe(broker, Extent::All, self.workers.as_deref()).await?);
         cause.extend(self.workers.is_some().then(|| PURGED.to_owned()));
         Ok(Some(Explained { step: step(case, index), expected, actual, cause }))
+    }
+
+    /// A rejected model that an instance of the current case has tried to use. Only its incident
+    /// tells, because the case may mock the model, take another path or compute the id.
+    async fn rejected_but_used(&self) -> Result<Option<&'a ModelFile>, CallError> {
+        if self.rejected.is_empty() {
+            return Ok(None);
+        }
+        for incident in self.broker.client.all::<Incident>(json!({})).await? {
+            let kind = match incident.error_type.as_str() {
+                "CALLED_ELEMENT_ERROR" => "process",
+                "CALLED_DECISION_ERROR" => "decision",
+                "FORM_NOT_FOUND" => "form",
+                "RESOURCE_NOT_FOUND" => "resource",
+                _ => continue,
+            };
+            // Camunda's messages quote the missing id first, and no field has it.
+            let Some(id) = incident.error_message.split('\'').nth(1) else { continue };
+            for file in self.project.claimants(&(kind, id.to_owned())) {
+                if self.rejected.contains(&file.model.path) {
+                    return Ok(Some(file));
+                }
+            }
+        }
+        Ok(None)
     }
 
     async fn deploy_all(&mut self, files: &[&'a ModelFile]) -> Result<(), CallError> {
