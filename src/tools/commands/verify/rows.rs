@@ -65,12 +65,7 @@ impl Runner<'_> {
                 "check authentication.mode on the gateway, that the cluster has authorizations \
                  enabled, and that this caller has none",
             )),
-            // The last two are for a caller outside the tenant.
-            Err(error)
-                if is_denial(&error) || error.is_not_found() || status_of(&error) == Some(401) =>
-            {
-                Ok(())
-            }
+            Err(error) if keeps_caller_out(&error) => Ok(()),
             Err(error) => Err(call::failure(&label, &error)),
         }
     }
@@ -166,4 +161,27 @@ impl Runner<'_> {
 /// The items of a response, if the call returns a list.
 fn items<'a>(call: &Call, response: &'a Value) -> Option<&'a [Value]> {
     Some(response[call.list.as_ref()?].as_array().map_or(&[], Vec::as_slice))
+}
+
+/// Whether an error is the right response to a caller without permissions. One who is outside the
+/// tenant finds nothing, or gets 401.
+fn keeps_caller_out(error: &CallError) -> bool {
+    is_denial(error) || error.is_not_found() || status_of(error) == Some(401)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_401_counts_as_a_denial_but_a_bad_request_or_an_outage_does_not() {
+        for (status, expected) in
+            [(401, true), (403, true), (404, true), (400, false), (429, false), (503, false)]
+        {
+            let status = http::StatusCode::from_u16(status).expect("a status");
+            let error = CallError::Status { status, detail: String::new() };
+            assert_eq!(keeps_caller_out(&error), expected, "{status}");
+        }
+        assert!(!keeps_caller_out(&tonic::Status::invalid_argument("").into()));
+    }
 }
