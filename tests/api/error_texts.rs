@@ -267,11 +267,14 @@ async fn common_errors() -> Vec<(String, String)> {
     let (fixture, alone) = (waiting(|it| it.rest.max_body_size = 500).await, gateway(false));
     let mut client = fixture.client().await;
     let large = creation("p", &"x".repeat(4 << 20));
+    let raised = Fixture::start(|it| it.grpc.max_message_size *= 2).await;
+    let large_for_brokers = creation("p", &json!({"a": "x".repeat(4 << 20)}).to_string());
     let grpc = [
         await_briefly(&fixture).await,
         refused(complete(&mut client, (1 << 51) + 999).await),
         refused(client.create_process_instance(creation("other", "{}")).await),
         refused(client.create_process_instance(large).await),
+        refused(raised.client().await.create_process_instance(large_for_brokers).await),
         refused(alone.client().await.create_process_instance(creation("p", "{}")).await),
     ];
     let mut errors = Vec::from(grpc.map(|(code, message)| (format!("{code:?}"), message)));
