@@ -8,10 +8,15 @@ import urllib.error
 from checks import check
 from launcher import request, until
 
-from .cluster import LETTER, MODELS, SIGNING, Cluster, price, with_courier
+from .cluster import LETTER, MODELS, SIGNING, Cluster, one_step, price, with_courier
 
 # With their subcommands. They use no gateway's API, or only that of a broker of their own.
 WITHOUT_CLUSTER = "dev fault example test check health hash-password convert completions man".split()
+ITERATIONS = """<subProcess id="step"><multiInstanceLoopCharacteristics><extensionElements>
+    <zeebe:loopCharacteristics inputCollection="=[1, 2]"/></extensionElements></multiInstanceLoopCharacteristics>
+    <startEvent id="inner"/><sequenceFlow id="on" sourceRef="inner" targetRef="call"/><serviceTask id="call">
+    <extensionElements><zeebe:taskDefinition type="io.camunda:each:1"/></extensionElements></serviceTask>
+    </subProcess>"""
 
 
 def listed(cluster: Cluster, line: str, field: str) -> list[str]:
@@ -157,6 +162,28 @@ def repairs(cluster: Cluster) -> None:
     cluster.run("resolve --process price --yes", "0 resolved, 1 recurred", code=1)
 
 
+def chooses_among_several(cluster: Cluster) -> None:
+    """Each of these needs a second search: an iteration, the jobs without an incident, and an older version."""
+    cluster.write("each.bpmn", one_step("each", ITERATIONS))
+    cluster.run("deploy each.bpmn")
+    key = cluster.start("each")
+    first, second = cluster.find("jobs", processInstanceKey=key)
+    cluster.run(f"instances move {key} --from {first['elementInstanceKey']} --to call", "has moved")
+    cluster.post(f"jobs/{second['jobKey']}/error", {"errorCode": "UNCAUGHT"})
+    cluster.relay.catch_up()
+    cluster.run("jobs io.camunda:each:1 --response {}", "is completed")
+    if cluster.release.has("8.9"):
+        for name in ["second", "third"]:
+            cluster.write("each.bpmn", one_step("each", f"{ITERATIONS}<!-- {name} -->"))
+            cluster.run("deploy each.bpmn")
+        (newest,) = cluster.find("process-definitions", processDefinitionId="each", version=3)
+        cluster.post(f"resources/{newest['processDefinitionKey']}/deletion", {})
+        cluster.relay.catch_up()
+        check(newest["processDefinitionKey"] not in cluster.run("processes"), "a deleted version is not listed")
+        cluster.run(f"instances migrate {key}", "is migrated to version 2")
+    cluster.post(f"process-instances/{key}/cancellation", {})
+
+
 def autoscaler_gets(cluster: Cluster, job_type: str) -> int | str:
     """The number of open jobs, or the reason for a 503."""
     try:
@@ -220,5 +247,6 @@ STEPS = [
     repairs,
     counts_jobs,
     verifies,
+    chooses_among_several,
     leaves_none_out,
 ]
