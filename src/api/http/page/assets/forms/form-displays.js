@@ -78,7 +78,7 @@ const cellText = (value) => (typeof value === 'object' && value !== null ? JSON.
 const isColumn = (column) => isObject(column) && typeof column.key === 'string';
 
 function compare(a, b) {
-  if (typeof a === 'number' && typeof b === 'number') return a - b;
+  if ([a, b].every((one) => ['number', 'bigint'].includes(typeof one))) return Number(a > b) - Number(a < b);
   return cellText(a).localeCompare(cellText(b));
 }
 

@@ -8,6 +8,7 @@ import { initialize, isList, resolve, submitted } from './form-data.js';
 import { displayView } from './form-displays.js';
 import { validate } from './form-validation.js';
 import { at, isField, put } from './form-values.js';
+import { refuseRounded } from '../client/numbers.js';
 import { jsonField } from '../ui/json.js';
 
 const COLUMNS = 16;
@@ -274,7 +275,7 @@ class Form {
     }
     const values = {};
     for (const node of submitted(this.#root)) put(values, node.path, await this.#valueOf(node));
-    return JSON.stringify(values);
+    return JSON.stringify(values, refuseRounded);
   }
 }
 

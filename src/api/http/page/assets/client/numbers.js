@@ -1,0 +1,33 @@
+// JSON with 64-bit integers, such as ids. Those that a number would round are BigInts.
+
+/** Safari before 18.4 and Firefox before 135 lack it, and round such integers. */
+const { rawJSON } = /** @type {any} */ (JSON);
+
+// `JSON.stringify` refuses a BigInt without this method.
+Object.assign(BigInt.prototype, {
+  toJSON() {
+    return rawJSON(String(this));
+  },
+});
+
+/** @type {(value: unknown) => boolean} */
+const isTooLarge = (value) => typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+
+/** @type {(text: string) => number | bigint} */
+export const exactNumber = (text) =>
+  rawJSON && /^-?\d+$/.test(text) && isTooLarge(Number(text)) ? BigInt(text) : Number(text);
+
+/** @type {(json: string) => any} */
+export const parseJson = (json) =>
+  JSON.parse(json, (_, value, context = undefined) =>
+    rawJSON && isTooLarge(value) ? exactNumber(context.source) : value,
+  );
+
+/**
+ * A replacer for `JSON.stringify` that keeps an older browser from storing what it has rounded.
+ * @type {(name: string, value: unknown) => unknown}
+ */
+export const refuseRounded = (name, value) => {
+  if (rawJSON || !isTooLarge(value)) return value;
+  throw new Error(`This browser would round “${name}”. Use Safari 18.4, Firefox 135 or Chrome.`);
+};
