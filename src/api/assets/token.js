@@ -19,7 +19,8 @@ export const isLoginVisible = () => !$('login').hidden;
 
 /** Shows the login form after the gateway rejected a request. */
 export function showLogin() {
-  if (sessionStorage.getItem(STORAGE_KEY)) text($('login-why'), 'The gateway did not accept this token.');
+  const refused = sessionStorage.getItem(STORAGE_KEY);
+  if (refused) text($('login-why'), `The gateway did not accept this ${isPassword(refused) ? 'password' : 'token'}.`);
   sessionStorage.removeItem(STORAGE_KEY);
   if (isLoginVisible()) return;
   $('login').hidden = false;

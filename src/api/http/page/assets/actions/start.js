@@ -1,6 +1,6 @@
 // The dialog that starts a process instance.
 
-import { send, tenantOf, withJson } from '../client/api.js';
+import { send, withJson } from '../client/api.js';
 import { extension } from '../model/bpmn.js';
 import { openDialog } from '../ui/dialog.js';
 import { $, make } from '../dom.js';
@@ -56,7 +56,7 @@ export async function openStartDialog(definition, { given = undefined, at = unde
   const request = {
     processDefinitionKey: key,
     startInstructions: at && [{ elementId: at.id }],
-    ...tenantOf(definition),
+    tenantId: definition.tenantId,
   };
   $('dialog-form').noValidate = true;
   let starting = null;

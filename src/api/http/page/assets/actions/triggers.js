@@ -1,6 +1,6 @@
 // Starting a process by any of its start events.
 
-import { search, send, tenantOf, withJson } from '../client/api.js';
+import { search, send, withJson } from '../client/api.js';
 import { broadcast } from './changes.js';
 import { field, nameField, note, openDialog } from '../ui/dialog.js';
 import { make } from '../dom.js';
@@ -27,7 +27,7 @@ function byMessage(definition, name, given) {
     note('The message starts the latest version, and also reaches anything else that waits for it.'),
   ];
   openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
-    const request = { name: message.read(), correlationKey: key.read(), ...tenantOf(definition) };
+    const request = { name: message.read(), correlationKey: key.read(), tenantId: definition.tenantId };
     const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
     location.hash = `#instances/${reached.processInstanceKey}`;
   });
@@ -40,7 +40,7 @@ function byCondition(definition, condition, given) {
     'Evaluate',
     [note(`An instance starts if the variables satisfy ${condition}`), variables],
     async () => {
-      const request = { processDefinitionKey: definition.processDefinitionKey, ...tenantOf(definition) };
+      const request = { processDefinitionKey: definition.processDefinitionKey, tenantId: definition.tenantId };
       const {
         processInstances: [started],
       } = await send('POST', 'conditionals/evaluation', withJson(request, 'variables', variables.read()));

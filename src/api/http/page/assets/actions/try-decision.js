@@ -1,6 +1,6 @@
 // The dialog that evaluates a decision with given inputs.
 
-import { getXml, send, tenantOf, withJson } from '../client/api.js';
+import { getXml, send, withJson } from '../client/api.js';
 import { decisionIn, explained, explanation, parts, textOf } from '../instance/decision.js';
 import { note, openDialog } from '../ui/dialog.js';
 import { make } from '../dom.js';
@@ -42,7 +42,7 @@ export async function tryDecision(definition) {
   const show = (results) =>
     openDialog(`Try ${name || id}`, 'Evaluate', [variables, make('div', { class: 'blocks' }, ...results)], async () => {
       const json = variables.read();
-      const request = withJson({ decisionDefinitionKey, ...tenantOf(definition) }, 'variables', json);
+      const request = withJson({ decisionDefinitionKey, tenantId: definition.tenantId }, 'variables', json);
       const response = await send('POST', 'decision-definitions/evaluation', request);
       sessionStorage.setItem(storageKey, json);
       const key = response.decisionEvaluationKey ?? response.decisionInstanceKey;

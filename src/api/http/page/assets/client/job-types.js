@@ -1,6 +1,6 @@
 // What the views share about jobs: which are open, and whether workers ask for their types.
 
-import { query, tenantOf } from './api.js';
+import { query } from './api.js';
 import { ifSupported } from './embedded.js';
 
 /** The filter for jobs that are not done yet. It lists no open states, because they differ between versions. */
@@ -21,7 +21,7 @@ export async function statusOf(jobs, signal) {
   /** @returns {Promise<[string, any[]]>} */
   const ofTenant = async ([tenantId, own]) => {
     const jobTypes = [...new Set(own.map((job) => job.type))].slice(0, TYPES_MAX);
-    const found = await ifSupported(query('job-types/status', { jobTypes, ...tenantOf({ tenantId }) }, signal));
+    const found = await ifSupported(query('job-types/status', { jobTypes, tenantId }, signal));
     return [tenantId, found?.items ?? []];
   };
   const tenants = new Map(await Promise.all([...Map.groupBy(jobs, (job) => job.tenantId)].map(ofTenant)));

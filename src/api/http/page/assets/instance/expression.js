@@ -1,7 +1,7 @@
 // The form that evaluates a FEEL expression in the scope of the selected node.
 
 import { $, make, text } from '../dom.js';
-import { get, send, tenantOf, withJson } from '../client/api.js';
+import { get, send, withJson } from '../client/api.js';
 import { supports } from '../client/embedded.js';
 import { literal } from '../ui/blocks.js';
 import { isProcess } from './nodes.js';
@@ -19,7 +19,7 @@ export function offerScope({ node, explains }) {
 
 /** The request for a scope, and a sentence on the variables that it uses. */
 async function request(expression, scope) {
-  const common = { expression: expression.startsWith('=') ? expression : `=${expression}`, ...tenantOf(scope) };
+  const common = { expression: expression.startsWith('=') ? expression : `=${expression}`, tenantId: scope.tenantId };
   if (!scope.endDate) return [{ ...common, scopeKey: scope.key }, 'With the current variables.'];
   const { items } = await get(`element-instances/${scope.key}/visible-variables`);
   const known = items.filter((one) => one.value !== null).map(({ name, value }) => `${JSON.stringify(name)}:${value}`);
