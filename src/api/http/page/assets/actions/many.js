@@ -8,13 +8,24 @@ import { notice } from '../ui/notice.js';
 const CONCURRENCY = 4;
 /** Milliseconds between two reports of progress. */
 const INTERVAL = 1000;
+/** Maximum number of failures that a notice names. */
+const NAMED_MAX = 10;
 
 /** A second action could repeat the commands of the first. */
 let isRunning = false;
 
 /**
+ * The first of some failures, one in each line.
+ * @param {string[]} lines
+ */
+export function someOf(lines) {
+  const more = lines.length > NAMED_MAX ? [`and ${count(lines.length - NAMED_MAX)} more`] : [];
+  return [...lines.slice(0, NAMED_MAX), ...more].join('\n');
+}
+
+/**
  * Acts once on each item, and returns the failures. They do not stop the rest, unless the gateway
- * keeps refusing calls: then each further item would wait as long.
+ * keeps refusing all calls: then each further item would wait as long.
  * @template T
  * @param {T[]} items
  * @param {(item: T) => Promise<unknown>} action
@@ -26,11 +37,23 @@ export async function applyToAll(items, action) {
   const [queue, failures] = [items.values(), []];
   let done = 0;
   let refusal = null;
+  let succeeded = 0;
+  const act = async (item) => {
+    const before = succeeded;
+    try {
+      await action(item);
+      succeeded += 1;
+    } catch (error) {
+      // Under a quota, the other items may have taken every turn.
+      if (!error.isRefusal || succeeded === before) throw error;
+      await act(item);
+    }
+  };
   const work = async () => {
     for (const item of queue) {
       try {
         if (refusal) throw refusal;
-        await action(item);
+        await act(item);
       } catch (error) {
         if (error.isRefusal) refusal = error;
         failures.push({ item, message: error.message });

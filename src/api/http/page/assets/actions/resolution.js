@@ -2,7 +2,7 @@
 
 import { OPERATIONS, send, withBackoff } from '../client/api.js';
 import { count } from '../format.js';
-import { applyToAll } from './many.js';
+import { applyToAll, someOf } from './many.js';
 import { notice } from '../ui/notice.js';
 
 /** The label of the button for an incident. */
@@ -37,16 +37,16 @@ export async function resolveAll(incidents) {
   let unchecked = 0;
   const failures = await applyToAll(incidents, async (incident) => {
     const { recurrence, isUnchecked } = await resolveIncident(incident);
-    if (recurrence !== null) recurred.push(recurrence);
+    if (recurrence !== null) recurred.push(`In instance ${incident.processInstanceKey}: ${recurrence}`);
     if (isUnchecked) unchecked += 1;
   });
   const resolved = incidents.length - failures.length - recurred.length;
-  const [failure] = failures;
+  const failed = failures.map(({ item, message }) => `Incident ${item.incidentKey}: ${message}`);
   const lines = [
     `Resolved ${count(resolved)} of ${count(incidents.length)} incidents.`,
     uncheckedLine(unchecked),
-    recurred.length > 0 && `${count(recurred.length)} occurred again: ${recurred[0]}`,
-    failure && `${count(failures.length)} failed, such as incident ${failure.item.incidentKey}: ${failure.message}`,
+    recurred.length > 0 && `${count(recurred.length)} occurred again:\n${someOf(recurred)}`,
+    failed.length > 0 && `${count(failed.length)} failed:\n${someOf(failed)}`,
   ];
   const tone = unchecked > 0 ? 'warn' : 'good';
   notice(resolved === incidents.length ? tone : 'bad', lines.filter(Boolean).join('\n'));
