@@ -5,7 +5,7 @@ import { extension } from '../model/bpmn.js';
 import { openDialog } from '../ui/dialog.js';
 import { $, make } from '../dom.js';
 import { formFields } from '../forms/form.js';
-import { indented, jsonField } from '../ui/json.js';
+import { indented, jsonField, remember } from '../ui/json.js';
 import { withTenant } from '../ui/tenants.js';
 import { modelOf } from '../client/models.js';
 import { variablesRead } from '../model/reads.js';
@@ -63,7 +63,7 @@ export async function openStartDialog(definition, { given = undefined, at = unde
   const start = async () => {
     const variables = await fields.read();
     const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
-    sessionStorage.setItem(storageKey, variables);
+    remember(storageKey, variables);
     location.hash = `#instances/${made.processInstanceKey}`;
   };
   // A form may have submit buttons of its own, which stay enabled.

@@ -4,7 +4,7 @@ import { getXml, send, withJson } from '../client/api.js';
 import { decisionIn, explained, explanation, parts, textOf } from '../instance/decision.js';
 import { note, openDialog } from '../ui/dialog.js';
 import { make } from '../dom.js';
-import { jsonField } from '../ui/json.js';
+import { jsonField, remember } from '../ui/json.js';
 import { namesIn } from '../model/reads.js';
 
 /** The variables that a decision reads, and the decisions that it requires, apart from their results. */
@@ -44,7 +44,7 @@ export async function tryDecision(definition) {
       const json = variables.read();
       const request = withJson({ decisionDefinitionKey, tenantId: definition.tenantId }, 'variables', json);
       const response = await send('POST', 'decision-definitions/evaluation', request);
-      sessionStorage.setItem(storageKey, json);
+      remember(storageKey, json);
       const key = response.decisionEvaluationKey ?? response.decisionInstanceKey;
       const all = (await explained(key)) ?? fromResponse(response);
       if (all.length === 0) throw new Error(response.failureMessage);

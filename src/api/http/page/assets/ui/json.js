@@ -25,6 +25,19 @@ export function jsonField(label, value, isObject = true) {
   return { element: make('label', { class: 'line' }, label, input), read };
 }
 
+/**
+ * Stores an input, to offer it again in this tab.
+ * @type {(key: string, json: string) => void}
+ */
+export function remember(key, json) {
+  try {
+    sessionStorage.setItem(key, json);
+  } catch {
+    // The storage is full. The action has succeeded, and an error would invite a second one.
+    sessionStorage.removeItem(key);
+  }
+}
+
 /** Pretty-prints JSON, unless that would change anything but whitespace. */
 export function indented(json) {
   try {

@@ -8,7 +8,7 @@ import { draw } from '../diagram/diagram.js';
 import { heading } from '../ui/heading.js';
 import { withTenant } from '../ui/tenants.js';
 import { drawList, filterChanged, placeList } from './instance-list.js';
-import { modelOf } from '../client/models.js';
+import { isDeleted, modelOf } from '../client/models.js';
 import { buttonAction } from '../ui/notice.js';
 import { openStartDialog } from '../actions/start.js';
 import { startProcess } from '../actions/triggers.js';
@@ -62,7 +62,7 @@ async function refresh(key, signal) {
   heading('process-h', withTenant(definition.name || definition.processDefinitionId, definition));
   const model = await modelOf(definition, signal);
   const at = model.elements.get(filterValue('element'));
-  const canStart = definition.state !== 'DELETED';
+  const canStart = !isDeleted(definition);
   setButtons($('process-actions'), [
     canStart && ['Start…', buttonAction(() => startProcess(definition))],
     canStart && at && isTarget(at) && ['Start here…', buttonAction(() => openStartDialog(definition, { at }))],

@@ -7,6 +7,7 @@ import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { total } from '../client/api.js';
 import { countOpen } from '../client/incidents.js';
+import { isDeleted } from '../client/models.js';
 import { buttonAction } from '../ui/notice.js';
 import { all, pager } from '../ui/pager.js';
 import { startProcess } from '../actions/triggers.js';
@@ -41,7 +42,7 @@ function draw(items, empty) {
           num(running),
           /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
           free(one.resourceName),
-          buttons(['Start…', buttonAction(() => startProcess(one))]),
+          isDeleted(one) ? 'being deleted' : buttons(['Start…', buttonAction(() => startProcess(one))]),
         ],
       };
     }),
