@@ -9,6 +9,7 @@ import { startEvents, triggerName, triggerText } from '../model/events.js';
 import { indented, jsonField } from '../ui/json.js';
 import { modelOf } from '../client/models.js';
 import { notice } from '../ui/notice.js';
+import { when } from '../ui/times.js';
 import { openStartDialog } from './start.js';
 
 const variablesField = (given) => jsonField('Variables, as JSON', indented(given?.json ?? '{}'));
@@ -63,15 +64,10 @@ async function byTimer(definition, event) {
     items: [timer],
   } = await search('timers', { filter, page: { limit: 1 } });
   if (!timer) throw new Error('The timer of this version is not pending: it has fired, or there is a newer version.');
-  openDialog(
-    'Fire the start timer?',
-    'Fire now',
-    [note(`It is due at ${new Date(timer.dueDate).toLocaleString()}.`)],
-    async () => {
-      await send('POST', `timers/${timer.timerKey}/trigger`);
-      showInstances(definition, 'The timer has fired.');
-    },
-  );
+  openDialog('Fire the start timer?', 'Fire now', [note(`It is due at ${when(timer.dueDate).text}.`)], async () => {
+    await send('POST', `timers/${timer.timerKey}/trigger`);
+    showInstances(definition, 'The timer has fired.');
+  });
 }
 
 /** A description of a start event, and the function that starts an instance by it. */

@@ -1,13 +1,15 @@
 // The variables that the selected node sees, and the history of each.
 
 import { $, buttons, make, rows } from '../dom.js';
-import { search } from '../client/api.js';
+import { search, wholeValue } from '../client/api.js';
 import { literal, row, table } from '../ui/blocks.js';
 import { change } from '../actions/changes.js';
+import { copy } from '../ui/clipboard.js';
 import { openDialog } from '../ui/dialog.js';
+import { indented } from '../ui/json.js';
 import { isProcess, lineage, nameOf } from './nodes.js';
 import { pager } from '../ui/pager.js';
-import { buttonAction } from '../ui/notice.js';
+import { buttonAction, notice } from '../ui/notice.js';
 import { exactly } from '../ui/times.js';
 
 /** A longer value gets a line of its own. */
@@ -25,6 +27,21 @@ function origin({ setByElementId: id, setByCommand: command, setByCaller: caller
   return call ? `A client (${call})` : 'Not recorded';
 }
 
+/** @param {{ value: string, isTruncated: boolean }} variable */
+const preview = ({ value, isTruncated }) => indented(value) + (isTruncated ? '…' : '');
+
+/** @param {any} variable */
+async function copyValue(variable) {
+  await copy(wholeValue(variable));
+  notice('good', `The value of “${variable.name}” is copied.`);
+}
+
+/** @param {any} variable */
+async function enlarge(variable) {
+  const json = indented(await wholeValue(variable));
+  openDialog(`Value of “${variable.name}”`, null, [make('pre', { class: 'code whole', tabindex: 0 }, json)]);
+}
+
 async function showHistory({ variableKey, name }, model) {
   const { items } = await search('variable-changes', {
     filter: { variableKey },
@@ -35,7 +52,7 @@ async function showHistory({ variableKey, name }, model) {
     row(
       null,
       String(one.revision),
-      literal(one.value + (one.isTruncated ? '…' : '')),
+      literal(preview(one)),
       exactly(one.setDate),
       make('span', { class: 'pre' }, origin(one, model)),
     ),
@@ -59,15 +76,16 @@ export async function drawVariables({ node, model, explains }, signal) {
       const local = isProcess(scope)
         ? ''
         : make('div', { class: 'muted', title: nameOf(scope) }, `in ${nameOf(scope)}`);
+      const text = preview(one);
+      const isLong = text.length > SHORT_MAX || text.includes('\n');
       return {
         key: one.variableKey,
         cells: [
           { parts: [one.name, local], class: 'code' },
-          {
-            text: one.value + (one.isTruncated ? '…' : ''),
-            class: one.value.length > SHORT_MAX ? 'code below' : 'code',
-          },
+          { text, class: isLong ? 'code below' : 'code' },
           buttons(
+            isLong && ['Enlarge…', buttonAction(() => enlarge(one))],
+            ['Copy', buttonAction(() => copyValue(one))],
             !scope.endDate && ['Change…', buttonAction(() => change(one))],
             explains && ['History…', buttonAction(() => showHistory(one, model))],
           ),

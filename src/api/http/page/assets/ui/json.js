@@ -1,6 +1,11 @@
-// A JSON input field.
+// Input fields for JSON, and its indentation.
 
 import { make } from '../dom.js';
+
+/** A string, which may be cut off; an empty object or list; or one character of the structure. */
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|{}|\[]|[{}[\],:\s]/g;
+/** Deeper levels are not indented further, so that the text cannot grow with the square of its length. */
+const DEPTH_MAX = 20;
 
 /**
  * A labelled field. `read` returns its content if that is valid JSON, and an object if `isObject`.
@@ -38,12 +43,23 @@ export function remember(key, json) {
   }
 }
 
-/** Pretty-prints JSON, unless that would change anything but whitespace. */
+/**
+ * Indents JSON, or the start of it. It is not parsed, so numbers, escapes and the order of fields stay as they are.
+ * @param {string} json
+ */
 export function indented(json) {
-  try {
-    const value = JSON.parse(json);
-    return JSON.stringify(value) === json ? JSON.stringify(value, null, 2) : json;
-  } catch {
-    return json;
-  }
+  let depth = 0;
+  const newLine = () => `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`;
+  return json.replace(TOKEN, (token) => {
+    if (token === '{' || token === '[') {
+      depth += 1;
+      return token + newLine();
+    }
+    if (token === '}' || token === ']') {
+      depth -= 1;
+      return newLine() + token;
+    }
+    if (token === ',') return token + newLine();
+    return token === ':' ? ': ' : token.trimStart();
+  });
 }

@@ -62,7 +62,9 @@ async function filterOf(wanted, processes, signal) {
 
 export function open() {
   const wanted = filterValue('q');
-  heading('instances-h', wanted ? `Results for “${wanted}”` : 'Instances');
+  const tenantId = filterValue('tenant') || undefined;
+  const title = wanted ? `Results for “${wanted}”` : 'Instances';
+  heading('instances-h', tenantId ? `${title} of tenant ${tenantId}` : title);
   $('find').value = wanted;
   $('found-processes').hidden = true;
   text(
@@ -89,7 +91,7 @@ export function open() {
       processDefinitionVersion: Number.isInteger(version) && version > 0 ? version : undefined,
     };
     const narrowed = (filter) =>
-      id && filter.processDefinitionId ? { ...chosen, $or: [filter] } : { ...filter, ...chosen };
+      id && filter.processDefinitionId ? { ...chosen, tenantId, $or: [filter] } : { ...filter, ...chosen, tenantId };
     const scope = matching && narrowed(matching);
     if (!wanted) return drawList(scope, !id && 'No instances are running. Start one under Processes.', signal);
     const allScopes = async () => {

@@ -1,6 +1,6 @@
 // The view of the deployed processes and their instance counts.
 
-import { $, buttons, code, free, link, num, rows } from '../dom.js';
+import { $, buttons, code, free, link, make, num, rows } from '../dom.js';
 import { filterValue, wireFilter } from '../ui/address.js';
 import { latestProcesses, named } from './find.js';
 import { heading } from '../ui/heading.js';
@@ -28,19 +28,32 @@ async function recount(definition, incidentStates, signal) {
   counts.set(keyOf(definition), { running: all(running), incidents: all(incidents) });
 }
 
-function draw(items, empty) {
+/**
+ * A cell with a count, which links to the instances behind it.
+ * @type {(number: string, filter: Record<string, string>, kind?: string) => object}
+ */
+function countCell(number, filter, kind) {
+  if (number === '0' || number === '…') return num(number);
+  const href = `#instances?${new URLSearchParams(filter)}`;
+  return { parts: [make('a', { href, class: kind }, number)], class: 'num' };
+}
+
+function draw(items, latest, empty) {
   rows(
     $('processes-rows'),
     items.map((one) => {
       const { running, incidents } = counts.get(keyOf(one)) ?? { running: '…', incidents: '…' };
+      const process = one.processDefinitionId;
+      const hasNamesake = latest.some((other) => other !== one && other.processDefinitionId === process);
+      const filter = hasNamesake ? { process, tenant: one.tenantId } : { process };
       return {
         key: one.processDefinitionKey,
         cells: [
           link(`#processes/${one.processDefinitionKey}`, withTenant(one.name || one.processDefinitionId, one), 'wrap'),
           code(one.processDefinitionId),
           num(one.version),
-          num(running),
-          /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
+          countCell(running, filter),
+          countCell(incidents, { ...filter, state: 'incident' }, 'bad'),
           free(one.resourceName),
           isDeleted(one) ? 'being deleted' : buttons(['Start…', buttonAction(() => startProcess(one))]),
         ],
@@ -57,9 +70,9 @@ async function refresh(signal) {
   const empty = wanted
     ? 'No process has this name or id.'
     : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
-  draw(items, empty);
+  draw(items, latest, empty);
   await Promise.all(items.map((one) => recount(one, incidents.states, signal)));
-  draw(items, empty);
+  draw(items, latest, empty);
 }
 
 wireFilter($('processes-form'), () => {
