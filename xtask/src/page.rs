@@ -36,9 +36,14 @@ pub fn run_tour() -> Result<()> {
         .env("BEEGATE_PAGE_TOKEN", TOKEN)
         .env("BEEGATE_ARTIFACTS", &artifacts);
     run(&mut tour)?;
-    for name in
-        ["processes_tour.py", "explanations_tour.py", "instance_tour.py", "releases_tour.py"]
-    {
+    for name in [
+        "processes_tour.py",
+        "explanations_tour.py",
+        "instance_tour.py",
+        "fidelity_tour.py",
+        "releases_tour.py",
+        "login_tour.py",
+    ] {
         let mut tour = script(&python, name);
         point(&mut tour, &Target::beegate(&guarded));
         tour.env("BEEGATE_PAGE_TOKEN", TOKEN).env("BEEGATE_BINARY", &binary);

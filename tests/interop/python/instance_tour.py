@@ -95,7 +95,7 @@ def selects(page: Page) -> None:
     press(page, "dialog", "Fail the job")
     eventually("the model's error code can be thrown", lambda: marked(page, "unwrapped", "completed"))
     own = "#variables-rows tr:has(.muted) button"
-    eventually("a variable of an ended scope cannot be changed", lambda: texts(page, own) == ["History…"])
+    eventually("a variable of an ended scope cannot be changed", lambda: texts(page, own) == ["Copy", "History…"])
 
     select(page, "Pack a parcel multi-instance")
     page.browser.press(LEFT)

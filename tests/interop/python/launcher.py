@@ -8,6 +8,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from ports import free_port
@@ -44,13 +45,15 @@ class Gateway:
 
 
 @contextmanager
-def gateway(*settings: str) -> Iterator[Gateway]:
+def gateway(*settings: str, config: Path | None = None) -> Iterator[Gateway]:
     """Runs the binary in BEEGATE_BINARY until the block ends, and yields once it is ready."""
     ports = {name: free_port() for name in ("grpc", "rest", "monitoring", "admin", "cluster")}
     internal = free_port()
     own = [f"{name}.{key}" for name, port in ports.items() for key in ("host=127.0.0.1", f"port={port}")]
     own += ["broker.command_port=0", f"broker.internal_port={internal}", "limits.max_queue_time=0s", "log.level=error"]
     arguments = [word for setting in [*own, *settings] for word in ("--set", setting)]
+    if config:
+        arguments.append(f"--config={config}")
     process = subprocess.Popen([os.environ["BEEGATE_BINARY"], *arguments], env={}, cwd="/")
     url = lambda name: f"http://127.0.0.1:{ports[name]}"
     try:

@@ -364,6 +364,6 @@ STEPS = [
     starts_by_events,
     migrates_and_runs_again,
     ends_waits,
-    leaves_none_out,
     outlasts_failing_items,
+    leaves_none_out,
 ]

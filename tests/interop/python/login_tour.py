@@ -1,0 +1,80 @@
+"""Tests the processes page of BEEGATE_BINARY in headless Chromium, as a user with a password and two tenants."""
+
+import base64
+import tempfile
+from pathlib import Path
+
+from checks import check
+from explanations_tour import go, has, listed
+from launcher import Gateway, gateway, request
+from pages import Page, eventually, tour
+from processes_tour import DROP, MODELS, press, write
+
+# The password is `s3cret`.
+CONFIGURATION = """
+[multi_tenancy]
+enabled = true
+[authentication]
+mode = "basic"
+[[authentication.users]]
+name = "ann"
+password_hash = "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY"
+tenants = ["<default>", "acme"]
+"""
+AS_ANN = {"Authorization": f"Basic {base64.b64encode(b'ann:s3cret').decode()}"}
+CLAIM = [[name, (MODELS / name).read_text()] for name in ("claim.bpmn", "claim-check.form")]
+
+
+def logs_in(page: Page) -> None:
+    # Behind the browser's own prompt, the page would get no response.
+    page.live("token needed")
+    page.browser.write("ann:wrong")
+    page.browser.press("ENTER")
+    has(page, "a wrong password is reported", "login-why", "did not accept this password")
+    page.browser.write("ann:s3cret")
+    page.browser.press("ENTER")
+    page.live()
+
+
+def deploys_to_tenants(page: Page) -> None:
+    page.browser.run(DROP, CLAIM)
+    has(page, "a deployment asks for its tenant", "dialog", "Deploy to which tenant?")
+    write(page, "#dialog input", "other")
+    press(page, "dialog", "Deploy")
+    has(page, "a wrong one can be corrected", "dialog-wrong", "not authorized")
+    write(page, "#dialog input", "acme")
+    press(page, "dialog", "Deploy")
+    has(page, "the process is listed with its tenant", "processes-rows", "Insurance claim (tenant acme)")
+    page.browser.run(DROP, CLAIM)
+    press(page, "dialog", "Deploy")
+    eventually("the default tenant gets its own", lambda: page.rows("processes-rows") == 2)
+
+
+def starts_in_the_default_tenant(page: Page, own: Gateway) -> None:
+    for _ in range(2):
+        request(f"{own.rest}/v2/process-instances", {"processDefinitionId": "claim", "tenantId": "acme"}, AS_ANN)
+    press(page, "processes-rows", "Insurance claim")
+    press(page, "process", "Start…")
+    press(page, "dialog", "Start")
+    has(page, "an instance starts in the default tenant", "waits-rows", "Check the claim")
+    shapes = "return document.querySelectorAll('#instance-diagram [data-id]').length"
+    eventually("its model is loaded with the password too", lambda: page.browser.run(shapes) == 6)
+    go(page, "#processes")
+    press(page, "processes-rows", "2")
+    eventually("a count leads to the instances of its tenant", lambda: len(listed(page)) == 2)
+    check(page.text("instances-h") == "Instances of tenant acme", "which the heading names")
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder, "users.toml")
+        file.write_text(CONFIGURATION)
+        with gateway(config=file) as own, tour("login") as page:
+            page.browser.open(f"{own.rest}/")
+            logs_in(page)
+            deploys_to_tenants(page)
+            starts_in_the_default_tenant(page, own)
+
+
+if __name__ == "__main__":
+    main()
