@@ -29,6 +29,11 @@ UNLUCKY_ITEM = """return import('/page/actions/many.js').then(async ({ applyToAl
   });
   return [calls, failures];
 })"""
+SEARCH_OVER_QUOTA = """return import('/page/client/api.js').then(({ search }) => {
+  const [send, refusals] = [window.fetch, [Response.json({}, { status: 429 })]];
+  window.fetch = async (url, request) => /limited/.test(url) ? refusals.pop() ?? Response.json(1) : send(url, request);
+  return search('limited', {});
+})"""
 REJECT_ONE_RESOLUTION = """
 const send = window.fetch;
 window.fetch = async (url, request) => {
@@ -295,6 +300,7 @@ def stays_in_an_iteration(page: Page) -> None:
 
 
 def outlasts_a_quota(page: Page) -> None:
+    check(page.browser.run(SEARCH_OVER_QUOTA) == 1, "a view's search waits for its turn")
     calls, failures = page.browser.run(UNLUCKY_ITEM)
     check(calls == [*range(9), 0], "a refused item is repeated while others succeed", calls)
     check(failures == [{"item": 4, "message": "rejected"}], "and a rejected one stops nothing", failures)
