@@ -1,11 +1,11 @@
 // The dialog that starts a process instance.
 
-import { send, tenantOf, withJson } from '../client/api.js';
+import { send, withJson } from '../client/api.js';
 import { extension } from '../model/bpmn.js';
 import { openDialog } from '../ui/dialog.js';
 import { $, make } from '../dom.js';
 import { formFields } from '../forms/form.js';
-import { indented, jsonField } from '../ui/json.js';
+import { indented, jsonField, remember } from '../ui/json.js';
 import { withTenant } from '../ui/tenants.js';
 import { modelOf } from '../client/models.js';
 import { variablesRead } from '../model/reads.js';
@@ -56,14 +56,14 @@ export async function openStartDialog(definition, { given = undefined, at = unde
   const request = {
     processDefinitionKey: key,
     startInstructions: at && [{ elementId: at.id }],
-    ...tenantOf(definition),
+    tenantId: definition.tenantId,
   };
   $('dialog-form').noValidate = true;
   let starting = null;
   const start = async () => {
     const variables = await fields.read();
     const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
-    sessionStorage.setItem(storageKey, variables);
+    remember(storageKey, variables);
     location.hash = `#instances/${made.processInstanceKey}`;
   };
   // A form may have submit buttons of its own, which stay enabled.

@@ -1,6 +1,6 @@
 // Starting a process by any of its start events.
 
-import { search, send, tenantOf, withJson } from '../client/api.js';
+import { search, send, withJson } from '../client/api.js';
 import { broadcast } from './changes.js';
 import { field, nameField, note, openDialog } from '../ui/dialog.js';
 import { make } from '../dom.js';
@@ -9,6 +9,7 @@ import { startEvents, triggerName, triggerText } from '../model/events.js';
 import { indented, jsonField } from '../ui/json.js';
 import { modelOf } from '../client/models.js';
 import { notice } from '../ui/notice.js';
+import { when } from '../ui/times.js';
 import { openStartDialog } from './start.js';
 
 const variablesField = (given) => jsonField('Variables, as JSON', indented(given?.json ?? '{}'));
@@ -27,7 +28,7 @@ function byMessage(definition, name, given) {
     note('The message starts the latest version, and also reaches anything else that waits for it.'),
   ];
   openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
-    const request = { name: message.read(), correlationKey: key.read(), ...tenantOf(definition) };
+    const request = { name: message.read(), correlationKey: key.read(), tenantId: definition.tenantId };
     const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
     location.hash = `#instances/${reached.processInstanceKey}`;
   });
@@ -40,7 +41,7 @@ function byCondition(definition, condition, given) {
     'Evaluate',
     [note(`An instance starts if the variables satisfy ${condition}`), variables],
     async () => {
-      const request = { processDefinitionKey: definition.processDefinitionKey, ...tenantOf(definition) };
+      const request = { processDefinitionKey: definition.processDefinitionKey, tenantId: definition.tenantId };
       const {
         processInstances: [started],
       } = await send('POST', 'conditionals/evaluation', withJson(request, 'variables', variables.read()));
@@ -63,15 +64,10 @@ async function byTimer(definition, event) {
     items: [timer],
   } = await search('timers', { filter, page: { limit: 1 } });
   if (!timer) throw new Error('The timer of this version is not pending: it has fired, or there is a newer version.');
-  openDialog(
-    'Fire the start timer?',
-    'Fire now',
-    [note(`It is due at ${new Date(timer.dueDate).toLocaleString()}.`)],
-    async () => {
-      await send('POST', `timers/${timer.timerKey}/trigger`);
-      showInstances(definition, 'The timer has fired.');
-    },
-  );
+  openDialog('Fire the start timer?', 'Fire now', [note(`It is due at ${when(timer.dueDate).text}.`)], async () => {
+    await send('POST', `timers/${timer.timerKey}/trigger`);
+    showInstances(definition, 'The timer has fired.');
+  });
 }
 
 /** A description of a start event, and the function that starts an instance by it. */

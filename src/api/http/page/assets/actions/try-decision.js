@@ -1,10 +1,10 @@
 // The dialog that evaluates a decision with given inputs.
 
-import { getXml, send, tenantOf, withJson } from '../client/api.js';
+import { getXml, send, withJson } from '../client/api.js';
 import { decisionIn, explained, explanation, parts, textOf } from '../instance/decision.js';
 import { note, openDialog } from '../ui/dialog.js';
 import { make } from '../dom.js';
-import { jsonField } from '../ui/json.js';
+import { jsonField, remember } from '../ui/json.js';
 import { namesIn } from '../model/reads.js';
 
 /** The variables that a decision reads, and the decisions that it requires, apart from their results. */
@@ -42,9 +42,9 @@ export async function tryDecision(definition) {
   const show = (results) =>
     openDialog(`Try ${name || id}`, 'Evaluate', [variables, make('div', { class: 'blocks' }, ...results)], async () => {
       const json = variables.read();
-      const request = withJson({ decisionDefinitionKey, ...tenantOf(definition) }, 'variables', json);
+      const request = withJson({ decisionDefinitionKey, tenantId: definition.tenantId }, 'variables', json);
       const response = await send('POST', 'decision-definitions/evaluation', request);
-      sessionStorage.setItem(storageKey, json);
+      remember(storageKey, json);
       const key = response.decisionEvaluationKey ?? response.decisionInstanceKey;
       const all = (await explained(key)) ?? fromResponse(response);
       if (all.length === 0) throw new Error(response.failureMessage);

@@ -1,6 +1,11 @@
-// A JSON input field.
+// Input fields for JSON, and its indentation.
 
 import { make } from '../dom.js';
+
+/** A string, which may be cut off; an empty object or list; or one character of the structure. */
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|{}|\[]|[{}[\],:\s]/g;
+/** Deeper levels are not indented further, so that the text cannot grow with the square of its length. */
+const DEPTH_MAX = 20;
 
 /**
  * A labelled field. `read` returns its content if that is valid JSON, and an object if `isObject`.
@@ -25,12 +30,36 @@ export function jsonField(label, value, isObject = true) {
   return { element: make('label', { class: 'line' }, label, input), read };
 }
 
-/** Pretty-prints JSON, unless that would change anything but whitespace. */
-export function indented(json) {
+/**
+ * Stores an input, to offer it again in this tab.
+ * @type {(key: string, json: string) => void}
+ */
+export function remember(key, json) {
   try {
-    const value = JSON.parse(json);
-    return JSON.stringify(value) === json ? JSON.stringify(value, null, 2) : json;
+    sessionStorage.setItem(key, json);
   } catch {
-    return json;
+    // The storage is full. The action has succeeded, and an error would invite a second one.
+    sessionStorage.removeItem(key);
   }
+}
+
+/**
+ * Indents JSON, or the start of it. It is not parsed, so numbers, escapes and the order of fields stay as they are.
+ * @param {string} json
+ */
+export function indented(json) {
+  let depth = 0;
+  const newLine = () => `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`;
+  return json.replace(TOKEN, (token) => {
+    if (token === '{' || token === '[') {
+      depth += 1;
+      return token + newLine();
+    }
+    if (token === '}' || token === ']') {
+      depth -= 1;
+      return newLine() + token;
+    }
+    if (token === ',') return token + newLine();
+    return token === ':' ? ': ' : token.trimStart();
+  });
 }
