@@ -60,6 +60,7 @@ pub(crate) struct Connection {
 }
 
 /// The messages of a session.
+#[allow(clippy::large_enum_variant, reason = "a box would cost each poll an allocation")]
 pub(crate) enum Message {
     /// The frontend has started to serve the connection.
     Connected(Connection, ConnectionLimits),
