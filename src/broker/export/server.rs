@@ -24,7 +24,9 @@ const RESPONSE_BYTES: usize = 16 << 20;
 
 /// An HTTP export target.
 pub struct Server {
-    runtime: tokio::runtime::Runtime,
+    /// Built for the first request. A failed start drops its targets inside the broker's runtime,
+    /// where dropping another runtime would panic.
+    runtime: Option<tokio::runtime::Runtime>,
     client: HttpClient,
     url: SecretUrl,
     /// The path and query of `url`, where a webhook has its secret.
@@ -48,13 +50,11 @@ impl Server {
         })?;
         let client = HttpClient::trusting("SSL_CERT_FILE", "", TIMEOUT, Egress::Environment)
             .map_err(|error| error.to_string())?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| error.to_string())?;
         let mut secret_parts = vec![parsed.uri.path().to_owned()];
         secret_parts.extend(parsed.uri.query().map(str::to_owned));
         secret_parts.retain(|part| part.len() > 1);
         Ok(Self {
-            runtime,
+            runtime: None,
             client,
             url: url.into(),
             secret_parts,
@@ -99,7 +99,7 @@ impl Server {
         Ok(())
     }
 
-    fn send(&self, method: Method, path: &str, body: String) -> Result<Bytes, String> {
+    fn send(&mut self, method: Method, path: &str, body: String) -> Result<Bytes, String> {
         let kind = if method == Method::PUT { "application/json" } else { "application/x-ndjson" };
         let request = Request::builder()
             .method(method)
@@ -107,8 +107,15 @@ impl Server {
             .header("content-type", kind)
             .body(Full::new(Bytes::from(body)))
             .map_err(|error| error.to_string())?;
-        let response =
-            self.runtime.block_on(self.client.fetch(request, TIMEOUT, RESPONSE_BYTES))?;
+        let runtime = match self.runtime.take() {
+            Some(runtime) => runtime,
+            None => tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .map_err(|error| error.to_string())?,
+        };
+        let runtime = self.runtime.insert(runtime);
+        let response = runtime.block_on(self.client.fetch(request, TIMEOUT, RESPONSE_BYTES))?;
         let (status, body) = (response.status(), response.into_body());
         if status.is_success() { Ok(body) } else { Err(self.describe_error(status, &body)) }
     }

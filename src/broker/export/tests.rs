@@ -135,6 +135,13 @@ fn targets_that_are_added_in_front_do_not_overwrite_the_progress_of_another() {
     assert_eq!(found, [vec![0; 19], vec![3]].concat());
 }
 
+#[tokio::test]
+async fn a_bad_target_after_a_server_is_named_in_the_error() {
+    let targets = ["http://127.0.0.1:1/a", "ftp://host"].map(SecretUrl::from);
+    let error = Exporters::start(&targets, None, &Arc::default()).err().unwrap();
+    assert!(error.to_string().starts_with("`broker.export_to` has `ftp://host`: "), "{error}");
+}
+
 #[test]
 fn an_error_does_not_repeat_the_path_of_a_webhook() {
     let (url, _requests) = server(&[(404, "Cannot POST /hooks/s3cret?key=s3cret")]);
