@@ -80,3 +80,16 @@ async fn a_signal_cancels_a_start_that_waits_for_a_name_server() {
     assert!(log.contains("event=start_cancelled cause=SIGINT"), "{log}");
     assert!(!log.contains("event=cluster_member_joins"), "{log}");
 }
+
+#[tokio::test]
+async fn an_exporter_with_unreadable_progress_warns_and_starts_over() {
+    let data = Folder::new();
+    let records = Folder::new();
+    let target = format!("--set=broker.export_to=file:{}/records.jsonl", records.path());
+    let arguments = ["--data", data.path(), &target];
+    Dev::start(&arguments).stop().await;
+    data.write("exporter-1.json", "{");
+    let dev = Dev::start(&arguments);
+    let warning = dev.process.err.find("event=exporter_begins_anew");
+    assert!(warning.contains("exporter-1.json"), "{warning}");
+}
