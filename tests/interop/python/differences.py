@@ -26,6 +26,7 @@ _TOO_LARGE = (
 )
 _LIMIT_NAMED = ("the response names the limit", {"status": 413})
 _IMPOSSIBLE_KEY = "a key that no partition can have is not found, as in patches of 8.6"
+_NO_VERDICT = "an outage of Identity is no verdict on the caller"
 INTENDED_DIFFERENCES: dict = {
     "rest/02-deployments/larger than 4 MB": _LIMIT_NAMED,
     "rest/03-process-instances/requestTimeout is ignored: the gateway default of 15 s applies": (
@@ -45,6 +46,8 @@ INTENDED_DIFFERENCES: dict = {
         {"code": "PERMISSION_DENIED"},
     ),
     "rest/21-identity-multitenancy/deploy t2": ("a refused tenant gets 403, as in 8.8", {"status": 403}),
+    "grpc/21-identity-multitenancy/tenants endpoint fails": (_NO_VERDICT, {"code": "UNAVAILABLE"}),
+    "rest/21-identity-multitenancy/tenants endpoint fails": (_NO_VERDICT, {"status": 503}),
     "rest/01-get/status (8.8)": ("served, as in 8.8", {"status": 204, "body_text": ""}),
     "rest/01-get/authentication/me (8.8)": ("served, as in 8.8", {"status": 200}),
     "rest/01-get/topology with vendor accept string keys": (
