@@ -90,7 +90,7 @@ impl TenantChecks {
     }
 }
 
-/// Tells a proxy's error from a response of the cluster, whose problems state their status.
+/// Distinguishes a proxy's error from the cluster's response, whose problems state their status.
 fn unless_outage((status, body): (StatusCode, Bytes)) -> Result<(StatusCode, Bytes), FetchError> {
     let json: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
     let is_outage = match status.as_u16() {

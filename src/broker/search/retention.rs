@@ -34,7 +34,7 @@ pub fn clear(database: &Connection) -> Written {
 }
 
 /// Gives the next number to the process instance that a record ends, if it ends one. Dates do not
-/// tell the order of ending, because the clock can stop or move back.
+/// give the order of ending, because the clock can stop or move back.
 pub fn number_end(database: &Connection, record: &Record) -> Written {
     let Change::ElementEnded { element_ref, .. } = &record.change else { return Ok(()) };
     if element_ref.scope.is_some() {

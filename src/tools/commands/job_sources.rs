@@ -40,7 +40,7 @@ pub(super) async fn oldest_without_incident(
     if found.items.iter().all(|job| job.state != "ERROR_THROWN") {
         return Ok(found);
     }
-    // A job keeps that state after its incident is resolved, so only the incidents can tell.
+    // A job keeps that state after its incident is resolved, so only the incidents show it.
     let incidents = all_open(client, json!({"errorType": "UNHANDLED_ERROR_EVENT"})).await?;
     let blocked = BTreeSet::from_iter(incidents.iter().filter_map(|incident| incident.job_key));
     let mut found = oldest(filter, limit + blocked.len(), client).await?;

@@ -169,7 +169,7 @@ impl<'a> Suite<'a> {
     }
 
     /// A rejected model that an instance of the current case has tried to use. Only its incident
-    /// tells, because the case may mock the model, take another path or compute the id.
+    /// shows that, because the case may mock the model, take another path or compute the id.
     async fn rejected_but_used(&self) -> Result<Option<&'a ModelFile>, CallError> {
         if self.rejected.is_empty() {
             return Ok(None);
