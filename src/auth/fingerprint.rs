@@ -1,6 +1,6 @@
 //! Recognising a text without keeping it.
 
-use ring::digest::{SHA256, digest};
+use aws_lc_rs::digest::{SHA256, digest};
 
 /// The SHA-256 of a text, in hexadecimal. It is fast and unsalted, and so not meant for passwords.
 #[must_use]
