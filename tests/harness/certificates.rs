@@ -2,7 +2,7 @@
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer,
-    KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams, date_time_ymd,
+    KeyIdMethod, KeyPair, KeyUsagePurpose, PKCS_RSA_SHA256, RevokedCertParams, date_time_ymd,
 };
 
 /// A certificate authority.
@@ -36,13 +36,16 @@ impl Authority {
         signed.expect("a certificate").pem()
     }
 
-    /// Issues a certificate for `localhost` with this common name.
+    /// Issues a certificate for `localhost` with this common name, and a key on the curve P-256.
     pub fn issue(&self, name: &str) -> Issued {
-        self.issue_with(name, |params| {
-            let names = ["localhost", "127.0.0.1"].map(str::to_owned).to_vec();
-            params.subject_alt_names =
-                CertificateParams::new(names).expect("names").subject_alt_names;
-        })
+        self.issue_with(name, name_localhost)
+    }
+
+    /// Like [`Self::issue`], with an RSA key of 2048 bits.
+    pub fn issue_rsa(&self, name: &str) -> Issued {
+        let mut params = params(name);
+        name_localhost(&mut params);
+        self.sign(&params, &KeyPair::generate_for(&PKCS_RSA_SHA256).expect("a key"))
     }
 
     /// Returns a CRL that revokes these serial numbers.
@@ -67,12 +70,20 @@ impl Authority {
 
     /// Issues a certificate with this common name and no alternative names, modified by `change`.
     pub fn issue_with(&self, name: &str, change: impl FnOnce(&mut CertificateParams)) -> Issued {
-        let key = KeyPair::generate().expect("a key");
         let mut params = params(name);
         change(&mut params);
-        let certificate = params.signed_by(&key, &self.issuer).expect("a certificate");
+        self.sign(&params, &KeyPair::generate().expect("a key"))
+    }
+
+    fn sign(&self, params: &CertificateParams, key: &KeyPair) -> Issued {
+        let certificate = params.signed_by(key, &self.issuer).expect("a certificate");
         Issued { chain: certificate.pem(), key: key.serialize_pem() }
     }
+}
+
+fn name_localhost(params: &mut CertificateParams) {
+    let names = ["localhost", "127.0.0.1"].map(str::to_owned).to_vec();
+    params.subject_alt_names = CertificateParams::new(names).expect("names").subject_alt_names;
 }
 
 fn authority_params(name: &str) -> CertificateParams {

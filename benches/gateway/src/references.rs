@@ -126,20 +126,23 @@ impl Reference {
         Ok(server)
     }
 
-    /// Connects clients. The CPU time of the server's child processes counts, too.
+    /// Connects clients.
     pub fn clients(&self, load: Load) -> Result<Clients> {
+        Clients::connect(&self.target()?, load)
+    }
+
+    /// The server, as its clients reach it. The CPU time of its child processes counts, too.
+    pub fn target(&self) -> Result<Target> {
         let mut pids = usage::children(self.child.id())?;
         pids.push(self.child.id());
-        let (port, credentials) = (self.port, self.credentials.clone());
-        let target = Target {
-            grpc: port,
-            rest: port,
+        Ok(Target {
+            grpc: self.port,
+            rest: self.port,
             pids,
-            credentials,
+            credentials: self.credentials.clone(),
             sends_java_headers: true,
             stub: None,
-        };
-        Clients::connect(&target, load)
+        })
     }
 }
 

@@ -19,7 +19,7 @@ use tokio::sync::Mutex;
 
 use super::indexing;
 use super::request::{Load, Request};
-use super::security::Credentials;
+use super::security::{Credentials, Offer};
 use super::stub::Stub;
 
 /// The HTTP/2 receive window.
@@ -93,7 +93,7 @@ impl Client {
             headers.insert(AUTHORIZATION, credentials.authorization.clone());
         }
         if load.call.is_rest() {
-            let socket = TokioIo::new(dial(target, target.rest, b"http/1.1").await?);
+            let socket = TokioIo::new(dial(target, target.rest, b"http/1.1", load.offer).await?);
             let (sender, connection) = http1::handshake(socket).await?;
             tokio::spawn(connection);
             let connection = Connection::Rest(Arc::new(Mutex::new(sender)));
@@ -101,7 +101,7 @@ impl Client {
         }
         let mut http = h2::client::Builder::new();
         http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
-        let mut socket = dial(target, target.grpc, b"h2").await?;
+        let mut socket = dial(target, target.grpc, b"h2", load.offer).await?;
         if load.indexes_token {
             socket = with_indexing(socket, &request, &std::mem::take(&mut headers));
         }
@@ -137,11 +137,16 @@ impl Client {
     }
 }
 
-async fn dial(target: &Target, port: u16, protocol: &[u8]) -> Result<Box<dyn Socket>> {
+async fn dial(
+    target: &Target,
+    port: u16,
+    protocol: &[u8],
+    offer: Offer,
+) -> Result<Box<dyn Socket>> {
     let tcp = TcpStream::connect(("127.0.0.1", port)).await?;
     tcp.set_nodelay(true)?;
     Ok(match &target.credentials {
-        Some(credentials) => Box::new(credentials.handshake(tcp, protocol).await?),
+        Some(credentials) => Box::new(credentials.handshake(tcp, protocol, offer).await?),
         None => Box::new(tcp),
     })
 }

@@ -15,6 +15,21 @@ pub fn thread() -> Result<Runtime> {
     Ok(tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?)
 }
 
+/// The server's CPU time in µs for a connection with one call. They follow each other.
+pub fn connection_cost(target: &Target, load: Load, duration: Duration) -> Result<f64> {
+    let runtime = thread()?;
+    let request = Request::new(load)?;
+    let cpu = CpuTimer::start(&target.pids)?;
+    let end = Instant::now() + duration;
+    let mut connections = 0;
+    while connections == 0 || Instant::now() < end {
+        let mut client = runtime.block_on(Client::connect(target, load, request.clone()))?;
+        runtime.block_on(client.call())?;
+        connections += 1;
+    }
+    Ok(cpu.elapsed()?.as_secs_f64() * 1e6 / f64::from(connections))
+}
+
 /// Connected clients. One failed call fails the whole run.
 pub struct Clients {
     clients: Vec<Client>,

@@ -22,11 +22,11 @@ use tokio::runtime::Runtime;
 
 use crate::gateway::{Backend, Gateway};
 pub use client::Target;
-pub use clients::Clients;
+pub use clients::{Clients, connection_cost};
 pub use cluster::Cluster;
 pub use json_server::JsonServer;
 pub use request::{Call, Load, search_result};
-pub use security::{Credentials, Mode, Security};
+pub use security::{Credentials, Mode, Offer, Security};
 pub use stub::Stub;
 pub use variables::Variables;
 
@@ -125,7 +125,8 @@ impl Rig {
         Ok(())
     }
 
-    fn target(&self) -> Target {
+    /// The gateway, as its clients reach it.
+    pub fn target(&self) -> Target {
         Target {
             grpc: self.gateway.grpc,
             rest: self.gateway.rest,

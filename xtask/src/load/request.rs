@@ -7,6 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 use serde_json::json;
 
+use super::security::Offer;
 use super::stub::BATCH;
 use super::variables::Variables;
 
@@ -124,6 +125,8 @@ pub struct Load {
     pub partition: u16,
     /// Whether a gRPC client sends its token once a connection, instead of with each call.
     pub indexes_token: bool,
+    /// What the clients offer in a TLS handshake.
+    pub offer: Offer,
 }
 
 impl Load {
@@ -136,6 +139,7 @@ impl Load {
             variables: Variables::USUAL,
             partition: 1,
             indexes_token: false,
+            offer: Offer::Hybrid,
         }
     }
 

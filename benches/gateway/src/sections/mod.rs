@@ -3,6 +3,7 @@
 pub mod broker;
 mod calls;
 pub mod compare;
+mod connections;
 mod cost;
 pub mod growth;
 mod idle;
@@ -24,7 +25,7 @@ pub struct Table {
     pub sections: &'static [Section],
 }
 
-pub const TABLES: [Table; 6] = [
+pub const TABLES: [Table; 7] = [
     Table { name: "polling", header: polling::HEADER, sections: &[("polling", polling::rows)] },
     Table {
         name: "costs",
@@ -38,6 +39,11 @@ pub const TABLES: [Table; 6] = [
             ("memory", broker::memory),
             ("loop", broker::long_loop),
         ],
+    },
+    Table {
+        name: "connections",
+        header: cost::HEADER,
+        sections: &[("connections", connections::rows)],
     },
     Table { name: "growth", header: growth::HEADER, sections: &[("growth", growth::rows)] },
     Table {
