@@ -37,13 +37,13 @@ behaviours! {
     BoundaryNeedsFlow: NEWEST, true;
     /// a file needs its `targetNamespace`, and an event-based gateway its `outgoing` children
     CompleteXml: V8_6, false;
-    /// a FEEL script task does not count as waiting in a loop
+    /// a loop needs a waiting element other than a FEEL script task
     ScriptsDoNotWait: V8_6, false;
     /// a gateway evaluates its conditions from last to first
     ConditionsLastToFirst: V8_6, false;
     /// FEEL: `now()` has the zone id `GMT`
     NowHasZoneId: V8_6, false;
-    /// an error from an interrupting event sub-process skips the rest of its process; an escalation, all but the interrupted scope
+    /// fewer events catch an error or escalation from an interrupting event sub-process
     InterruptionEndsSearch: V8_6, false;
     /// a boundary event with the code precedes a catch-all event sub-process
     CodesBeforeCatchAll: V8_6, false;
@@ -67,7 +67,7 @@ behaviours! {
     InputsWithoutSource: V8_8, true;
     /// FEEL: `fromAi`
     FromAi: V8_8, true;
-    /// an ad-hoc sub-process's job worker, completion condition and output; rejected before
+    /// an ad-hoc sub-process may have a job worker, a completion condition and an output
     AdHocControl: V8_8, true;
     /// the variable `adHocSubProcessElements`
     AdHocElements: V8_8, true;
@@ -79,9 +79,9 @@ behaviours! {
     NoAdHocInterruption: V8_8, true;
     /// a job that timed out is not pushed again
     NoPushAfterTimeout: V8_8, true;
-    /// a link event does not count as waiting in a loop
+    /// a loop needs a waiting element other than a link event
     LinksDoNotWait: V8_8, false;
-    /// a business rule task that calls a decision does not count as waiting in a loop
+    /// a loop needs a waiting element other than a business rule task that calls a decision
     DecisionsDoNotWait: V8_8, false;
     /// a process with running instances can be deleted
     DrainingDeletion: V8_8, false;
@@ -139,11 +139,11 @@ behaviours! {
 mod tests {
     use super::*;
 
-    const HEAD: &str = "| behaviour | since | without a version |\n|---|---|---|\n";
+    const HEAD: &str = "| behaviour | first release with it | applies without a version |\n|---|---|---|\n";
 
     fn row((behaviour, text): &(Behaviour, &str)) -> String {
         let since = Release::ALL.iter().find(|release| behaviour.applies(Some(**release)));
-        let since = since.map_or("never".to_owned(), Release::to_string);
+        let since = since.map_or("none".to_owned(), Release::to_string);
         format!("|{text} | {since} | {} |", if behaviour.applies(None) { "yes" } else { "no" })
     }
 
