@@ -13,6 +13,7 @@ use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
+use super::management::is_dry_run;
 use super::responses::{ACTUATOR, wrong_method};
 use beegate_api::proxies::Proxies;
 use beegate_model::Millis;
@@ -127,10 +128,18 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpRes
     if request.method() != Method::POST {
         return wrong_method(request, Method::POST);
     }
-    let id = match (broker.purge)().await {
-        Ok(id) => id,
-        Err(reason) => return not_stored(&reason),
-    };
+    match is_dry_run(request.query_string()) {
+        Err(refused) => refused.response(request),
+        Ok(true) => accepted_change(0),
+        Ok(false) => match (broker.purge)().await {
+            Ok(id) => accepted_change(id),
+            Err(reason) => not_stored(&reason),
+        },
+    }
+}
+
+/// The response to a change that has no steps. The id 0 means that nothing was changed.
+fn accepted_change(id: i64) -> HttpResponse {
     let body = json!({
         "changeId": id,
         "currentTopology": [],

@@ -20,6 +20,7 @@ use actix_web::web::{Bytes, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::StreamExt;
 
+pub(super) use request::is_dry_run;
 use request::{Endpoint, Parsed};
 use response::BODY_MAX;
 pub(super) use response::Refused;

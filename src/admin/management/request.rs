@@ -338,6 +338,11 @@ impl Query {
     }
 }
 
+/// Whether a query asks only for the plan of a change.
+pub(crate) fn is_dry_run(query: &str) -> Result<bool, Refused> {
+    Ok(Query::read(query)?.dry_run)
+}
+
 /// Parses a boolean as Spring does.
 fn boolean(name: &str, value: &str) -> Result<bool, Refused> {
     match value.to_ascii_lowercase().as_str() {

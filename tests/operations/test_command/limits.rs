@@ -25,6 +25,26 @@ async fn a_caller_from_outside_learns_why_it_may_not_control_the_broker() {
     dev.ok("start p");
 }
 
+/// Camunda's manual on purging says that a dry run deletes no data.
+#[tokio::test]
+async fn a_purge_deletes_nothing_unless_its_query_allows_it() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", service("p"))]);
+    let purge = |query: &str| {
+        let line = format!("POST /actuator/cluster/purge?{query}");
+        response(dev.request("monitoring", &line, Value::Null))
+    };
+    let start = || {
+        let body = json!({"processDefinitionId": "p"});
+        response(dev.request("rest", "POST /v2/process-instances", body))
+    };
+    for (query, status) in [("dryRun=true", 202), ("dryRun=maybe", 400)] {
+        assert_eq!(purge(query).await.0, status, "{query}");
+        assert_eq!(start().await.0, 200, "{query}");
+    }
+    assert_eq!(purge("dryRun=false").await.0, 202);
+    assert_eq!(start().await.0, 404);
+}
+
 #[tokio::test]
 async fn the_clock_ends_with_9999() {
     const LAST: i64 = 253_402_300_799_999;
