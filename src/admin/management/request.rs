@@ -14,7 +14,7 @@ use crate::pattern::decoded;
 use crate::responses::ACTUATOR;
 use beegate_api::http::Miss;
 use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
-use beegate_model::{Key, MemberId};
+use beegate_model::{DEFAULT_GROUP, Key, MemberId};
 
 /// A parsed request.
 #[derive(Debug)]
@@ -331,6 +331,13 @@ impl Query {
                 "force" => query.force = boolean(name, value)?,
                 "soft" => query.soft = boolean(name, value)?,
                 "replicationFactor" => query.replication_factor = Some(number(name, value)?),
+                // Ignoring it would apply the operation to a tenant that the operator did not name.
+                "physicalTenant" if !value.is_empty() && value != DEFAULT_GROUP => {
+                    return Err(Refused::NotSupported(
+                        "Selecting a physical tenant is not supported. Use this path on a \
+                         broker's management port",
+                    ));
+                }
                 _ => {}
             }
         }

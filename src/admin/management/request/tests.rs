@@ -139,6 +139,27 @@ fn backups_exporting_and_queries_are_parsed() {
     }
 }
 
+/// From 8.10 on, Camunda limits an operation to the physical tenant that its query names.
+#[test]
+fn an_operation_for_another_physical_tenant_is_refused() {
+    for (line, body) in [
+        ("PATCH cluster", r#"{"partitions": {"count": 6}}"#),
+        ("POST exporters/a/disable", ""),
+        ("POST exporting/pause", ""),
+        ("POST flowControl", "{}"),
+        ("GET flowControl", ""),
+        ("DELETE backups/42", ""),
+    ] {
+        let other = parse(&format!("{line}?physicalTenant=billing"), body);
+        assert!(matches!(other, Err(Refused::NotSupported(_))), "{line}: {other:?}");
+        let expected = parse(line, body).expect(line);
+        for tenant in ["default", ""] {
+            let found = parse(&format!("{line}?physicalTenant={tenant}"), body);
+            assert_eq!(found.expect(line), expected, "{line}: '{tenant}'");
+        }
+    }
+}
+
 #[test]
 fn every_field_of_a_write_limit_is_passed_on() {
     let body = r#"{"write": {"rampUp": 5, "enabled": true, "limit": 750, "throttling":
