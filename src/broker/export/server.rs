@@ -115,7 +115,10 @@ impl Server {
                 .map_err(|error| error.to_string())?,
         };
         let runtime = self.runtime.insert(runtime);
-        let response = runtime.block_on(self.client.fetch(request, TIMEOUT, RESPONSE_BYTES))?;
+        // The runtime stands still between requests, so it does not notice that the server has
+        // closed an idle connection. Repeating is safe, because delivery is at least once.
+        let response = self.client.request_repeatable(request);
+        let response = runtime.block_on(self.client.read(response, TIMEOUT, RESPONSE_BYTES))?;
         let (status, body) = (response.status(), response.into_body());
         if status.is_success() { Ok(body) } else { Err(self.describe_error(status, &body)) }
     }

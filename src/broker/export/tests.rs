@@ -1,5 +1,7 @@
 //! Tests of exporters against files and mock servers.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
@@ -254,6 +256,29 @@ fn any_server_gets_lines_in_requests_of_at_most_a_thousand() {
     assert_eq!(target.export(&records[1000..]), Ok(1));
     let lines: Vec<usize> = requests.try_iter().map(|(_, body)| body.lines().count()).collect();
     assert_eq!(lines, [1000, 1]);
+}
+
+#[test]
+fn a_server_that_closes_idle_connections_causes_no_failure() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    // It closes each connection instead of reading a second request.
+    std::thread::spawn(move || {
+        for socket in listener.incoming().map(Result::unwrap) {
+            std::thread::spawn(move || {
+                let mut lines = BufReader::new(&socket).lines().map_while(Result::ok);
+                if lines.any(|line| line.starts_with('{')) {
+                    (&socket).write_all(b"HTTP/1.1 204 \r\n\r\n").unwrap();
+                    lines.next();
+                }
+            });
+        }
+    });
+    let mut target = Target::open(&url).unwrap();
+    let records = numbered(&mut Progress::new(NOW), 1);
+    for _ in 0..4 {
+        assert_eq!(target.export(&records), Ok(1));
+    }
 }
 
 #[test]
