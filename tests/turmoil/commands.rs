@@ -82,6 +82,13 @@ pub fn extend(job: Key, timeout: i64) -> Command {
     command(CommandKind::UpdateJobTimeout, job, Route::Key(job), &record)
 }
 
+/// Changes one `attribute` of a job, as REST does: its retries to 1, or its timeout to 0.
+pub fn update(job: Key, attribute: &str) -> Command {
+    let changed_attributes = vec![attribute.to_owned()];
+    let record = JobRecord { retries: 1, timeout: 0, changed_attributes, ..Default::default() };
+    command(CommandKind::UpdateJob, job, Route::Key(job), &record)
+}
+
 /// Cancels an instance.
 pub fn cancel(instance: Key) -> Command {
     let record = ProcessInstanceRecord::default();

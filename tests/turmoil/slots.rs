@@ -69,3 +69,18 @@ fn a_result_frees_its_slot_although_it_fails_or_its_client_gives_up() {
         assert_eq!(poll_for(&member, 10).await.len(), 2);
     });
 }
+
+/// Camunda accepts a new timeout of zero or less, and then offers the job again.
+#[test]
+fn a_job_whose_timeout_is_set_to_zero_frees_its_slot() {
+    stage::run(1, async {
+        let [member] = stage::gateways(["fleet"]).await;
+        let keys = fill_slots(&member).await;
+        member.session.execute(commands::update(keys[0], "retries")).await.unwrap();
+        assert_eq!(poll_for(&member, 10).await.len(), 0, "new retries end no job");
+        member.session.execute(commands::update(keys[1], "timeout")).await.unwrap();
+        member.session.execute(commands::extend(keys[2], 0)).await.unwrap();
+        member.session.execute(commands::extend(keys[3], -1)).await.unwrap();
+        assert_eq!(poll_for(&member, 10).await.len(), 3);
+    });
+}
