@@ -99,7 +99,8 @@ impl<'a> Transaction<'a> {
     pub fn random(&self) -> u64 {
         let draw = self.draws.get() + 1;
         self.draws.set(draw);
-        let parts = [self.now.0 as u64, self.state.keys.next_counter(), draw];
+        // Only the position separates transactions of the same millisecond that use no key.
+        let parts = [self.now.0 as u64, self.state.keys.next_counter(), self.state.position, draw];
         // SplitMix64: each part affects all bits of the result.
         parts.into_iter().fold(u64::from(self.config.partition.0), |seed, part| {
             let mut bits = seed.wrapping_add(part).wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -56,6 +56,19 @@ fn parallel_instances_start_at_once_and_collect_results_in_order() {
 }
 
 #[test]
+fn instances_that_end_in_the_same_millisecond_get_different_uuids() {
+    let mut cluster = Cluster::new(1);
+    let mapping = io(&[], &[("=uuid()", "result")]);
+    cluster.deploy(&process(&service(&mapping), &marker(false, COLLECT, ""), ""));
+    let request = cluster.start(1, "p", json!({"items": ["a", "b"]}));
+    for (job, _) in cluster.activate(1, "work", 10) {
+        cluster.complete(job, json!({}));
+    }
+    let variables = cluster.result(request);
+    assert_ne!(variables["results"][0], variables["results"][1]);
+}
+
+#[test]
 fn sequential_instances_run_one_after_another() {
     let mut cluster = Cluster::new(1);
     let mapping = io(&[("=item * 2", "double")], &[("=answer + count(results)", "result")]);

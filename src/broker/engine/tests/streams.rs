@@ -46,6 +46,18 @@ fn new_jobs_are_pushed_to_the_streams_round_robin() {
 }
 
 #[test]
+fn a_job_that_is_pushed_again_in_the_same_millisecond_gets_a_new_lease() {
+    let mut cluster = streaming(vec![JobStream { with_lease: true, ..stream(1, "w1") }]);
+    cluster.create(1, "p", json!({}));
+    let (_, key, first) = cluster.pushed.remove(0);
+    let token = first.job_lease_token;
+    let failure = JobRecord { retries: 1, job_lease_token: token.clone(), ..JobRecord::default() };
+    cluster.call(1, CommandKind::FailJob, key, &failure);
+    let (_, _, second) = cluster.pushed.remove(0);
+    assert_ne!(second.job_lease_token, token);
+}
+
+#[test]
 fn a_job_that_was_not_accepted_is_announced() {
     let mut cluster = streaming(vec![stream(1, "w1")]);
     cluster.create(1, "p", json!({}));
