@@ -2,7 +2,7 @@
 //!
 //! An input mapping evaluates `camunda.secrets.NAME` to that same text, which is all that is stored.
 //! The job notes where its model has such references. Only there, and only in the copy for the
-//! worker, is the text replaced, so a variable that looks like a reference never yields a secret.
+//! worker, is the text replaced, so a variable yields no secret that the mapping does not name.
 
 use std::collections::BTreeSet;
 
