@@ -40,9 +40,38 @@ impl Settings {
         is_incomplete: false,
     };
 
-    /// Asks the cluster with valid `credentials`. What it does not reveal stays as it is.
-    pub(super) async fn refreshed(
-        self,
+    /// Applies the cluster's responses. What they do not reveal stays as it is.
+    pub(super) fn updated(self, revealed: Revealed, physical_tenant: Option<&str>) -> Self {
+        let Revealed { evaluation, search } = revealed;
+        let current = Self {
+            is_incomplete: (evaluation.is_none() && self.tenant_checks.is_none())
+                || (search.is_none() && self.groups.is_none()),
+            tenant_checks: evaluation.and_then(tenant_checks).or(self.tenant_checks),
+            groups: search.and_then(group_source).or(self.groups),
+        };
+        if current != self {
+            let Self { tenant_checks, groups, .. } = current;
+            event!(
+                Info,
+                "cluster_settings",
+                physical_tenant = physical_tenant.unwrap_or(beegate_model::DEFAULT_GROUP),
+                multi_tenancy = tenant_checks.map_or("unknown", TenantChecks::name),
+                groups = groups.map_or("unknown", GroupSource::name)
+            );
+        }
+        current
+    }
+}
+
+/// The responses to the two requests; `None` for one that has met an outage.
+pub(super) struct Revealed {
+    evaluation: Option<(StatusCode, Bytes)>,
+    search: Option<(StatusCode, Bytes)>,
+}
+
+impl Revealed {
+    /// Asks the cluster with valid `credentials`.
+    pub(super) async fn fetch(
         api: &Api,
         credentials: &Header<'_>,
         physical_tenant: Option<&str>,
@@ -61,23 +90,7 @@ impl Settings {
             post("/v2/decision-definitions/evaluation", INVALID_TENANT),
             post("/v2/groups/search", r#"{"page":{"limit":1}}"#),
         );
-        let current = Self {
-            is_incomplete: (evaluation.is_none() && self.tenant_checks.is_none())
-                || (search.is_none() && self.groups.is_none()),
-            tenant_checks: evaluation.and_then(tenant_checks).or(self.tenant_checks),
-            groups: search.and_then(group_source).or(self.groups),
-        };
-        if current != self {
-            let Self { tenant_checks, groups, .. } = current;
-            event!(
-                Info,
-                "cluster_settings",
-                physical_tenant = physical_tenant.unwrap_or(beegate_model::DEFAULT_GROUP),
-                multi_tenancy = tenant_checks.map_or("unknown", TenantChecks::name),
-                groups = groups.map_or("unknown", GroupSource::name)
-            );
-        }
-        current
+        Self { evaluation, search }
     }
 }
 
