@@ -93,6 +93,20 @@ async fn documents_are_stored_read_and_deleted() {
     }
 }
 
+/// Camunda's `DocumentController` maps the download to every media type.
+#[tokio::test]
+async fn a_download_may_ask_for_the_type_of_its_document() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.rest;
+    let stored = upload("/v2/documents?documentId=a", &[file("file", "a", "x")]).send(to).await;
+    assert_eq!(stored.status, 201, "{stored:?}");
+    for accepted in ["text/plain", "text/*"] {
+        let read = Request::new("GET", "/v2/documents/a").header("Accept", accepted).send(to).await;
+        assert_eq!((read.status, read.body.as_str()), (200, "x"), "{accepted}");
+        assert_eq!(read.header("content-type"), Some("application/octet-stream"));
+    }
+}
+
 #[tokio::test]
 async fn documents_over_a_limit_are_refused() {
     let (fixtures, _folder) = stores(|config| {

@@ -3,7 +3,7 @@
 use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap};
 
-use super::endpoint::{Body, Endpoint};
+use super::endpoint::{Body, DocumentAction, Endpoint, Handler};
 use super::request::media;
 use super::response::fallback::Miss;
 use crate::physical_tenant;
@@ -153,6 +153,12 @@ impl Router {
             if !without && !self.consumes(found.endpoint, consumes, headers) {
                 return Err(Miss::MediaType { consumes });
             }
+        }
+        // A client may ask for the type that it has uploaded. Current Camunda allows any.
+        let is_download =
+            matches!(found.endpoint.handler, Handler::Documents(DocumentAction::Read));
+        if is_download && !self.emulate_8_6 {
+            return Ok(found);
         }
         let produced = found.endpoint.produces();
         if !produced.is_empty() && !media::accepts(headers, produced, self.emulate_8_6) {
