@@ -86,3 +86,19 @@ async fn as_many_translations_may_run_at_once_as_there_are_data_threads() {
         assert!(log.contains(&format!("free_slots={}\n", threads - 1)), "{log}");
     }
 }
+
+/// A control character takes one byte in the broker, and six in the JSON of a response.
+#[test]
+fn commands_read_responses_above_4_mib() {
+    let folder = Folder::new();
+    folder.write("task.bpmn", &service("task"));
+    folder.write("quick.bpmn", &script("quick", "1"));
+    let dev = Dev::start(&["--seed", folder.path(), "--set=grpc.max_message_size=16MB"]);
+    let variables = json!({"text": "\u{1}".repeat(800_000)});
+    let file = folder.write("variables.txt", &variables.to_string());
+
+    let result = dev.json(&format!("start quick --wait --variables @{file}"));
+    assert!(result["variables"]["text"] == variables["text"]);
+    dev.instance("task", &format!("@{file}"));
+    assert!(dev.json("jobs task --complete {}")["variables"] == variables);
+}

@@ -22,7 +22,7 @@ use crate::error::{CallError, Protocol, is_refused, root_cause};
 use beegate_tls::{self as tls, Egress, Peer, TlsError};
 
 /// The largest response body, in bytes.
-const BODY_MAX: usize = 64 << 20;
+pub(super) const BODY_MAX: usize = 64 << 20;
 
 /// Speaks HTTP/1.1, with or without TLS. It does not follow redirects.
 #[derive(Clone)]
