@@ -558,3 +558,14 @@ fn what_several_embedded_brokers_lack_is_skipped() {
         .has("variables", "skip", "no cluster variables", "")
         .has("user-tasks", "pass", "", "");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_caller_with_several_tenants_uploads_to_the_named_one() {
+    let user = format!("{{ name = 'demo', password_hash = '{RIGHT_HASH}', tenants = ['a', 'b'] }}");
+    let gateway = Secured::start(&format!(
+        "multi_tenancy.enabled = true\n[authentication]\nmode = 'basic'\nusers = [{user}]"
+    ));
+    let target = gateway.ready("--user demo --tenant a").await;
+    let verified = verify(&format!("{target} --run-process"), "right");
+    verified.exits(0).has("document", "warn", "read back and deleted", "SDKs");
+}

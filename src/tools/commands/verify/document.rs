@@ -8,7 +8,8 @@ use serde::Deserialize;
 use super::call::BOUNDARY;
 use super::gateway::{Gateway, rest_failure, status_of};
 use super::read_only::predates;
-use super::report::{Outcome, fail, pass, skip};
+use super::report::{Outcome, fail, pass, skip, warn};
+use crate::error::CallError;
 use beegate_model::Release;
 use beegate_operations::Rest as _;
 use beegate_proto::gateway::TopologyResponse;
@@ -27,16 +28,21 @@ pub(super) async fn round_trip(
     gateway: &Gateway,
     topology: &TopologyResponse,
     name: &str,
+    tenant: Option<String>,
 ) -> Outcome {
     let content = format!("Temporary document of {name}. It is safe to delete.");
     let form = format!(
         "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}.txt\"\r\n\
          Content-Type: text/plain\r\n\r\n{content}\r\n--{BOUNDARY}--\r\n"
     );
-    let upload = gateway
-        .request(Method::POST, "/v2/documents")
-        .header(CONTENT_TYPE, format!("multipart/form-data; boundary={BOUNDARY}"));
-    let uploaded = gateway.json(upload, form).await.map_err(|error| match status_of(&error) {
+    let mut uploaded = upload(gateway, "/v2/documents", &form).await;
+    // The tenant is named only on request, because a gateway with shared documents refuses it.
+    let needs_tenant = uploaded.as_ref().is_err_and(asks_for_tenant);
+    if needs_tenant && let Some(tenant) = &tenant {
+        let tenant = utf8_percent_encode(tenant, NON_ALPHANUMERIC);
+        uploaded = upload(gateway, &format!("/v2/documents?tenantId={tenant}"), &form).await;
+    }
+    let uploaded = uploaded.map_err(|error| match status_of(&error) {
         Some(501) => skip("the gateway has no document store"),
         Some(404) if predates(topology, Release::V8_6) => skip("this version has no documents"),
         _ => rest_failure("POST /v2/documents", &error),
@@ -66,5 +72,23 @@ pub(super) async fn round_trip(
         }
     }
     deleted.map_err(|error| rest_failure(&format!("DELETE /v2/documents/{id}"), &error))?;
-    Ok(pass(format!("stored in `{store}`, read back and deleted")))
+    let detail = format!("stored in `{store}`, read back and deleted");
+    if needs_tenant {
+        let cure = "Camunda's SDKs cannot name a document's tenant: give a caller that uploads \
+                    with them a single tenant, or also the default one";
+        return Ok(warn(format!("{detail}, but only with ?tenantId="), cure));
+    }
+    Ok(pass(detail))
+}
+
+async fn upload(gateway: &Gateway, path: &str, form: &str) -> Result<Reference, CallError> {
+    let request = gateway
+        .request(Method::POST, path)
+        .header(CONTENT_TYPE, format!("multipart/form-data; boundary={BOUNDARY}"));
+    gateway.json(request, form.to_owned()).await
+}
+
+/// Whether an upload was refused because its caller has several tenants.
+fn asks_for_tenant(error: &CallError) -> bool {
+    status_of(error) == Some(400) && error.to_string().contains("?tenantId=")
 }

@@ -192,7 +192,8 @@ async fn run_processes(
     }
     report.record("cleanup", cleanup.run(gateway, id).await);
     if whole && rest && !interrupted {
-        report.record("document", document::round_trip(gateway, topology, id).await);
+        let tenant = arguments.tenant.named();
+        report.record("document", document::round_trip(gateway, topology, id, tenant).await);
     }
     Ok(())
 }
