@@ -154,7 +154,7 @@ pub(crate) fn caller_in(file: &Path) -> Result<HeaderValue, CallError> {
 }
 
 /// The header value for a token.
-pub(super) fn bearer(token: &str) -> Result<HeaderValue, CallError> {
+pub(crate) fn bearer(token: &str) -> Result<HeaderValue, CallError> {
     header_value(&format!("Bearer {}", token.trim()))
 }
 

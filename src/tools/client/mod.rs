@@ -17,6 +17,8 @@ mod probe;
 mod target;
 
 pub(crate) use admin::AdminClient;
+#[cfg(feature = "broker")]
+pub(crate) use credentials::bearer;
 pub(crate) use credentials::caller_in;
 #[cfg(feature = "broker")]
 pub(crate) use environment::connection_variables;

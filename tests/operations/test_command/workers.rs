@@ -45,6 +45,16 @@ fn a_worker_gets_the_jobs_that_no_case_mocks() {
 }
 
 #[test]
+fn workers_run_beside_a_broker_with_an_admin_token() {
+    let folder = project();
+    let worker = PRELUDE.to_owned()
+        + r#"while poll; do post "$key/completion" '{"variables": {"result": 1}}'; done"#;
+    let mut command = test_in(folder.path(), &["--worker", &worker]);
+    let (code, out, err) = run(command.env("BEEGATE_ADMIN_TOKEN", "0123456789abcdef"));
+    assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
 fn a_worker_that_ends_or_hangs_is_named() {
     let folder = project();
     let with = |worker: &str, timeout| {

@@ -31,6 +31,8 @@ pub(super) const LONG_PAGE: usize = 1_000;
 pub(super) struct Broker {
     pub(super) client: Client,
     pub(super) addresses: Addresses,
+    /// The sources of its configuration.
+    pub(super) loader: Loader,
     _process: Process,
 }
 
@@ -103,7 +105,7 @@ impl Broker {
         let addresses: Addresses = serde_json::from_str(&line)
             .map_err(|_| CallError::Failed("tests need the broker's REST port".to_owned()))?;
         let client = Client::without_credentials(&addresses.grpc, &addresses.rest, TIMEOUT)?;
-        Ok(Self { client, addresses, _process: process })
+        Ok(Self { client, addresses, loader: loader.clone(), _process: process })
     }
 
     /// The Camunda release that it announces.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use http::Method;
+use http::{HeaderValue, Method};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
@@ -12,6 +12,7 @@ use super::broker::{Broker, Idle};
 use super::instruction::{Action, Instruction};
 use super::project::ModelFile;
 use super::{environment, select};
+use crate::client::bearer;
 use crate::error::CallError;
 use crate::output::warn;
 use beegate_operations::Rest as _;
@@ -28,6 +29,8 @@ const JOB_WAIT: Duration = Duration::from_secs(10);
 pub(super) struct Workers {
     commands: Vec<(String, Shell)>,
     timeout: Duration,
+    /// The header with `admin.token`, if the broker has one.
+    authorization: Option<HeaderValue>,
     /// The job types that the current case handles itself.
     paused: BTreeSet<String>,
     /// The job types that workers have polled or streamed.
@@ -53,8 +56,11 @@ impl Workers {
         lines: &[String],
         timeout: Duration,
     ) -> Result<Self, CallError> {
+        let loaded = broker.loader.load_for_client().map_err(CallError::Configuration)?;
+        let token = &loaded.config.admin.token;
+        let authorization = if token.is_empty() { None } else { Some(bearer(token)?) };
         let (commands, paused, asked, kept) = Default::default();
-        let mut workers = Self { commands, timeout, paused, asked, kept };
+        let mut workers = Self { commands, timeout, authorization, paused, asked, kept };
         for line in lines {
             let shell = Shell::start(line, |shell| {
                 environment::connect(shell, &broker.addresses, &broker.addresses.monitoring);
@@ -92,7 +98,7 @@ impl Workers {
             let action = if named.contains(job_type) { "pause" } else { "resume" };
             let job_type = utf8_percent_encode(job_type, NON_ALPHANUMERIC);
             let IgnoredAny =
-                admin(broker, Method::POST, &format!("job-types/{job_type}/{action}")).await?;
+                self.admin(broker, Method::POST, &format!("job-types/{job_type}/{action}")).await?;
         }
         self.paused = named;
         self.kept.clear();
@@ -148,10 +154,23 @@ impl Workers {
     }
 
     async fn note_asked(&mut self, broker: &Broker) -> Result<(), CallError> {
-        let report: Report = admin(broker, Method::GET, "workers?scope=local").await?;
+        let report: Report = self.admin(broker, Method::GET, "workers?scope=local").await?;
         let asked = report.job_types.into_iter().filter(|job_type| job_type.asked_ms_ago.is_some());
         self.asked.extend(asked.map(|job_type| job_type.name.job_type));
         Ok(())
+    }
+
+    async fn admin<T: DeserializeOwned>(
+        &self,
+        broker: &Broker,
+        method: Method,
+        path: &str,
+    ) -> Result<T, CallError> {
+        let Some(admin) = &broker.addresses.admin else {
+            return Err(CallError::Failed("--worker needs the broker's admin port".to_owned()));
+        };
+        let url = format!("{admin}/{path}");
+        broker.client.http().await?.json(method, &url, self.authorization.clone(), None).await
     }
 }
 
@@ -177,15 +196,4 @@ fn job_types(action: &Action, models: &[&ModelFile]) -> Vec<String> {
         .filter(|element| selector.element_id.iter().all(|id| *id == element.id))
         .filter_map(|element| element.job_type.clone())
         .collect()
-}
-
-async fn admin<T: DeserializeOwned>(
-    broker: &Broker,
-    method: Method,
-    path: &str,
-) -> Result<T, CallError> {
-    let Some(admin) = &broker.addresses.admin else {
-        return Err(CallError::Failed("--worker needs the broker's admin port".to_owned()));
-    };
-    broker.client.http().await?.json(method, &format!("{admin}/{path}"), None, None).await
 }
