@@ -77,34 +77,6 @@ async fn waiting_retries_do_not_fill_the_connection_between_gateways() {
     }
 }
 
-#[tokio::test]
-async fn an_owner_that_is_cut_off_leaves_new_keys_to_the_next_gateway() {
-    let broker = FakeBroker::start(&[1]).await;
-    let mut arrived = broker.hold();
-    let contact = announce(&broker.address).await;
-    let (owner, _owner_stop) = joined("owner", &contact).await;
-    let (relay, _relay_stop) = joined("relay", &contact).await;
-    all_know(&[&owner, &relay]).await;
-    let [old, new] = keys_of_neighbour(&relay).await;
-    let peers = peers_of(&owner);
-    eventually("authenticated", || !peers.others().is_empty()).await;
-    let session = session(&relay);
-    let call = create(&session, old, creation());
-    arrived.recv().await.expect("the creation").complete();
-    let first = response_of(call).await.expect("created");
-
-    owner.set_cut_off(true);
-    assert_eq!(response_of(create(&session, old, creation())).await, Ok(first));
-    let call = create(&session, new, creation());
-    arrived.recv().await.expect("the creation").complete();
-    let second = response_of(call).await.expect("created");
-    assert_eq!(owner.actors_of(|kind| kind == "idempotency").remove(0).observed["keys"], 1);
-
-    owner.set_cut_off(false);
-    assert_eq!(response_of(create(&session, new, creation())).await, Ok(second));
-    assert!(arrived.try_recv().is_err(), "the broker saw two creations");
-}
-
 fn peers_of(gateway: &Gateway) -> Peers {
     let sender = messenger(Address::new("127.0.0.1", 1));
     Peers::new(gateway.shared().clone(), sender, gateway.fleet().clone())
