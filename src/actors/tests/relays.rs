@@ -6,6 +6,7 @@ use super::idempotency::{all_know, create, joined, joined_with, keys_of_neighbou
 use super::*;
 use crate::idempotency::Peers;
 use crate::idempotency::relay::RelayRequest;
+use beegate_net::{Messenger, MessengerOptions};
 use beegate_routing::IdempotencyKey;
 use beegate_routing::idempotency::Fingerprint;
 
@@ -75,6 +76,28 @@ async fn waiting_retries_do_not_fill_the_connection_between_gateways() {
     for call in calls {
         call.await.expect("no panic").expect("it was sent").expect("the attempt's response");
     }
+}
+
+#[tokio::test]
+async fn a_full_queue_to_the_owner_refuses_a_creation_instead_of_passing_it_to_the_next() {
+    let broker = FakeBroker::start(&[1]).await;
+    let contact = announce(&broker.address).await;
+    let (relay, _relay_stop) = joined("relay", &contact).await;
+    let owner = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let there = Address::new("127.0.0.1", owner.local_addr().expect("bound").port());
+    let options = MessengerOptions { queued_per_peer: 1, ..MessengerOptions::default() };
+    let sender = Messenger::new(endpoint(Address::new("127.0.0.1", 1)), options);
+    let peers = Peers::new(relay.shared().clone(), sender.clone(), relay.fleet().clone());
+    let request = RelayRequest {
+        key: IdempotencyKey::new(None, b"order-1").expect("valid"),
+        fingerprint: Fingerprint::of(&creation()),
+        command: Some(creation()),
+    };
+
+    // The connection runs on this thread, so it cannot empty the queue between these calls.
+    sender.send(&there, "earlier", Bytes::new()).expect("the queue has room");
+    let response = peers.create(&there, &request, TEST_TIMEOUT).await;
+    assert!(matches!(response, Some(Err(GatewayError::Overloaded { .. }))), "{response:?}");
 }
 
 fn peers_of(gateway: &Gateway) -> Peers {
