@@ -139,7 +139,8 @@ behaviours! {
 mod tests {
     use super::*;
 
-    const HEAD: &str = "| behaviour | first release with it | applies without a version |\n|---|---|---|\n";
+    const HEAD: &str =
+        "| behaviour | first release with it | applies without a version |\n|---|---|---|\n";
 
     fn row((behaviour, text): &(Behaviour, &str)) -> String {
         let since = Release::ALL.iter().find(|release| behaviour.applies(Some(**release)));

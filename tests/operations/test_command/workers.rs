@@ -55,6 +55,16 @@ fn workers_run_beside_a_broker_with_an_admin_token() {
 }
 
 #[test]
+fn the_spring_configuration_of_a_worker_is_not_read() {
+    let folder = project();
+    let worker = PRELUDE.to_owned()
+        + r#"while poll; do post "$key/completion" '{"variables": {"result": 1}}'; done"#;
+    let mut command = test_in(folder.path(), &["--worker", &worker]);
+    let (code, out, err) = run(command.env("SPRING_CONFIG_LOCATION", "classpath:/worker.yaml"));
+    assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
 fn a_worker_that_ends_or_hangs_is_named() {
     let folder = project();
     let with = |worker: &str, timeout| {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::client::Client;
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_config::Loader;
+use beegate_config::{Loader, Preset};
 use beegate_model::{Release, UtcTime};
 use beegate_operations::{Failure as _, Rest as _};
 use beegate_rest_model::explanation::Decision;
@@ -105,7 +105,10 @@ impl Broker {
         let addresses: Addresses = serde_json::from_str(&line)
             .map_err(|_| CallError::Failed("tests need the broker's REST port".to_owned()))?;
         let client = Client::without_credentials(&addresses.grpc, &addresses.rest, TIMEOUT)?;
-        Ok(Self { client, addresses, loader: loader.clone(), _process: process })
+        // With this preset, as in `dev`, Spring's files and variables are left to the workers.
+        let fixed = vec![("broker.enabled", "true".to_owned())];
+        let loader = Loader { preset: Preset { fixed, ..Preset::default() }, ..loader.clone() };
+        Ok(Self { client, addresses, loader, _process: process })
     }
 
     /// The Camunda release that it announces.
