@@ -182,9 +182,9 @@ impl JobDeliveries {
         }
     }
 
-    /// Returns the quota of a call that has ended, so that another can take its place.
-    pub fn release(&mut self) {
-        self._held = Held::default();
+    /// Takes over the quota of the `ended` call that this one continues.
+    pub fn inherit_quota(&mut self, ended: &mut Self) {
+        self._held = std::mem::take(&mut ended._held);
     }
 
     /// Why the session ended the call, if it did. A stream reports this to its client. A poll just

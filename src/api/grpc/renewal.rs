@@ -80,7 +80,6 @@ impl Renewal {
         let permit = self.session.count_paused_stream();
         let Some(caller) = self.next_caller().await else { return Ok(None) };
         drop(permit);
-        expired.release();
         let Self { rpc, compatibility, .. } = *self;
         let input = Input {
             rpc,
@@ -90,8 +89,11 @@ impl Renewal {
             compatibility,
         };
         let scope = CallScope { expires: caller.expires(), ..self.session.scope().clone() };
-        let session = self.session.for_call(scope);
-        Ok(Some(call::stream(input.stream()?, true, &caller, session)))
+        // The client has made no new call, and a refusal would end its stream for good.
+        let session = self.session.for_call(scope).without_quotas();
+        let mut renewed = call::stream(input.stream()?, true, &caller, session);
+        renewed.inherit_quota(expired);
+        Ok(Some(renewed))
     }
 
     async fn next_caller(&mut self) -> Option<Arc<Caller>> {

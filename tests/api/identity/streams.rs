@@ -134,6 +134,40 @@ async fn a_stream_that_waits_for_a_token_keeps_its_place_in_the_limits() {
 }
 
 #[tokio::test]
+async fn a_stream_continues_although_the_poll_with_its_next_token_uses_up_the_rate() {
+    let (fixture, provider) = guarded(|config: &mut Config, provider: &Provider| {
+        oidc(config, provider);
+        config.quotas.client.rate = 1;
+    })
+    .await;
+    let fixture = with_node_sdk(fixture).await;
+    let token = short(&provider, 5);
+    let meanwhile = async {
+        while fixture.topology(&token).await.is_ok() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        let clients = || fixture.observed("job-streams")["clients"].take();
+        harness::eventually("it gets no jobs", || clients() == 0).await;
+        let poll = pb::ActivateJobsRequest {
+            r#type: "nothing".to_owned(),
+            timeout: 1_000,
+            max_jobs_to_activate: 1,
+            request_timeout: -1,
+            tenant_ids: vec!["t1".to_owned()],
+            ..Default::default()
+        };
+        let poll = authorized(&format!("Bearer {}", short(&provider, 3600)), poll);
+        fixture.client().activate_jobs(poll).await.expect("within the rate");
+        harness::eventually("it gets jobs again", || clients() == 1).await;
+        assert_eq!(fixture.gateway.quotas()["clients"]["busiest"][0]["open_streams"], 1);
+    };
+    tokio::select! {
+        end = fixture.stream(&token, TEST_TIMEOUT) => panic!("it has ended: {end:?}"),
+        () = meanwhile => {}
+    }
+}
+
+#[tokio::test]
 async fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
     let (fixture, provider) = guarded(oidc).await;
     let fixture = with_node_sdk(fixture).await;
