@@ -285,6 +285,20 @@ async fn only_other_polls_count_against_the_quota_of_a_poll() {
 }
 
 #[tokio::test]
+async fn a_search_over_its_quota_is_recorded_under_that_quota() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = config();
+    config.quotas.client.concurrency = 1;
+    let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let session = session(&gateway);
+    let _open = session.enter(None).unwrap();
+    assert!(session.enter(None).is_err());
+    let failures = gateway.failures().recent(gateway.now());
+    let recorded = failures.iter().find(|it| it.subject == "quotas.client.concurrency");
+    assert_eq!(recorded.map(|it| it.count), Some(1), "{failures:?}");
+}
+
+#[tokio::test]
 async fn a_stop_waits_for_the_return_of_jobs_that_are_still_in_a_mailbox() {
     let broker = FakeBroker::start(&[1]).await;
     let mut held = broker.hold();
