@@ -10,13 +10,18 @@ use beegate_model::DEFAULT_TENANT;
 const CREATE: &str = "Create Document";
 const FIND: &str = "Get Document";
 
+/// The caller's tenants, without those of other physical tenants, which the store does not cover.
+fn usable(caller: &Caller) -> impl Iterator<Item = &str> {
+    caller.tenants().filter(|tenant| !tenant.contains('/'))
+}
+
 /// The tenant of a new document: the default tenant if the caller has it, otherwise the caller's
 /// only one.
 pub(super) fn for_new(caller: &Caller, given: Option<&str>) -> Result<String, Problem> {
     if let Some(given) = given {
         return Ok(caller.own_tenant(CREATE, given)?);
     }
-    let mut tenants = caller.tenants();
+    let mut tenants = usable(caller);
     let first = tenants.next().unwrap_or(DEFAULT_TENANT);
     let (only, default) = (tenants.next().is_none(), caller.tenants().any(|t| t == DEFAULT_TENANT));
     match (default, only) {
@@ -35,7 +40,7 @@ pub(super) fn for_lookup(caller: &Caller, given: Option<&str>) -> Result<Vec<Str
     if let Some(given) = given {
         return Ok(vec![caller.own_tenant(FIND, given)?]);
     }
-    let mut tenants: Vec<String> = caller.tenants().map(str::to_owned).collect();
+    let mut tenants: Vec<String> = usable(caller).map(str::to_owned).collect();
     tenants.sort_by_key(|tenant| tenant != DEFAULT_TENANT);
     Ok(tenants)
 }
@@ -69,5 +74,12 @@ mod tests {
         let anybody = Caller::anonymous(Frontend::Rest, false);
         assert_eq!(for_new(&anybody, None).ok().as_deref(), Some(DEFAULT_TENANT));
         assert_eq!(for_lookup(&anybody, None).expect("one"), [DEFAULT_TENANT]);
+    }
+
+    #[test]
+    fn tenants_of_other_physical_tenants_do_not_count() {
+        let caller = caller(&["billing/acme", "acme"]);
+        assert_eq!(for_new(&caller, None).ok().as_deref(), Some("acme"));
+        assert_eq!(for_lookup(&caller, None).expect("one"), ["acme"]);
     }
 }
