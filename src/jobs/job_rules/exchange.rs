@@ -1,5 +1,7 @@
 //! The message in which gateways exchange their rules, and what older releases understand of it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::book::Write;
@@ -29,6 +31,10 @@ pub struct Exchange {
     /// Its circuit breakers, apart for the same reason.
     #[serde(default)]
     pub(super) breakers: RuleSet,
+    /// The third gateways whose configured rules are in effect at the sender. It does not pass
+    /// those rules on, so a new gateway has to hear from them.
+    #[serde(default)]
+    pub(super) configured_at: BTreeSet<String>,
     /// The results that it has seen of protected jobs. Older releases omit them.
     pub(super) evidence: Option<Vec<(Scope, Evidence)>>,
     /// What it has seen of their tasks and of failed jobs. Older releases omit it.

@@ -329,6 +329,29 @@ fn a_configured_pause_holds_if_its_gateway_calls_before_gossip_reveals_it() {
 }
 
 #[test]
+fn a_new_gateway_waits_for_the_one_that_has_a_rule_in_its_configuration() {
+    let pause = Rule { source: Source::Configuration, ..rule(None, None) };
+    for is_configured_at_both in [false, true] {
+        let mut first = alone(&[]);
+        let mut pausing = alone(&[]);
+        pausing.configure(vec![pause.clone()]);
+        if is_configured_at_both {
+            first.configure(vec![pause.clone()]);
+        }
+        exchange(("first", &mut first), ("pausing", &mut pausing), 0);
+
+        let mut new = JobRules::new(true, Millis(0));
+        new.set_peers(&[("first", false), ("pausing", false)], true, Millis(0));
+        exchange(("new", &mut new), ("first", &mut first), 1);
+        assert!(matches!(admit(&new, &[], 1), Admission::Wait(_)));
+        assert_eq!(new.is_loaded(), is_configured_at_both);
+        exchange(("new", &mut new), ("pausing", &mut pausing), 2);
+        assert!(new.is_loaded());
+        assert!(matches!(admit(&new, &[], 2), Admission::Wait(_)));
+    }
+}
+
+#[test]
 fn the_number_of_rules_is_bounded() {
     let mut rules = alone(&[]);
     let numbered = |number: usize| rule(Some(&number.to_string()), None);
