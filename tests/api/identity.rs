@@ -377,3 +377,18 @@ async fn keys_of_an_untrusted_provider_are_not_fetched() {
     assert_eq!(provider.requests("/keys"), 0);
     events.logged_with("WARN event=identity_keys_not_fetched cause=", &provider.url).await;
 }
+
+#[tokio::test]
+async fn a_key_that_is_too_short_for_a_token_is_named_in_a_warning() {
+    let events = harness::events::Events::capture();
+    let provider = Provider::start(&signer(), false).await;
+    let mut modulus = [0xff_u8; 256];
+    modulus[0] = 0x7f;
+    let key = json!({"kty": "RSA", "kid": "2047", "n": tokens::encoded(modulus), "e": "AQAB"});
+    provider.state.lock().unwrap().keys = json!({"keys": [key]}).to_string();
+    let (fixture, _provider) = guarded_by(provider, oidc).await;
+    let header = json!({"alg": "PS256", "kid": "2047"});
+    let token = tokens::token(&header, &claims("good"), |_| vec![1; 256]);
+    assert_eq!(fixture.get("/v2/topology", &token).await.status, 401);
+    events.logged_with("WARN event=identity_key_too_short cause=", "fewer than 2048 bits").await;
+}
