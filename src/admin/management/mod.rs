@@ -20,13 +20,14 @@ use actix_web::web::{Bytes, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::StreamExt;
 
-pub(super) use request::is_dry_run;
-use request::{Endpoint, Parsed};
+use request::{Endpoint, Parsed, is_change_per_tenant};
+pub(super) use request::{is_dry_run, refuse_other_tenant};
 use response::BODY_MAX;
 pub(super) use response::Refused;
 
 use beegate_actors::gateway::Gateway;
 use beegate_api::http::Miss;
+use beegate_model::Release;
 
 /// Timeout for receiving a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -83,6 +84,12 @@ async fn respond(
         note.name("operation", operation.name());
         note.name("parameters", &format!("{operation:?}"));
     });
+    // Camunda has the parameter `physicalTenant` from 8.10 on.
+    let has_physical_tenants =
+        gateway.view().release() >= Some(Release::V8_10) && !gateway.config().compatibility.exact;
+    if has_physical_tenants && is_change_per_tenant(&operation) {
+        refuse_other_tenant(request.query_string())?;
+    }
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
     let result = gateway.manage(operation.clone(), peer).await;
     let outcome = result.map_err(|error| Refused::Failed { error, format })?;

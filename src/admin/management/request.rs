@@ -324,20 +324,12 @@ struct Query {
 impl Query {
     fn read(input: &str) -> Result<Self, Refused> {
         let mut query = Self::default();
-        for pair in input.split('&').filter(|pair| !pair.is_empty()) {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        for (name, value) in parameters(input) {
             match name {
                 "dryRun" => query.dry_run = boolean(name, value)?,
                 "force" => query.force = boolean(name, value)?,
                 "soft" => query.soft = boolean(name, value)?,
                 "replicationFactor" => query.replication_factor = Some(number(name, value)?),
-                // Ignoring it would apply the operation to a tenant that the operator did not name.
-                "physicalTenant" if !value.is_empty() && value != DEFAULT_GROUP => {
-                    return Err(Refused::NotSupported(
-                        "Selecting a physical tenant is not supported. Use this path on a \
-                         broker's management port",
-                    ));
-                }
                 _ => {}
             }
         }
@@ -345,9 +337,48 @@ impl Query {
     }
 }
 
+/// The names and values in a query.
+fn parameters(query: &str) -> impl Iterator<Item = (&str, &str)> {
+    query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")))
+}
+
 /// Whether a query asks only for the plan of a change.
 pub(crate) fn is_dry_run(query: &str) -> Result<bool, Refused> {
-    Ok(Query::read(query)?.dry_run)
+    match parameters(query).find(|(name, _)| *name == "dryRun") {
+        Some((name, value)) => boolean(name, value),
+        None => Ok(false),
+    }
+}
+
+/// Refuses a query that names a physical tenant other than the default one. Ignoring the name
+/// would change a tenant that the operator did not mean.
+pub(crate) fn refuse_other_tenant(query: &str) -> Result<(), Refused> {
+    for (name, value) in parameters(query) {
+        if name == "physicalTenant" && !value.is_empty() && value != DEFAULT_GROUP {
+            return Err(Refused::NotSupported(
+                "Selecting a physical tenant is not supported. Use this path on a broker's \
+                 management port",
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether the operation is a change that Camunda 8.10 limits to the physical tenant in its query.
+pub(super) fn is_change_per_tenant(operation: &ManagementOperation) -> bool {
+    match operation {
+        ManagementOperation::Configuration(request) => matches!(
+            request,
+            ConfigurationRequest::JoinPartition { .. }
+                | ConfigurationRequest::LeavePartition { .. }
+                | ConfigurationRequest::ScaleCluster { .. }
+                | ConfigurationRequest::PatchCluster { .. }
+                | ConfigurationRequest::DisableExporter { .. }
+                | ConfigurationRequest::EnableExporter { .. }
+        ),
+        ManagementOperation::Rebalance => false,
+        _ => operation.changes(),
+    }
 }
 
 /// Parses a boolean as Spring does.

@@ -43,7 +43,7 @@ async fn a_purge_deletes_nothing_unless_its_query_allows_it() {
         assert_eq!(purge(query).await.0, status, "{query}");
         assert_eq!(start().await.0, 200, "{query}");
     }
-    assert_eq!(purge("dryRun=false").await.0, 202);
+    assert_eq!(purge("dryRun=false&force=unused").await.0, 202);
     assert_eq!(start().await.0, 404);
 }
 

@@ -139,24 +139,26 @@ fn backups_exporting_and_queries_are_parsed() {
     }
 }
 
-/// From 8.10 on, Camunda limits an operation to the physical tenant that its query names.
+/// Camunda 8.10 has no parameter `physicalTenant` for operations on brokers, or for rebalancing.
 #[test]
-fn an_operation_for_another_physical_tenant_is_refused() {
-    for (line, body) in [
-        ("PATCH cluster", r#"{"partitions": {"count": 6}}"#),
-        ("POST exporters/a/disable", ""),
-        ("POST exporting/pause", ""),
-        ("POST flowControl", "{}"),
-        ("GET flowControl", ""),
-        ("DELETE backups/42", ""),
+fn only_changes_of_partitions_are_per_physical_tenant() {
+    for (line, body, expected) in [
+        ("PATCH cluster", r#"{"partitions": {"count": 6}}"#, true),
+        ("POST cluster/brokers/1/partitions/2", r#"{"priority": 1}"#, true),
+        ("POST exporters/a/disable", "", true),
+        ("POST exporting/pause", "", true),
+        ("POST flowControl", "{}", true),
+        ("POST banning/42", "", true),
+        ("DELETE backups/42", "", true),
+        ("GET cluster", "", false),
+        ("GET exporters", "", false),
+        ("GET flowControl", "", false),
+        ("POST cluster/brokers", "[0, 1]", false),
+        ("DELETE cluster/changes/1", "", false),
+        ("POST rebalance", "", false),
     ] {
-        let other = parse(&format!("{line}?physicalTenant=billing"), body);
-        assert!(matches!(other, Err(Refused::NotSupported(_))), "{line}: {other:?}");
-        let expected = parse(line, body).expect(line);
-        for tenant in ["default", ""] {
-            let found = parse(&format!("{line}?physicalTenant={tenant}"), body);
-            assert_eq!(found.expect(line), expected, "{line}: '{tenant}'");
-        }
+        let operation = parse(line, body).expect(line);
+        assert_eq!(is_change_per_tenant(&operation), expected, "{line}");
     }
 }
 
