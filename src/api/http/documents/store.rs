@@ -121,11 +121,11 @@ impl Store {
     }
 
     async fn grow(&self, reserved: &mut Reservation, bytes: u64) -> Result<(), StoreError> {
-        let grown = reserved.grow(bytes);
-        // A sweep is slow in a large store, so it runs only if something has expired.
-        if grown.is_ok() || !self.space.has_expired(wall()) {
-            return grown;
+        if reserved.grow(bytes).is_ok() {
+            return Ok(());
         }
+        // A sweep is slow in a large store, so it runs only if something has expired. This also
+        // waits for a running sweep, which may free the space.
         self.sweep_if(|| self.space.has_expired(wall())).await?;
         reserved.grow(bytes)
     }

@@ -131,6 +131,25 @@ fn limits_are_enforced_and_deleting_frees_space() {
 }
 
 #[test]
+fn simultaneous_uploads_share_the_space_of_an_expired_document() {
+    with_stores(|store| async move {
+        let text = "x".repeat(8_000);
+        let past = r#"{"expiresAt":"2020-01-01T00:00:00Z"}"#;
+        for (id, json) in [("1", "{}"), ("2", "{}"), ("old", past)] {
+            put(&store, id, &text, json).await.expect("space for three");
+        }
+        let mut first = store.begin().await.expect("a draft");
+        let mut second = store.begin().await.expect("a draft");
+        let chunk = Bytes::from(vec![b'x'; 4_000]);
+        let both = futures::future::try_join(
+            store.write(&mut first, chunk.clone()),
+            store.write(&mut second, chunk),
+        );
+        both.await.expect("space for both");
+    });
+}
+
+#[test]
 fn files_outlive_their_gateway_and_are_shared() {
     let folder = tempfile::tempdir().expect("a folder");
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
