@@ -79,7 +79,7 @@ async fn waiting_retries_do_not_fill_the_connection_between_gateways() {
 }
 
 #[tokio::test]
-async fn a_full_queue_to_the_owner_refuses_a_creation_instead_of_passing_it_to_the_next() {
+async fn a_full_queue_refuses_a_creation_and_does_not_free_a_key_that_the_other_gateway_has() {
     let broker = FakeBroker::start(&[1]).await;
     let contact = announce(&broker.address).await;
     let (relay, _relay_stop) = joined("relay", &contact).await;
@@ -98,6 +98,8 @@ async fn a_full_queue_to_the_owner_refuses_a_creation_instead_of_passing_it_to_t
     sender.send(&there, "earlier", Bytes::new()).expect("the queue has room");
     let response = peers.create(&there, &request, TEST_TIMEOUT).await;
     assert!(matches!(response, Some(Err(GatewayError::Overloaded { .. }))), "{response:?}");
+    let fetched = peers.fetch(&there, &request, TEST_TIMEOUT).await;
+    assert!(matches!(fetched, Err(GatewayError::OutcomeUnknown { .. })), "{fetched:?}");
 }
 
 fn peers_of(gateway: &Gateway) -> Peers {
