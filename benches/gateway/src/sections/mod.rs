@@ -25,13 +25,13 @@ pub struct Table {
     pub sections: &'static [Section],
 }
 
-pub const TABLES: [Table; 7] = [
+pub const TABLES: [Table; 8] = [
     Table { name: "polling", header: polling::HEADER, sections: &[("polling", polling::rows)] },
+    Table { name: "tls", header: cost::HEADER, sections: &[("tls", calls::tls)] },
     Table {
         name: "costs",
         header: cost::HEADER,
         sections: &[
-            ("tls", calls::tls),
             ("hop", calls::hop),
             ("search", calls::search),
             ("instances", broker::instances),
