@@ -2,7 +2,8 @@
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer,
-    KeyIdMethod, KeyPair, KeyUsagePurpose, PKCS_RSA_SHA256, RevokedCertParams, date_time_ymd,
+    KeyIdMethod, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_RSA_SHA256,
+    RevokedCertParams, date_time_ymd,
 };
 
 /// A certificate authority.
@@ -72,7 +73,7 @@ impl Authority {
     pub fn issue_with(&self, name: &str, change: impl FnOnce(&mut CertificateParams)) -> Issued {
         let mut params = params(name);
         change(&mut params);
-        self.sign(&params, &KeyPair::generate().expect("a key"))
+        self.sign(&params, &KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).expect("a key"))
     }
 
     fn sign(&self, params: &CertificateParams, key: &KeyPair) -> Issued {
