@@ -3,7 +3,7 @@
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer,
     KeyIdMethod, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_RSA_SHA256,
-    RevokedCertParams, date_time_ymd,
+    RevokedCertParams, SignatureAlgorithm, date_time_ymd,
 };
 
 /// A certificate authority.
@@ -37,16 +37,25 @@ impl Authority {
         signed.expect("a certificate").pem()
     }
 
-    /// Issues a certificate for `localhost` with this common name, and a key on the curve P-256.
+    /// Issues a certificate for `localhost` with this common name.
     pub fn issue(&self, name: &str) -> Issued {
         self.issue_with(name, name_localhost)
     }
 
+    /// Like [`Self::issue`], with a key on the curve P-256 instead of P-384.
+    pub fn issue_p256(&self, name: &str) -> Issued {
+        self.issue_for(name, &PKCS_ECDSA_P256_SHA256)
+    }
+
     /// Like [`Self::issue`], with an RSA key of 2048 bits.
     pub fn issue_rsa(&self, name: &str) -> Issued {
+        self.issue_for(name, &PKCS_RSA_SHA256)
+    }
+
+    fn issue_for(&self, name: &str, algorithm: &'static SignatureAlgorithm) -> Issued {
         let mut params = params(name);
         name_localhost(&mut params);
-        self.sign(&params, &KeyPair::generate_for(&PKCS_RSA_SHA256).expect("a key"))
+        self.sign(&params, &KeyPair::generate_for(algorithm).expect("a key"))
     }
 
     /// Returns a CRL that revokes these serial numbers.
@@ -73,7 +82,7 @@ impl Authority {
     pub fn issue_with(&self, name: &str, change: impl FnOnce(&mut CertificateParams)) -> Issued {
         let mut params = params(name);
         change(&mut params);
-        self.sign(&params, &KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).expect("a key"))
+        self.sign(&params, &KeyPair::generate().expect("a key"))
     }
 
     fn sign(&self, params: &CertificateParams, key: &KeyPair) -> Issued {
