@@ -3,6 +3,9 @@
 //!
 //! What an administrator can revoke is created once and marked, so that a restart does not restore
 //! it. The mark goes when the configuration no longer has the item.
+//!
+//! The configuration's own users and memberships also have a [seeded mark](Item::seeded_mark). They
+//! are deleted when they leave it, and such a user gets the password that changes there.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,6 +15,7 @@ use crate::metadata::{
     Change, Collection, Container, Directory, DirectoryError, Entity, EntityType, Item, Membership,
     Metadata, User,
 };
+use beegate_auth::fingerprint;
 use beegate_config::Broker;
 use beegate_model::event;
 
@@ -59,7 +63,8 @@ fn provisioned_unmarked(directory: &Directory, items: &[Item]) -> BTreeSet<Strin
     items.iter().filter(is_of_stored_user).map(Item::address).collect()
 }
 
-/// Creates the default roles that are missing, and the configured items that are new.
+/// Creates the default roles that are missing and the configured items that are new, and deletes
+/// those that the configuration has lost.
 ///
 /// # Errors
 /// A change cannot be stored.
@@ -70,24 +75,87 @@ pub async fn provision(metadata: &Arc<Metadata>, config: &Broker) -> Result<(), 
     for item in roles.chain(defaults::authorizations().into_iter().map(Item::Authorization)) {
         create(metadata, item).await?;
     }
-    let addresses: BTreeSet<_> = items.iter().map(Item::address).collect();
-    for item in items {
+    withdraw(metadata, config, &items).await?;
+    for item in &items {
         let is_marked = metadata.current().get(Collection::Provisioned, &item.address()).is_some();
         if !is_marked && !unmarked.contains(&item.address()) {
             create(metadata, item.clone()).await?;
         }
         if let Item::User(user) = item {
-            add_missing_password(metadata, user).await?;
+            update_password(metadata, user).await?;
         }
     }
     // One commit, before the ports serve. If a kill prevents it, nothing has been revoked yet.
     let transaction = metadata.begin().await?;
+    let addresses = due_marks(&metadata.current(), &items);
     let marks: BTreeSet<_> =
         metadata.current().items(Collection::Provisioned).map(Item::id).collect();
     let new = addresses.difference(&marks).map(|item| Item::Provisioned(item.clone()).to_entry());
     let old =
         marks.difference(&addresses).map(|item| Item::Provisioned(item.clone()).to_deletion());
     Ok(transaction.commit(new.chain(old).collect()).await?)
+}
+
+fn is_seeded(directory: &Directory, item: &Item) -> bool {
+    directory.stored(&item.seeded_mark()).is_some()
+}
+
+/// The stored users and memberships that are the configuration's own.
+fn seeded(directory: &Directory) -> impl Iterator<Item = &Item> {
+    let stored = directory.items(Collection::Members).chain(directory.items(Collection::Users));
+    stored.filter(|item| is_seeded(directory, item))
+}
+
+/// The mark that a user has had this password in the configuration.
+fn password_mark(user: &User) -> String {
+    let hash = user.password_hash.as_deref().unwrap_or_default();
+    format!("password/{}/{}", user.username, fingerprint(hash))
+}
+
+/// The marks of a directory that has been provisioned with these items.
+fn due_marks(directory: &Directory, items: &[Item]) -> BTreeSet<String> {
+    let mut marks: BTreeSet<_> = items.iter().map(Item::address).collect();
+    marks.extend(seeded(directory).map(|item| item.seeded_mark().id()));
+    for item in items {
+        let is_own = match (item, directory.stored(item)) {
+            (Item::User(user), Some(Item::User(stored))) => {
+                marks.insert(password_mark(user));
+                // Hashes are salted, so a user that was created through the API has another.
+                stored.password_hash == user.password_hash
+            }
+            (Item::Membership(_), Some(_)) => true,
+            _ => false,
+        };
+        if is_own {
+            marks.insert(item.seeded_mark().id());
+        }
+    }
+    marks
+}
+
+/// Deletes the seeded users and memberships that are not among the configured `items`.
+async fn withdraw(
+    metadata: &Arc<Metadata>,
+    config: &Broker,
+    items: &[Item],
+) -> Result<(), DirectoryError> {
+    let addresses: BTreeSet<_> = items.iter().map(Item::address).collect();
+    let (kept, lost): (Vec<_>, Vec<_>) =
+        seeded(&metadata.current()).cloned().partition(|item| addresses.contains(&item.address()));
+    for item in lost {
+        // The other modes do not read `authentication.users`, so they say nothing about them.
+        let is_administrator =
+            matches!(&item, Item::Membership(it) if it.owner.kind == EntityType::Role);
+        if config.callers.stored_users || is_administrator {
+            event!(Info, "seeded_item_deleted", item = format!("{:?}", item.address()));
+            metadata.change(Change::Delete(item)).await?;
+        }
+    }
+    // A user takes its memberships with it, also one that `broker.admin_users` still asks for.
+    for item in kept {
+        create(metadata, item).await?;
+    }
+    Ok(())
 }
 
 /// Creates an item, unless it exists or its tenant was deleted.
@@ -108,12 +176,17 @@ async fn create(metadata: &Arc<Metadata>, item: Item) -> Result<(), DirectoryErr
     }
 }
 
-/// Releases that checked no passwords stored none.
-async fn add_missing_password(metadata: &Arc<Metadata>, user: User) -> Result<(), DirectoryError> {
-    let lacks_password = |stored: &User| stored.password_hash.is_none();
-    let is_missing = metadata.current().user(&user.username).is_some_and(lacks_password);
-    if is_missing {
-        metadata.change(Change::Update(Item::User(user))).await?;
+/// Stores a user's configured password, if that has changed. Releases that checked no passwords
+/// stored none.
+async fn update_password(metadata: &Arc<Metadata>, user: &User) -> Result<(), DirectoryError> {
+    let item = Item::User(user.clone());
+    let directory = metadata.current();
+    let is_missing = directory.user(&user.username).is_some_and(|it| it.password_hash.is_none());
+    let has_changed = is_seeded(&directory, &item)
+        && directory.get(Collection::Provisioned, &password_mark(user)).is_none();
+    drop(directory);
+    if is_missing || has_changed {
+        metadata.change(Change::Update(item)).await?;
     }
     Ok(())
 }
@@ -130,6 +203,7 @@ mod tests {
     fn config(tenants: &[&str]) -> Broker {
         let mut config = Config::defaults().broker;
         config.admin_users = vec!["ann".to_owned()];
+        config.callers.stored_users = true;
         config.callers.initial_users = vec![beegate_config::User {
             name: "ann".to_owned(),
             password_hash: beegate_auth::hashed(b"secret", NonZeroU32::MIN).unwrap(),
@@ -185,5 +259,92 @@ mod tests {
             provision(&metadata, &config).await.unwrap();
             assert!(metadata.current().stored(&revoked).is_none());
         }
+    }
+
+    fn ann(password_hash: &str) -> Item {
+        let password_hash = Some(password_hash.to_owned());
+        Item::User(User { username: "ann".to_owned(), password_hash, ..User::default() })
+    }
+
+    fn without_users(config: &Broker) -> Broker {
+        let mut config = config.clone();
+        config.callers.initial_users.clear();
+        config
+    }
+
+    /// Starts again with what the last start has stored.
+    async fn restart(metadata: &Metadata, config: &Broker) -> Arc<Metadata> {
+        let metadata = Metadata::new(None, &metadata.current().to_entries());
+        provision(&metadata, config).await.unwrap();
+        metadata
+    }
+
+    #[tokio::test]
+    async fn what_the_configuration_loses_is_deleted() {
+        let mut config = config(&["a", "b"]);
+        let mut metadata = restart(&Metadata::new(None, &[]), &config).await;
+        let items = [
+            ann(""),
+            ann_in(EntityType::Tenant, "a"),
+            ann_in(EntityType::Tenant, "b"),
+            ann_in(EntityType::Role, ADMIN),
+        ];
+        let mut stored_with = async |config: &Broker| {
+            metadata = restart(&metadata, config).await;
+            items.each_ref().map(|item| metadata.current().stored(item).is_some())
+        };
+        let mut with_tokens = without_users(&config);
+        with_tokens.callers.stored_users = false;
+        assert_eq!(stored_with(&with_tokens).await, [true; 4]);
+        assert_eq!(stored_with(&without_users(&config)).await, [false, false, false, true]);
+        assert_eq!(stored_with(&config).await, [true; 4]);
+        config.callers.initial_users[0].tenants.pop();
+        config.admin_users.clear();
+        assert_eq!(stored_with(&config).await, [true, true, false, false]);
+    }
+
+    #[tokio::test]
+    async fn a_user_that_the_api_has_created_stays_although_the_configuration_had_its_name() {
+        let config = config(&[]);
+        for was_seeded_before in [false, true] {
+            let metadata = Metadata::new(None, &[]);
+            if was_seeded_before {
+                provision(&metadata, &config).await.unwrap();
+                metadata.change(Change::Delete(ann(""))).await.unwrap();
+            }
+            metadata.change(Change::Create(ann("own"))).await.unwrap();
+            let metadata = restart(&metadata, &config).await;
+            let directory = restart(&metadata, &without_users(&config)).await.current();
+            assert_eq!(directory.user("ann").unwrap().password_hash.as_deref(), Some("own"));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_user_of_an_earlier_release_is_deleted_only_after_a_start_with_it() {
+        let config = config(&["a"]);
+        let mut entries =
+            Vec::from_iter(defaults::roles().map(|it| Item::Container(it).to_entry()));
+        for item in configured(&config) {
+            entries.extend([item.to_entry(), Item::Provisioned(item.address()).to_entry()]);
+        }
+        let earlier = Metadata::new(None, &entries);
+        let emptied = without_users(&config);
+        assert!(restart(&earlier, &emptied).await.current().user("ann").is_some());
+        let upgraded = restart(&earlier, &config).await;
+        assert!(restart(&upgraded, &emptied).await.current().user("ann").is_none());
+    }
+
+    #[tokio::test]
+    async fn the_password_that_was_changed_last_counts() {
+        let first = config(&[]);
+        let metadata = restart(&Metadata::new(None, &[]), &first).await;
+        let password =
+            |metadata: &Metadata| metadata.current().user("ann").unwrap().password_hash.clone();
+        metadata.change(Change::Update(ann("from the API"))).await.unwrap();
+        let metadata = restart(&metadata, &first).await;
+        assert_eq!(password(&metadata).unwrap(), "from the API");
+        let second = config(&[]);
+        let configured = second.callers.initial_users[0].password_hash.to_string();
+        assert_eq!(password(&*restart(&metadata, &second).await), Some(configured));
     }
 }

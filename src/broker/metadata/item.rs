@@ -181,6 +181,12 @@ impl Item {
         format!("{}/{}", self.collection().table(), self.id())
     }
 
+    /// The mark that it goes when the configuration no longer has it.
+    #[must_use]
+    pub fn seeded_mark(&self) -> Self {
+        Self::Provisioned(format!("seeded/{}", self.address()))
+    }
+
     /// The identity that it is, if it is one.
     #[must_use]
     pub fn entity(&self) -> Option<Entity> {

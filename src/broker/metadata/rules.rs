@@ -143,6 +143,8 @@ fn check_exists(directory: &Directory, entity: &Entity) -> Result<(), DirectoryE
 
 fn delete(directory: &Directory, item: &Item) -> Result<Vec<Entry>, DirectoryError> {
     let mut entries = vec![item.to_deletion()];
+    // A later item with its id is not the configuration's.
+    entries.extend(directory.stored(&item.seeded_mark()).map(Item::to_deletion));
     let Some(entity) = item.entity() else { return Ok(entries) };
     if entity == EntityType::Tenant.with_id(DEFAULT_TENANT) {
         return Err(DirectoryError::Protected);
