@@ -17,6 +17,26 @@ use super::trust::{Trust, verify_listed};
 /// How far an issuer's clock may be ahead of ours, in seconds.
 const CLOCK_SKEW: i64 = 24 * 3600;
 
+/// Why a certificate that was admitted no longer is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Withdrawal {
+    /// A list names it, or one of its issuers.
+    Revoked,
+    /// Its entry or its authority has left the file.
+    Untrusted,
+}
+
+impl Withdrawal {
+    /// Its name in the log.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Revoked => "revoked",
+            Self::Untrusted => "untrusted",
+        }
+    }
+}
+
 /// The contents of `client_ca_file` and `client_crl_file`.
 #[derive(Debug)]
 pub(super) struct Callers {
@@ -87,6 +107,29 @@ impl Callers {
             return Err(clarify(CertificateError::UnknownIssuer.into()));
         }
         Ok(self.verify_not_revoked(certificate)?)
+    }
+
+    /// Judges a chain that earlier files have admitted at `admitted_at`. Neither its expiry nor a
+    /// missing or unusable list withdraws it.
+    pub fn withdrawal(
+        &self,
+        chain: &[CertificateDer<'_>],
+        admitted_at: UnixTime,
+    ) -> Option<Withdrawal> {
+        let (certificate, intermediates) = chain.split_first()?;
+        let error = self.verify(certificate, intermediates, admitted_at).err()?;
+        // Another error, such as the missing list of an issuer, may hide the revocation.
+        if self.verify_not_revoked(certificate) == Err(CertificateError::Revoked) {
+            return Some(Withdrawal::Revoked);
+        }
+        let Error::InvalidCertificate(error) = error else { return None };
+        match error {
+            CertificateError::Revoked => Some(Withdrawal::Revoked),
+            CertificateError::UnknownRevocationStatus | CertificateError::ExpiredContext { .. } => {
+                None
+            }
+            _ => Some(Withdrawal::Untrusted),
+        }
     }
 
     /// rustls reads only one list of an issuer, and none without a path to an authority.

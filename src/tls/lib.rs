@@ -10,8 +10,8 @@
 //! servers and `renewal` to members. [`explain()`] words a refusal.
 //!
 //! Invariants: beegate does not start with a certificate that is invalid or does not match its key.
-//! Files that become unusable later leave the previous certificate in effect. A reload never
-//! affects open connections. Private keys are never logged.
+//! Files that become unusable later leave the previous certificate in effect. A reload ends an
+//! open connection only by withdrawing its client's certificate. Private keys are never logged.
 
 mod callers;
 mod client;
@@ -35,6 +35,7 @@ mod write_timeout;
 #[cfg(test)]
 mod tests;
 
+pub use callers::Withdrawal;
 pub use client::client;
 pub use cluster::ClusterTls;
 pub use explain::{Peer, explain, fix_in};

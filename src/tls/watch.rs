@@ -9,11 +9,12 @@ use std::fmt;
 use std::fs::File;
 use std::io::Read as _;
 use std::sync::{Arc, Weak, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arc_swap::{ArcSwap, Guard};
 use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
+use tokio::sync::watch::{Receiver, Sender};
 
 use super::material::{Material, Part, Problem, date, seconds};
 use beegate_model::event;
@@ -25,6 +26,8 @@ const LISTS_MAX: u64 = 16 << 20;
 const DAY: i64 = 24 * 3600;
 /// When to warn before a certificate expires, in seconds. The last entry is the expiry itself.
 const WARN_BEFORE: [i64; 4] = [30 * DAY, 7 * DAY, DAY, 0];
+/// Files that have stayed the same for this long are no longer being written.
+const SETTLING: Duration = Duration::from_secs(5);
 
 /// An error in the TLS setup.
 #[derive(Debug, thiserror::Error)]
@@ -122,11 +125,22 @@ pub(super) trait Loaded: fmt::Debug + Send + Sync + 'static {
 
 type Build<T> = dyn Fn(&Contents, UnixTime) -> Result<T, (Part, Problem)> + Send + Sync;
 
+/// A value that has replaced an earlier one.
+pub(super) struct Reloaded<T> {
+    pub value: Arc<T>,
+    pub at: Instant,
+    /// Whether a check has found its files unchanged after [`SETTLING`]. Until then they may be
+    /// incomplete.
+    pub is_settled: bool,
+}
+
 /// A value built from files, and rebuilt when they change.
 pub(super) struct Reloading<T> {
     files: Files,
     build: Box<Build<T>>,
     current: ArcSwap<T>,
+    /// The latest reload, for open connections.
+    reloads: Sender<Option<Reloaded<T>>>,
     seen: Mutex<Seen>,
     /// The thread exits when this is dropped.
     _stop: mpsc::Sender<()>,
@@ -179,6 +193,7 @@ impl<T: Loaded> Reloading<T> {
             files,
             build: Box::new(build),
             current: ArcSwap::from_pointee(first),
+            reloads: Sender::new(None),
             seen: Mutex::new(Seen::new(contents)),
             _stop: stop,
         });
@@ -202,6 +217,11 @@ impl<T: Loaded> Reloading<T> {
         self.current.load()
     }
 
+    /// Subscribes to reloads, and to their settling.
+    pub fn reloads(&self) -> Receiver<Option<Reloaded<T>>> {
+        self.reloads.subscribe()
+    }
+
     /// Reloads the files if they have changed and are usable.
     pub fn check(&self) {
         let mut seen = self.seen.lock();
@@ -214,7 +234,16 @@ impl<T: Loaded> Reloading<T> {
             Ok(Some((contents, next)))
         });
         match found {
-            Ok(None) => seen.refused = None,
+            Ok(None) => {
+                seen.refused = None;
+                self.reloads.send_if_modified(|latest| match latest {
+                    Some(latest) if !latest.is_settled && latest.at.elapsed() >= SETTLING => {
+                        latest.is_settled = true;
+                        true
+                    }
+                    _ => false,
+                });
+            }
             Ok(Some((contents, next))) => {
                 if let Some(Material { subject, not_after, .. }) = next.material() {
                     let until = date(*not_after);
@@ -222,7 +251,13 @@ impl<T: Loaded> Reloading<T> {
                 } else {
                     event!(Info, "tls_reloaded", table);
                 }
-                self.current.store(Arc::new(next));
+                let value = Arc::new(next);
+                self.current.store(Arc::clone(&value));
+                self.reloads.send_replace(Some(Reloaded {
+                    value,
+                    at: Instant::now(),
+                    is_settled: false,
+                }));
                 *seen = Seen::new(contents);
             }
             Err((part, problem)) => {

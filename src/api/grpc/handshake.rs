@@ -10,12 +10,11 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
 
 use super::transport::{ClientIo, ClientSocket, SocketIo};
-use crate::handshakes;
+use crate::handshakes::{self, ClientCertificate};
 use beegate_config::Config;
 use beegate_metrics::Registry;
 use beegate_metrics::tls::Surface;
-use beegate_model::Principal;
-use beegate_tls::{self as tls, ServerTls, TlsError};
+use beegate_tls::{ServerTls, TlsError};
 
 /// The ALPN id of HTTP/2 (RFC 9113, section 3.1), which gRPC requires.
 const ALPN: &[&[u8]] = &[b"h2"];
@@ -26,7 +25,7 @@ const SEND_BUFFER: usize = 32 * 1024;
 /// The TLS acceptor, if TLS is enabled.
 #[derive(Clone)]
 pub(super) struct Handshake {
-    acceptor: Option<(TlsAcceptor, Arc<Surface>)>,
+    acceptor: Option<(TlsAcceptor, ServerTls, Arc<Surface>)>,
 }
 
 impl Handshake {
@@ -39,8 +38,9 @@ impl Handshake {
             return Ok(Self { acceptor: None });
         };
         let config: ServerConfig = tls.server_config(ALPN)?;
-        let surface = metrics.tls().add("grpc", move || tls.validity());
-        Ok(Self { acceptor: Some((Arc::new(config).into(), surface)) })
+        let shown = tls.clone();
+        let surface = metrics.tls().add("grpc", move || shown.validity());
+        Ok(Self { acceptor: Some((Arc::new(config).into(), tls, surface)) })
     }
 
     /// Whether clients must use TLS.
@@ -49,25 +49,24 @@ impl Handshake {
     }
 
     /// Performs the handshake, starting with the `early` bytes that were already read. Returns the
-    /// transport for HTTP/2 and the identity in the client's certificate, or `None` on failure.
+    /// transport for HTTP/2 and the client's certificate, or `None` on failure.
     pub(super) async fn establish(
         &self,
         socket: &Rc<ClientSocket>,
         early: Bytes,
         peer: SocketAddr,
         deadline: Instant,
-    ) -> Option<(ClientIo, Option<Principal>)> {
+    ) -> Option<(ClientIo, Option<ClientCertificate>)> {
         let io = SocketIo::new(Rc::clone(socket), early);
-        let Some((acceptor, surface)) = &self.acceptor else {
+        let Some((acceptor, tls, surface)) = &self.acceptor else {
             return Some((ClientIo::Plain(io), None));
         };
         let accepting =
             acceptor.accept_with(io, |connection| connection.set_buffer_limit(Some(SEND_BUFFER)));
         let error = match timeout_at(deadline, accepting).await {
             Ok(Ok(stream)) => {
-                let certificates = stream.get_ref().1.peer_certificates();
-                let principal = certificates.and_then(<[_]>::first).map(tls::principal);
-                return Some((ClientIo::Tls(Box::new(stream)), principal));
+                let certificate = ClientCertificate::of(stream.get_ref().1, tls, surface);
+                return Some((ClientIo::Tls(Box::new(stream)), certificate));
             }
             Ok(Err(error)) => Some(error),
             Err(_elapsed) => None,

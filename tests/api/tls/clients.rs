@@ -92,3 +92,49 @@ async fn handshakes_that_fail_are_counted_on_every_port() {
     eventually("a client without certificate", counted).await;
     assert_eq!(refused("rest", "connection"), Some(0));
 }
+
+#[tokio::test]
+async fn a_revocation_closes_that_clients_connections_on_every_port() {
+    let events = harness::events::Events::capture();
+    let clients = Authority::new("clients");
+    let fixture = secured(|Config { grpc, rest, monitoring, admin, .. }| {
+        for tls in [&mut grpc.tls, &mut rest.tls, &mut monitoring.tls, &mut admin.tls] {
+            tls.client_certificates = ClientCertificates::Required;
+            tls.client_crl_file = tls.client_ca_file.replace("ca.pem", "crl.pem");
+            tls.reload_interval = Duration::from_millis(20);
+            fs::write(&tls.client_ca_file, &clients.certificate).expect("written");
+            fs::write(&tls.client_crl_file, clients.revoked(&[])).expect("written");
+        }
+    })
+    .await;
+    // Returns the task of each connection, with the handle that keeps it open.
+    let connect = async |name: &str, serial: u64| {
+        let issued = clients.issue_with(name, |params| params.serial_number = Some(serial.into()));
+        let client = Client::new(&fixture.authority, Some(&issued), &[b"h2"]);
+        let mut connections = Vec::new();
+        for at in [fixture.grpc, fixture.rest, fixture.admin, fixture.monitoring] {
+            let io = TokioIo::new(client.connect(at).await.expect("a handshake"));
+            let opened = http2::handshake(TokioExecutor::new(), io).await;
+            let (mut sender, connection) = opened.expect("HTTP/2");
+            let task = tokio::spawn(connection);
+            sender.send_request(any_request()).await.expect("a response");
+            connections.push((task, sender));
+        }
+        connections
+    };
+    let of_eve = connect("eve", 7).await;
+    let of_ann = connect("ann", 8).await;
+    fs::write(fixture.files.path().join("crl.pem"), clients.revoked(&[7])).expect("written");
+    eventually("they are closed", || of_eve.iter().all(|(task, _)| task.is_finished())).await;
+    for surface in ["grpc", "rest", "admin", "monitoring"] {
+        let fields = format!(r#"surface={surface} name="eve" cause=revoked"#);
+        events.logged(&format!("INFO event=tls_client_withdrawn {fields}")).await;
+    }
+    for (_, mut sender) in of_ann {
+        sender.send_request(any_request()).await.expect("the connection is open");
+    }
+}
+
+fn any_request() -> Request<Empty<Bytes>> {
+    Request::get("https://localhost/none").body(Empty::new()).expect("a request")
+}
