@@ -15,6 +15,7 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse};
 
 use crate::http::problem::Problem;
+use beegate_config::Config;
 
 /// Domains that cannot be registered publicly (RFC 6761, 6762, 8375 and ICANN's `internal`).
 const PRIVATE: [&str; 6] = ["localhost", "local", "internal", "test", "lan", "home.arpa"];
@@ -27,13 +28,15 @@ const PREFLIGHT_MAX_AGE: &str = "600";
 pub(crate) struct Arrived {
     /// It came over loopback, and not from a trusted proxy.
     pub(crate) over_loopback: bool,
+    /// Neither TLS nor a trusted proxy vouches for the host name that its client used.
+    is_direct: bool,
 }
 
 impl Arrived {
-    /// Classifies a connection by its local address.
+    /// Classifies a connection by its local address; `None` with TLS or from a trusted proxy.
     pub(crate) fn at(local: Option<SocketAddr>) -> Self {
         let is_loopback = |at: SocketAddr| at.ip().to_canonical().is_loopback();
-        Self { over_loopback: local.is_some_and(is_loopback) }
+        Self { over_loopback: local.is_some_and(is_loopback), is_direct: local.is_some() }
     }
 }
 
@@ -44,6 +47,8 @@ pub struct CrossOrigin {
     allowed: Arc<[String]>,
     /// Whether callers need credentials, which a third-party page does not have.
     guarded: bool,
+    /// Whether it serves development. Its port may then be a container's, published on loopback.
+    is_for_development: bool,
 }
 
 /// The parts of a request that reveal whether a web page made it.
@@ -52,7 +57,9 @@ struct RequestOrigin<'r> {
     host: Option<&'r str>,
     origin: Option<&'r str>,
     site: Option<&'r str>,
+    user_agent: Option<&'r str>,
     over_loopback: bool,
+    is_direct: bool,
 }
 
 impl<'r> RequestOrigin<'r> {
@@ -66,7 +73,15 @@ impl<'r> RequestOrigin<'r> {
             origin: text(header::ORIGIN),
             site: text(SEC_FETCH_SITE),
             over_loopback: arrived.is_some_and(|arrived| arrived.over_loopback),
+            user_agent: text(header::USER_AGENT),
+            is_direct: arrived.is_some_and(|arrived| arrived.is_direct),
         }
+    }
+
+    /// `Sec-Fetch-*` is no sign: Node's `fetch` sends one, and browsers send none to a public name
+    /// without TLS.
+    fn is_browser(&self) -> bool {
+        self.origin.is_some() || self.user_agent.is_some_and(|agent| agent.starts_with("Mozilla/"))
     }
 
     /// Whether the browser reports that a page of another origin made the request.
@@ -102,7 +117,13 @@ impl CrossOrigin {
     /// Creates the policy for a port. `guarded` says whether it requires credentials.
     pub fn new(guarded: bool, allowed: &[String]) -> Self {
         let allowed = allowed.iter().map(|origin| origin.to_ascii_lowercase()).collect();
-        Self { allowed, guarded }
+        Self { allowed, guarded, is_for_development: false }
+    }
+
+    /// The policy for the REST or the monitoring port.
+    pub fn of(config: &Config, guarded: bool) -> Self {
+        let policy = Self::new(guarded, &config.rest.allowed_origins);
+        Self { is_for_development: config.has_own_brokers(), ..policy }
     }
 
     /// The same policy for a port that requires credentials.
@@ -128,8 +149,10 @@ impl CrossOrigin {
 
     fn refusal_by(&self, source: RequestOrigin<'_>, reads: bool) -> Option<Problem> {
         let foreign = |host: &str| !is_private(host) && !self.allows_host(host);
-        if source.over_loopback && !self.guarded && source.host.is_some_and(foreign) {
-            let detail = "This port was reached over loopback under a host name that a third party \
+        let may_be_rebound = source.over_loopback
+            || (self.is_for_development && source.is_direct && source.is_browser());
+        if may_be_rebound && !self.guarded && source.host.is_some_and(foreign) {
+            let detail = "This port was reached under a host name that a third party \
                           could own. Use localhost or 127.0.0.1. For REST, you can also add the \
                           page's origin to rest.allowed_origins, or the proxy to proxies.trusted";
             let status = StatusCode::MISDIRECTED_REQUEST;
@@ -231,7 +254,13 @@ mod tests {
             (Some("https://zeebe.example"), Some("same-origin"), 200),
             (Some("https://ops.example"), Some("cross-site"), 200),
         ] {
-            let source = RequestOrigin { host, origin, site, over_loopback: true };
+            let source = RequestOrigin {
+                host,
+                origin,
+                site,
+                over_loopback: true,
+                ..RequestOrigin::default()
+            };
             assert_eq!(status(&guard, source, false), expected, "{source:?}");
             assert_eq!(status(&guard, source, true), 200, "{source:?}");
         }
@@ -254,5 +283,32 @@ mod tests {
         );
         assert_eq!(status(&open, RequestOrigin { over_loopback: false, ..evil }, true), 200);
         assert_eq!(status(&CrossOrigin::new(true, &[]), evil, true), 200, "it knows no password");
+    }
+
+    #[test]
+    fn in_development_a_browser_is_checked_on_every_interface() {
+        let mut config = Config::defaults();
+        config.rest.allowed_origins = vec!["http://dev.example".to_owned()];
+        let development = CrossOrigin::of(&config, false);
+        let sdk = RequestOrigin {
+            host: Some("beegate.ci.svc"),
+            user_agent: Some("node"),
+            is_direct: true,
+            ..RequestOrigin::default()
+        };
+        let page = RequestOrigin { user_agent: Some("Mozilla/5.0 (X11)"), ..sdk };
+        for (source, expected) in [
+            (sdk, 200),
+            (page, 421),
+            (RequestOrigin { origin: Some("http://beegate.ci.svc"), ..sdk }, 421),
+            (RequestOrigin { host: Some("localhost:8080"), ..page }, 200),
+            (RequestOrigin { host: Some("dev.example"), ..page }, 200),
+            (RequestOrigin { is_direct: false, ..page }, 200),
+        ] {
+            assert_eq!(status(&development, source, true), expected, "{source:?}");
+        }
+        assert_eq!(status(&CrossOrigin::of(&config, true), page, true), 200);
+        config.broker.enabled = false;
+        assert_eq!(status(&CrossOrigin::of(&config, false), page, true), 200, "before a cluster");
     }
 }

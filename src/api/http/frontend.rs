@@ -149,7 +149,7 @@ impl Frontend {
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
             openapi: openapi::document::at(config.rest.base_path.clone()),
-            cross_origin: CrossOrigin::new(needs_credentials, &config.rest.allowed_origins),
+            cross_origin: CrossOrigin::of(config, needs_credentials),
             anonymous: Arc::new(Caller::unauthenticated(Rest, &config.multi_tenancy)),
             guard,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
