@@ -1,4 +1,5 @@
-//! Access that a reload of the configuration can withdraw while a call is still open.
+//! Access that a reload of the configuration, or the identity provider, can withdraw while a call
+//! is still open.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,7 +9,9 @@ use tokio::sync::watch;
 use super::core::Refusal;
 use super::core::jwt::Claims;
 use super::core::mapping::Mapping;
+use super::identity::Identity;
 use super::passwords::Passwords;
+use super::tokens::Tokens;
 use beegate_config::User;
 use beegate_model::Principal;
 
@@ -22,7 +25,7 @@ pub(super) struct Rights {
 /// A caller, as those settings refer to it.
 pub(super) enum Holder {
     User { name: String, authorization: Box<[u8]>, passwords: Arc<Passwords> },
-    Token(Box<[u8]>),
+    Token { authorization: Box<[u8]>, tokens: Arc<Tokens>, withdrawals: watch::Receiver<()> },
     Certificate(Principal),
 }
 
@@ -47,7 +50,7 @@ impl Rights {
         let mut tenants = match holder {
             Holder::User { name, .. } => self.mapping.for_user(name),
             Holder::Certificate(principal) => self.mapping.for_certificate(principal),
-            Holder::Token(token) => Claims::verified_elsewhere(token)
+            Holder::Token { authorization, .. } => Claims::verified_elsewhere(authorization)
                 .map_or_else(|_| Vec::new(), |claims| self.mapping.for_claims(&claims)),
         };
         tenants.extend(self.user(holder).iter().flat_map(|user| user.tenants.clone()));
@@ -55,11 +58,13 @@ impl Rights {
     }
 }
 
-/// What the configuration grants the caller of one poll or job stream.
+/// What has been granted to the caller of one poll or stream.
 #[derive(Clone)]
 pub struct Grant {
     holder: Arc<Holder>,
     granted: Arc<Rights>,
+    /// The tenants with which the call began.
+    tenants: Option<Arc<[String]>>,
     reloads: watch::Receiver<Arc<Rights>>,
 }
 
@@ -72,13 +77,31 @@ impl fmt::Debug for Grant {
 impl Grant {
     pub(super) fn new(holder: Holder, mut reloads: watch::Receiver<Arc<Rights>>) -> Self {
         let granted = Arc::clone(&reloads.borrow_and_update());
-        Self { holder: Arc::new(holder), granted, reloads }
+        Self { holder: Arc::new(holder), granted, tenants: None, reloads }
+    }
+
+    /// Notes the tenants with which the caller was accepted.
+    #[must_use]
+    pub fn with_tenants(self, identity: &Identity) -> Self {
+        Self { tenants: identity.tenants.clone(), ..self }
+    }
+
+    /// Resolves when the caller's access is withdrawn, wholly or for one of its tenants.
+    pub async fn revoked(self) -> Refusal {
+        let Holder::Token { authorization, tokens, withdrawals } = &*self.holder else {
+            return self.reloaded().await;
+        };
+        let tenants = self.tenants.as_deref().unwrap_or_default();
+        tokio::select! {
+            refusal = self.reloaded() => refusal,
+            refusal = tokens.revoked(authorization, withdrawals.clone(), tenants) => refusal,
+        }
     }
 
     /// Resolves when a reload removes the user, changes its password or takes a tenant from the
     /// caller. It compares settings first, because checking all passwords again would take minutes.
-    pub async fn revoked(self) -> Refusal {
-        let Self { holder, mut granted, mut reloads } = self;
+    async fn reloaded(&self) -> Refusal {
+        let Self { holder, mut granted, mut reloads, .. } = self.clone();
         while reloads.changed().await.is_ok() {
             let current = Arc::clone(&reloads.borrow_and_update());
             let tenants = current.tenants(&holder);

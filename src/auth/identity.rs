@@ -36,8 +36,6 @@ pub enum StartError {
 /// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The caller's name in logs and quotas, if it has one.
-    pub name: Option<Arc<str>>,
     /// The claims that brokers receive.
     pub subject: SharedSubject,
     /// The tenants the caller may use; `None` if multi-tenancy is off.

@@ -8,7 +8,7 @@
 //! | `tokens`, `provider` | verify tokens with keys fetched from the identity provider |
 //! | `passwords` | checks passwords against configured hashes, on dedicated threads |
 //! | `cluster` | has the cluster's REST API check credentials |
-//! | `grant` | ends open calls whose rights a reload has reduced |
+//! | `grant` | ends open calls whose rights a reload or the identity provider has reduced |
 //!
 //! Invariants: tokens and passwords are never logged. The number of concurrent password checks and
 //! of requests to other servers is bounded, whatever calls arrive. Cached keys and tenants remain

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 
+use super::core::principal::caller_name;
 use beegate_model::{Authorization, Subject};
 use beegate_wire::record::AuthInfo;
 
@@ -16,6 +17,7 @@ pub struct SharedSubject(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     subject: Subject,
+    name: Option<Arc<str>>,
     encoded: ArcSwapOption<Encoded>,
 }
 
@@ -26,6 +28,12 @@ struct Encoded {
 }
 
 impl SharedSubject {
+    /// Its [`caller_name`].
+    #[must_use]
+    pub fn name(&self) -> Option<&Arc<str>> {
+        self.0.name.as_ref()
+    }
+
     /// The authorization of its commands, with access to `tenants`.
     #[must_use]
     pub fn authorization<T: AsRef<str>>(&self, tenants: &[T]) -> Authorization {
@@ -45,7 +53,8 @@ impl SharedSubject {
 
 impl From<Subject> for SharedSubject {
     fn from(subject: Subject) -> Self {
-        Self(Arc::new(Shared { subject, encoded: ArcSwapOption::empty() }))
+        let name = caller_name(&subject).map(Arc::from);
+        Self(Arc::new(Shared { subject, name, encoded: ArcSwapOption::empty() }))
     }
 }
 

@@ -107,6 +107,12 @@ impl Config {
         }
     }
 
+    /// Whether polls and streams end when their token expires.
+    #[must_use]
+    pub fn ends_streams_at_expiry(&self) -> bool {
+        self.authentication.end_streams_at_expiry && !self.compatibility.exact
+    }
+
     /// Whether the embedded broker runs and enforces its authorizations.
     #[must_use]
     pub fn enforces_authorizations(&self) -> bool {

@@ -80,6 +80,17 @@ impl QuotaUse {
     }
 }
 
+/// Who makes a call, as far as that differs between the calls of one connection.
+#[derive(Clone, Copy, Debug)]
+pub enum Origin<'a> {
+    /// An authenticated caller.
+    Caller(Source, &'a str),
+    /// The client that a trusted proxy has named. A certificate is then the proxy's.
+    Forwarded(IpAddr),
+    /// Whoever has opened the connection.
+    Connection,
+}
+
 /// The accounts that a session used last.
 #[derive(Debug, Default)]
 pub struct AccountCache {
@@ -105,7 +116,6 @@ struct Side {
 #[derive(Debug)]
 pub struct Quotas {
     started_at: Instant,
-    multi_tenancy: bool,
     dry_run: AtomicBool,
     clients: Side,
     tenants: Side,
@@ -120,7 +130,6 @@ impl Quotas {
     pub fn new(config: &Config) -> Self {
         let quotas = Self {
             started_at: instant(),
-            multi_tenancy: config.multi_tenancy.enabled,
             dry_run: AtomicBool::new(false),
             clients: Side::new(Scope::Client),
             tenants: Side::new(Scope::Tenant),
@@ -135,11 +144,11 @@ impl Quotas {
     pub fn reconfigure(&self, quotas: &config::Quotas) {
         self.dry_run.store(quotas.dry_run, Relaxed);
         let clients = quotas.client_overrides().map(with_canonical_addresses);
-        self.clients.set(&quotas.client, clients, true);
-        self.tenants.set(&quotas.tenant, quotas.tenant_overrides(), self.multi_tenancy);
+        self.clients.set(&quotas.client, clients);
+        self.tenants.set(&quotas.tenant, quotas.tenant_overrides());
     }
 
-    /// Admits a call. `caller` is its authenticated name, if it has one.
+    /// Admits a call.
     ///
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
@@ -147,14 +156,14 @@ impl Quotas {
         &self,
         accounts: &AccountCache,
         info: &SessionInfo,
-        caller: Option<(Source, &str)>,
+        origin: Origin<'_>,
         tenants: impl Iterator<Item = &'t str>,
         wanted: QuotaUse,
     ) -> Result<Held, GatewayError> {
         let mut held = Held::default();
         let now = instant().saturating_duration_since(self.started_at);
         if self.clients.on.load(Relaxed) {
-            let account = self.client(accounts, info, caller, now);
+            let account = self.client(accounts, info, origin, now);
             self.enter(&self.clients, &account, wanted, now, &mut held)?;
         }
         if self.tenants.on.load(Relaxed) {
@@ -170,15 +179,17 @@ impl Quotas {
         &self,
         accounts: &AccountCache,
         info: &SessionInfo,
-        caller: Option<(Source, &str)>,
+        origin: Origin<'_>,
         now: Duration,
     ) -> Arc<Account> {
         let of = |source, name: &str| self.clients.account(&accounts.client, source, name, now);
-        match (caller, &info.principal, info.peer) {
-            (Some((source, name)), ..) => of(source, name),
-            (None, Some(principal), _) => of(Source::Certificate, &principal.name),
-            (None, None, Some(peer)) => of(Source::Address, &peer.ip().to_canonical().to_string()),
-            (None, None, None) => of(Source::Address, "unknown"),
+        let at = |address: IpAddr| of(Source::Address, &address.to_canonical().to_string());
+        match (origin, &info.principal, info.peer) {
+            (Origin::Caller(source, name), ..) => of(source, name),
+            (Origin::Forwarded(address), ..) => at(address),
+            (Origin::Connection, Some(principal), _) => of(Source::Certificate, &principal.name),
+            (Origin::Connection, None, Some(peer)) => at(peer.ip()),
+            (Origin::Connection, None, None) => of(Source::Address, "unknown"),
         }
     }
 
@@ -283,12 +294,7 @@ impl Side {
         Self { of, on: AtomicBool::new(false), accounts, over: Default::default() }
     }
 
-    fn set(
-        &self,
-        general: &config::Quota,
-        named: Result<Vec<(String, config::Quota)>, String>,
-        applies: bool,
-    ) {
+    fn set(&self, general: &config::Quota, named: Result<Vec<(String, config::Quota)>, String>) {
         // The configuration was validated before it was applied.
         let named = named.unwrap_or_else(|error| {
             event!(Error, "quotas_unreadable", cause = quoted(error));
@@ -297,7 +303,7 @@ impl Side {
         let named = named.into_iter().map(|(name, quota)| (name, to_limits(&quota))).collect();
         let mut accounts = self.accounts.lock();
         accounts.set_limits(to_limits(general), named);
-        self.on.store(applies && accounts.limits_anything(), Relaxed);
+        self.on.store(accounts.limits_anything(), Relaxed);
     }
 
     /// The account of `name`, from `cache` if it was the last one used.
@@ -403,17 +409,14 @@ mod tests {
         SessionInfo { frontend: beegate_model::Frontend::Grpc, peer: None, principal: None };
 
     fn call(quotas: &Quotas, session: &AccountCache, client: &str, tenant: &str) -> Option<Held> {
-        let caller = Some((Source::Token, client));
+        let caller = Origin::Caller(Source::Token, client);
         quotas.admit(session, &INFO, caller, [tenant].into_iter(), QuotaUse::Work(Use::Call)).ok()
     }
 
     #[test]
     fn callers_of_one_connection_are_charged_apart_and_only_for_admitted_calls() {
-        for (multi_tenancy, dry_run, admitted) in
-            [(true, false, 0), (true, true, 1), (false, false, 1)]
-        {
+        for (dry_run, admitted) in [(false, 0), (true, 1)] {
             let mut config = Config::defaults();
-            config.multi_tenancy.enabled = multi_tenancy;
             config.quotas.dry_run = dry_run;
             (config.quotas.client.concurrency, config.quotas.tenant.concurrency) = (1, 1);
             let (quotas, session) = (Quotas::new(&config), AccountCache::default());
@@ -448,7 +451,9 @@ mod tests {
             let session = AccountCache::default();
             let info = SessionInfo { peer: Some(peer.parse().unwrap()), ..INFO };
             let wanted = QuotaUse::Work(Use::Call);
-            let admit = |_| quotas.admit(&session, &info, None, std::iter::empty(), wanted).ok();
+            let admit = |_| {
+                quotas.admit(&session, &info, Origin::Connection, std::iter::empty(), wanted).ok()
+            };
             let admitted: Vec<Held> = (0..3).filter_map(admit).collect();
             assert_eq!(admitted.len(), expected, "{entries:?}");
         }
@@ -460,7 +465,7 @@ mod tests {
         config.quotas.client.concurrency = 1;
         let (quotas, session) = (Quotas::new(&config), AccountCache::default());
         let _calls = [(); 4].map(|()| call(&quotas, &AccountCache::default(), "zoe", "a"));
-        let zoe = Some((Source::Token, "zoe"));
+        let zoe = Origin::Caller(Source::Token, "zoe");
         quotas.admit(&session, &INFO, zoe, std::iter::empty(), QuotaUse::Completion).unwrap();
         assert_eq!(quotas.snapshot()["clients"]["busiest"][0]["exempt"], 1);
         assert!(session.client.load().is_some(), "its next call needs no lock");

@@ -130,8 +130,7 @@ impl Session {
             return call.queue.cancel(Some(closed()));
         }
         let config = self.shared.config();
-        let enforced = config.authentication.end_streams_at_expiry && !config.compatibility.exact;
-        let valid_for = expires.filter(|_| enforced).map(time_until);
+        let valid_for = expires.filter(|_| config.ends_streams_at_expiry()).map(time_until);
         let (published, usage) = (&self.state.published, self.shared.usage());
         let queue = call.queue.clone();
         let (total, open) = match request {

@@ -40,7 +40,7 @@ pub(crate) fn command() -> Command {
 pub(crate) fn granted(frontend: Frontend, multi_tenancy: bool, tenants: &[&str]) -> Caller {
     let tenants = tenants.iter().map(|&one| one.to_owned()).collect();
     let subject = Subject::user("demo").into();
-    let identity = Identity { name: None, subject, tenants: Some(tenants), expires: None };
+    let identity = Identity { subject, tenants: Some(tenants), expires: None };
     Caller::new(frontend, multi_tenancy, identity)
 }
 

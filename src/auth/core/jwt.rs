@@ -76,7 +76,7 @@ impl<'a> Token<'a> {
         let mut refusal = Refusal::Algorithm;
         for key in keys {
             match key.verify(self.algorithm, self.signed.as_bytes(), &self.signature) {
-                Ok(()) => return Ok(Claims(Value::Object(self.claims))),
+                Ok(()) => return Ok(Claims::new(self.claims)),
                 Err(Refusal::Algorithm) => {}
                 Err(other) => refusal = other,
             }
@@ -103,6 +103,17 @@ fn strings(value: &Value) -> Option<Vec<&str>> {
 pub struct Claims(Value);
 
 impl Claims {
+    /// Like Camunda, takes an integer in `sub` for its digits. Other numbers have been rounded, so
+    /// they could give two callers one name.
+    fn new(mut claims: Map<String, Value>) -> Self {
+        if let Some(sub) = claims.get_mut("sub")
+            && (sub.is_i64() || sub.is_u64())
+        {
+            *sub = Value::String(sub.to_string());
+        }
+        Self(Value::Object(claims))
+    }
+
     /// Reads the claims of a token without checking its signature. They may be trusted only with
     /// other proof that the token is genuine.
     ///
@@ -110,7 +121,7 @@ impl Claims {
     /// [`Refusal::Malformed`] if it is not a JWT.
     pub fn verified_elsewhere(token: &[u8]) -> Result<Self, Refusal> {
         let claims = token.split(|byte| *byte == b'.').nth(1).unwrap_or_default();
-        json(claims, "claims").map(|claims| Self(Value::Object(claims)))
+        json(claims, "claims").map(Self::new)
     }
 
     #[cfg(test)]

@@ -61,6 +61,15 @@ impl PrincipalClaims {
     }
 }
 
+/// A caller's name in quotas, logs and problems, in every mode: the client or user that the brokers
+/// see. Mode `identity` also accepts tokens that name neither.
+#[must_use]
+pub fn caller_name(subject: &Subject) -> Option<&str> {
+    let claim = |name| subject.token.get(name)?.as_str();
+    let principal = subject.client_id.as_deref().or(subject.username.as_deref());
+    principal.or_else(|| claim("preferred_username")).or_else(|| claim("sub"))
+}
+
 fn string(
     claims: &Claims,
     path: &ClaimPath,

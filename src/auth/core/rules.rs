@@ -31,8 +31,6 @@ pub struct Rules {
 pub struct Verified {
     /// Its expiry in wall-clock time, including the skew.
     pub expires: Millis,
-    /// The caller's name in logs: `preferred_username`, or else `sub`.
-    pub name: Option<String>,
     /// The claims that brokers receive.
     pub subject: Subject,
     /// Its tenants, if [`Rules::tenants_claim`] is set.
@@ -72,12 +70,11 @@ impl Rules {
             let tenants = claims.strings_at(path).unwrap_or_default();
             tenants.into_iter().map(str::to_owned).collect()
         });
-        let name = claims.string("preferred_username").or_else(|| claims.string("sub"));
         let subject = self.principal.subject(claims)?;
         let principal = subject.client_id.as_ref().or(subject.username.as_ref());
         if self.needs_principal && principal.is_none_or(String::is_empty) {
             return Err(Refusal::Claims("of username_claim or client_id_claim is missing"));
         }
-        Ok(Verified { expires, name: name.map(str::to_owned), subject, tenants })
+        Ok(Verified { expires, subject, tenants })
     }
 }

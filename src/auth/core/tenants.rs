@@ -43,6 +43,12 @@ impl Tenants {
         (fresh || recent || (failing && age < rule.outage)).then(|| Arc::clone(tenants))
     }
 
+    /// When the tenants are no longer fresh; `None` if there are none.
+    #[must_use]
+    pub fn stale_at(&self, rule: Freshness) -> Option<Millis> {
+        self.granted.as_ref().map(|(_, at)| *at + rule.cached)
+    }
+
     /// Stores the response to a request sent at `at`.
     pub fn store(&mut self, tenants: Arc<[String]>, at: Millis) {
         self.granted = Some((tenants, at));

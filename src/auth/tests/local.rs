@@ -51,8 +51,8 @@ async fn a_certificate_replaces_only_absent_credentials_and_only_if_that_is_allo
             assert_eq!(accepted, 1 + u64::from(is_allowed));
             assert!(refused.contains(&(refusal.reason(), 1)), "{refused:?}");
             assert_eq!(authenticator.challenge().is_some(), mode == Mode::Basic);
+            assert_eq!(authenticator.claimant(wrong.as_bytes()).unwrap().names, ["demo"]);
         }
-        assert_eq!(crate::Claimant::of(wrong.as_bytes(), clock::wall()).unwrap().names, ["demo"]);
     }
 }
 

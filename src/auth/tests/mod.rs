@@ -103,7 +103,7 @@ fn identity(access: Access) -> Identity {
 }
 
 fn name(access: Access) -> String {
-    identity(access).name.expect("a name").to_string()
+    identity(access).subject.name().expect("a name").to_string()
 }
 
 fn tenants(access: Access) -> String {

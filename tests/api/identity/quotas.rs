@@ -340,3 +340,70 @@ async fn anonymous_callers_are_identified_by_address() {
         assert_ne!(create().await.status, 429);
     }
 }
+
+#[tokio::test]
+async fn a_quota_for_a_client_id_applies_to_its_service_account() {
+    let (fixture, provider) = guarded(|config, provider| {
+        provider.oidc(config);
+        config.authentication.username_claim = "preferred_username".parse().expect("a claim");
+        config.authentication.client_id_claim = "client_id".parse().expect("a claim");
+        config.quotas.clients = vec!["payments rate=1".to_owned()];
+    })
+    .await;
+    let mut claims = claims("57d65e23");
+    claims["iss"] = json!(format!("{}/realm", provider.url));
+    claims["tenants"] = json!(["t1"]);
+    claims["client_id"] = json!("payments");
+    claims["preferred_username"] = json!("service-account-payments");
+    let token = signer().token(&claims);
+    for _ in 0..MANY {
+        if let Err(refused) = fixture.publish(&token, "t1").await {
+            let expected =
+                "quota `quotas.client.rate` reached: client 'payments' may have 1 calls per second";
+            return assert_eq!(refused.message(), expected);
+        }
+    }
+    panic!("no call was refused");
+}
+
+#[tokio::test]
+async fn only_a_trusted_proxy_chooses_the_address_whose_quota_a_call_uses() {
+    for (proxy, expected) in
+        [("127.0.0.1", &["192.0.2.1", "192.0.2.2"][..]), ("10.0.0.1", &["127.0.0.1"])]
+    {
+        let fixture = Fixture::start(|config| {
+            config.proxies.trusted = serde_json::from_value(json!([proxy])).expect("an address");
+            config.quotas.client.concurrency = 10;
+        })
+        .await;
+        let request = Request::new("POST", "/v2/signals/broadcast").json(r#"{"signalName":"s"}"#);
+        let response = request.header("X-Forwarded-For", "192.0.2.1").send(fixture.rest).await;
+        assert_eq!(response.status, 200);
+        let signal = pb::BroadcastSignalRequest { signal_name: "s".into(), ..Default::default() };
+        let mut call = Call::new(signal);
+        call.metadata_mut().insert("x-forwarded-for", "192.0.2.2".parse().expect("a header"));
+        fixture.client().await.broadcast_signal(call).await.expect("broadcast");
+        let quotas = fixture.gateway.quotas();
+        let accounts = quotas["clients"]["busiest"].as_array().expect("a list");
+        assert_eq!(Vec::from_iter(accounts.iter().filter_map(|it| it["name"].as_str())), expected);
+    }
+}
+
+#[tokio::test]
+async fn tenant_quotas_apply_to_a_cluster_whose_tenants_were_detected() {
+    let header = passwords::basic_header("ann", "secret");
+    for (has_tenants, expected) in [(true, json!("<default>")), (false, Value::Null)] {
+        let (fixture, _) = guarded(|config, api| {
+            config.authentication.mode = beegate::config::AuthenticationMode::Cluster;
+            config.rest.reads_from = vec![api.url.clone()];
+            config.quotas.tenant.concurrency = 10;
+            let cluster = &mut api.state.lock().unwrap().cluster;
+            cluster.add(&header, cluster_api::current_user(Some("ann"), &["<default>"]));
+            cluster.single_tenant = !has_tenants;
+        })
+        .await;
+        let request = Request::new("POST", "/v2/signals/broadcast").json(r#"{"signalName":"s"}"#);
+        assert_eq!(request.header("Authorization", &header).send(fixture.rest).await.status, 200);
+        assert_eq!(fixture.gateway.quotas()["tenants"]["busiest"][0]["name"], expected);
+    }
+}

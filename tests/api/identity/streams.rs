@@ -1,5 +1,6 @@
 //! Job streams and connections that outlive the token with which they were opened.
 
+use beegate::api::grpc::fleet_proto::{self as fleet, fleet_client::FleetClient};
 use harness::TEST_TIMEOUT;
 
 use super::*;
@@ -213,4 +214,71 @@ async fn a_connection_accepts_its_last_token_only_unchanged_and_while_its_key_is
     while fixture.topology(&token).await.is_ok() {
         retry.pause("the token outlives its key").await;
     }
+}
+
+fn with_quick_refresh(config: &mut Config, provider: &Provider) {
+    provider.identity(config);
+    config.authentication.keys_refresh = Duration::from_millis(100);
+    config.authentication.keys_cooldown = Duration::from_millis(100);
+    config.authentication.tenants_cache = Duration::from_millis(100);
+}
+
+fn withdraw_key(provider: &Provider) {
+    provider.state.lock().unwrap().keys = tokens::jwks(&[&Signer::rsa("k2", RSA_2, "RS512")]);
+}
+
+#[tokio::test]
+async fn a_stream_ends_when_its_key_or_its_tenant_is_withdrawn() {
+    for (loses_key, message) in [
+        (true, "Failed to parse bearer token, see cause for details"),
+        (false, "The caller's groups or tenants have changed; repeat the call"),
+    ] {
+        let (fixture, provider) = guarded(with_quick_refresh).await;
+        let token = short(&provider, 3600);
+        provider.grant(&token, &["t1", "t2"]);
+        let withdraw = async {
+            let clients = || fixture.observed("job-streams")["clients"].take();
+            harness::eventually("it is open", || clients() == 1).await;
+            if loses_key { withdraw_key(&provider) } else { provider.grant(&token, &["t2"]) }
+        };
+        let (end, ()) = tokio::join!(fixture.stream(&token, TEST_TIMEOUT), withdraw);
+        let refused = end.expect("an end").expect_err("an error");
+        assert_eq!((refused.code(), refused.message()), (Code::Unauthenticated, message));
+    }
+}
+
+#[tokio::test]
+async fn a_watch_of_the_fleet_ends_with_its_token_or_its_key_but_not_in_an_outage() {
+    let (fixture, provider) = guarded(with_quick_refresh).await;
+    let watch = async |seconds| {
+        let token = short(&provider, seconds);
+        provider.grant(&token, &["t1"]);
+        let call = authorized(&format!("Bearer {token}"), fleet::GatewaysRequest::default());
+        let mut fleets = FleetClient::new(fixture.channel.clone()).watch(call).await?.into_inner();
+        Ok::<_, Status>(tokio::spawn(async move {
+            loop {
+                match fleets.message().await {
+                    Ok(fleet) => assert!(fleet.is_some(), "it has ended without an error"),
+                    Err(status) => return (status.code(), status.message().to_owned()),
+                }
+            }
+        }))
+    };
+    let lasting = watch(3600).await.expect("opens");
+    // On a slow machine, a token may expire before its call begins.
+    let mut seconds = 2;
+    let brief = loop {
+        match watch(seconds).await {
+            Ok(brief) => break brief,
+            Err(refused) => assert!(seconds < 60, "{refused}"),
+        }
+        seconds *= 2;
+    };
+    provider.down(true);
+    let expired = (Code::Unauthenticated, "The token of this stream has expired".to_owned());
+    assert_eq!(harness::soon(brief).await.expect("an end"), expired);
+    assert!(!lasting.is_finished());
+    withdraw_key(&provider);
+    provider.down(false);
+    assert_eq!(harness::soon(lasting).await.expect("an end").0, Code::Unauthenticated);
 }

@@ -54,7 +54,7 @@ mod tests {
     fn caller(tenants: &[&str]) -> Caller {
         let tenants = tenants.iter().map(|&tenant| tenant.to_owned()).collect();
         let subject = Subject::user("demo").into();
-        let identity = Identity { name: None, subject, tenants: Some(tenants), expires: None };
+        let identity = Identity { subject, tenants: Some(tenants), expires: None };
         Caller::new(Frontend::Rest, true, identity)
     }
 
