@@ -23,6 +23,8 @@ pub struct Activity {
     incomplete: Notify,
     /// How many pieces of large responses it has taken.
     pub pieces: AtomicUsize,
+    /// The bytes of forwarded responses that it has yet to take.
+    pub unsent_bytes: AtomicUsize,
 }
 
 impl Activity {
@@ -36,6 +38,7 @@ impl Activity {
             incomplete_since: AtomicU64::new(1),
             incomplete: Notify::new(),
             pieces: AtomicUsize::new(0),
+            unsent_bytes: AtomicUsize::new(0),
         })
     }
 

@@ -10,4 +10,4 @@ pub mod flood;
 pub mod frame_guard;
 pub mod frames;
 pub mod goaway;
-mod unsent;
+pub mod unsent;

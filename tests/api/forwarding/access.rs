@@ -1,5 +1,8 @@
 //! Forwarding through a gateway that has its own authentication.
 
+use std::cell::Cell;
+use std::rc::Rc;
+
 use beegate::auth::core::caller_header;
 use beegate::config::{AuthenticationMode, Config};
 use beegate::model::{BrokerCaller, Subject, Tenants};
@@ -88,6 +91,71 @@ async fn an_unprotected_api_stays_behind_the_gateways_authentication() {
     }
 }
 
+fn with_tenants(addresses: &[&Cluster]) -> Fixture {
+    let mut config = guarded(addresses[0]);
+    config.rest.reads_from = addresses.iter().map(|cluster| cluster.base()).collect();
+    config.multi_tenancy.enabled = true;
+    config.authentication.users[0].tenants = vec!["t1".to_owned()];
+    gateway(config)
+}
+
+fn empty(status: u16) -> Option<String> {
+    Some(format!("HTTP/1.1 {status} \r\nConnection: close\r\nContent-Length: 0\r\n\r\n"))
+}
+
+#[actix_rt::test]
+async fn a_caller_with_tenants_reaches_no_api_that_would_ignore_them() {
+    let open = Cluster::start(FOUND).await;
+    let fixture = with_tenants(&[&open]);
+    for line in [
+        "POST /v2/variables/search",
+        "POST /v2/process-instances/cancellation",
+        "GET /v2/documents/a",
+        "POST /mcp/cluster",
+        "POST /v1/tasks/search",
+    ] {
+        let refused = request(line).header("Authorization", DEMO).send(fixture.rest).await;
+        assert_eq!(refused.status, 403, "{line}");
+        let detail = "The API at `rest.reads_from` accepts requests without credentials, so it would \
+                      serve the data of all tenants. Protect that API, or turn off \
+                      `multi_tenancy.enabled`";
+        assert_eq!(refused.json()["detail"], detail);
+    }
+    let secured = protected_cluster().await;
+    let mixed = with_tenants(&[&open, &secured]);
+    for _ in 0..4 {
+        assert_eq!(search().header("Authorization", DEMO).send(mixed.rest).await.status, 200);
+    }
+    assert_eq!((open.count(), secured.count()), (0, 4));
+    for line in ["GET /v2/license", "POST /login"] {
+        let public = request(line).header("Authorization", DEMO);
+        assert_eq!(public.send(fixture.rest).await.status, 200, "{line}");
+    }
+}
+
+#[actix_rt::test]
+async fn a_caller_with_tenants_gets_503_in_an_outage_and_is_served_right_after_it() {
+    // What a proxy responds to everything, or else the status of the topology.
+    let state = Rc::new(Cell::new((None, 401)));
+    let shared = Rc::clone(&state);
+    let cluster = Cluster::with(move |request| match shared.get() {
+        (Some(status), _) => empty(status),
+        (None, status) if request.starts_with("get /v2/topology") => empty(status),
+        _ if request.contains("authorization:") => Some(FOUND.to_owned()),
+        _ => empty(401),
+    })
+    .await;
+    let fixture = with_tenants(&[&cluster]);
+    for (phase, status) in
+        [((Some(502), 0), 503), ((Some(404), 0), 503), ((None, 404), 200), ((None, 401), 200)]
+    {
+        state.set(phase);
+        let search = request("POST /v1/tasks/search").header("Authorization", DEMO);
+        assert_eq!(search.send(fixture.rest).await.status, status, "{phase:?}");
+    }
+    assert_eq!(cluster.count(), 2);
+}
+
 #[actix_rt::test]
 async fn only_granted_physical_tenants_are_forwarded_to() {
     let cluster = Cluster::start(FOUND).await;
@@ -155,7 +223,7 @@ async fn a_browser_session_is_forwarded_even_for_commands() {
 
 #[actix_rt::test]
 async fn only_the_embedded_broker_is_sent_the_caller() {
-    let cluster = Cluster::start(FOUND).await;
+    let cluster = protected_cluster().await;
     let mut config = guarded(&cluster);
     config.multi_tenancy.enabled = true;
     config.authentication.users[0].tenants = vec!["t1".to_owned(), "t2".to_owned()];

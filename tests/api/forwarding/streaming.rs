@@ -250,3 +250,38 @@ async fn a_response_that_its_client_does_not_read_is_cut_off() {
     write(&mut upstream, "HTTP/1.1 200 OK\r\n\r\n").await;
     soon(tokio::io::copy(&mut tokio::io::repeat(0), &mut upstream)).await.expect_err("closed");
 }
+
+/// Without their bodies, the budget has room for over 50,000 responses.
+#[actix_rt::test]
+async fn unread_responses_count_by_their_size_until_their_connection_is_closed() {
+    let page = "x".repeat(20 << 10);
+    let api =
+        harness::mock::serve(move |_| harness::mock::Response::new(200).set_body_string(&page));
+    let fixture = gateway(forwarding_to(&[api]));
+    let socket = TcpStream::connect(fixture.rest).await.expect("connects");
+    socket.set_nodelay(true).expect("an option");
+    let mut never_reads = h2::client::Builder::new();
+    let opened = never_reads.initial_window_size(0).handshake::<_, bytes::Bytes>(socket).await;
+    let (mut sender, connection) = opened.expect("HTTP/2");
+    actix_rt::spawn(connection);
+    let mut unread = Vec::new();
+    'sending: loop {
+        assert!(unread.len() < 15_000, "the connection is still open");
+        let mut heads = Vec::new();
+        for _ in 0..16 {
+            let get = ::http::Request::get("http://localhost/v2/license").body(()).expect("valid");
+            let Ok(ready) = sender.ready().await else { break 'sending };
+            sender = ready;
+            let Ok((head, _)) = sender.send_request(get, true) else { break 'sending };
+            heads.push(head);
+        }
+        for head in heads {
+            let Ok(response) = soon(head).await else { break 'sending };
+            unread.push(response);
+        }
+    }
+    assert!(unread.len() > 9_000, "closed after {} responses", unread.len());
+    fixture
+        .metric_reaches(r#"beegate_rest_connections_ended_total{reason="http2_abuse"}"#, 1)
+        .await;
+}
