@@ -204,7 +204,10 @@ async fn tenants_are_granted_per_physical_tenant() {
 async fn a_search_is_forwarded_only_to_the_physical_tenant_in_which_its_caller_has_a_tenant() {
     let mut config = basic(&["billing/acme"]);
     config.multi_tenancy.enabled = true;
-    config.rest.reads_from = vec![harness::mock::serve(|_| harness::mock::Response::new(200))];
+    config.rest.reads_from = vec![harness::mock::serve(|request| {
+        let has_credentials = request.headers.contains_key("authorization");
+        harness::mock::Response::new(if has_credentials { 200 } else { 401 })
+    })];
     let (fixture, _default, _billing) = two_tenants(config).await;
     for (name, status) in [("billing", 200), ("sales", 401), ("billing/v2/../../sales", 401)] {
         let path = format!("/physical-tenants/{name}/v2/users/demo");
