@@ -51,6 +51,16 @@ pub(crate) fn unparsable(text: &str, error: &FeelError) -> String {
     format!("failed to parse expression '{excerpt}': {error}")
 }
 
+/// The finding for a space before `=`. Stored models evaluate such a text, and Camunda does not.
+pub(crate) fn space_before_equals(text: &str) -> Option<String> {
+    (!text.starts_with('=') && text.trim_start().starts_with('=')).then(|| {
+        format!(
+            "Camunda does not evaluate '{text}', because it starts with a space. Remove the space, \
+             or write the text as a FEEL string."
+        )
+    })
+}
+
 /// The finding for static text where an expression is required.
 pub(crate) fn not_an_expression(text: &str) -> String {
     format!(

@@ -41,9 +41,7 @@ fn invalid_argument(call: &Call) -> Option<(&'static str, &'static str)> {
         return Some(("value", "a reference, such as toolCall.city"));
     }
     details(call).find_map(|(name, detail)| match (name, detail) {
-        // The parser fills in null for omitted named arguments.
-        (_, Expr::Literal(Value::Null))
-        | ("description" | "type", Expr::Literal(Value::String(_))) => None,
+        ("description" | "type", Expr::Literal(Value::String(_))) => None,
         ("description" | "type", _) => Some((name, "a string literal")),
         (_, Expr::Context(_)) if is_constant(detail) => None,
         _ => Some((name, "a context of literals")),
@@ -55,7 +53,7 @@ fn is_constant(expr: &Expr) -> bool {
         && expr.children().into_iter().all(is_constant)
 }
 
-/// An argument. The parser sorts named ones only if it knows all their names.
+/// An argument.
 fn argument<'a>(call: &'a Call, position: usize, name: &str) -> Option<&'a Expr> {
     if call.names.is_empty() {
         return call.arguments.get(position);

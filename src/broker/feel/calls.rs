@@ -1,4 +1,4 @@
-//! Finds the calls of functions that do not exist. Deployments accept them, and they yield null.
+//! Finds calls that Camunda deploys, but that always yield null there.
 
 use beegate_model::Release;
 
@@ -48,4 +48,34 @@ fn roots(text: &str) -> Vec<Expr> {
         Ok(Tests::OneOf(tests) | Tests::Not(tests)) => tests.into_iter().map(expr).collect(),
         _ => Vec::from_iter(parser::parse(text, &Builtins)),
     }
+}
+
+/// The function that hides the input of a test from Camunda, which then never finds a match.
+///
+/// Camunda first evaluates a test without `?`, and again with it only if that fails. A function
+/// with any number of arguments turns the failure into null.
+pub(crate) fn hiding_input(tests: &Tests) -> Option<&str> {
+    let (Tests::OneOf(tests) | Tests::Not(tests)) = tests else { return None };
+    tests.iter().find_map(|test| {
+        let Test::Value(root) = test else { return None };
+        let mut hiding = None;
+        let mut pending = vec![(root, None)];
+        while let Some((expr, around)) = pending.pop() {
+            if matches!(expr, Expr::Name(name) if name == "?") {
+                hiding = Some(around?);
+            }
+            for (position, child) in expr.children().into_iter().enumerate() {
+                pending.push((child, around.or_else(|| repeating(expr, position))));
+            }
+        }
+        hiding
+    })
+}
+
+/// The name of the called function, if this argument belongs to its repeated parameter.
+fn repeating(expr: &Expr, position: usize) -> Option<&str> {
+    let Expr::Call(call) = expr else { return None };
+    let builtin = builtins::get(call.builtin?);
+    let is_repeated = builtin.variadic && position + 1 >= builtin.forms.first()?.len();
+    (is_repeated && call.names.is_empty()).then_some(&call.name)
 }

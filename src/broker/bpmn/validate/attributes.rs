@@ -9,7 +9,7 @@ use roxmltree::Node;
 use super::extensions::is_known;
 use super::process::duplicates;
 use super::secrets;
-use crate::error::{not_an_expression, unparsable};
+use crate::error::{not_an_expression, space_before_equals, unparsable};
 use crate::model::{BUSINESS_ID_CHARS_MAX, TaskEvent};
 use crate::xml::NodeExt;
 
@@ -35,6 +35,8 @@ pub(super) fn check(node: Node<'_, '_>, release: Option<Release>, report: Report
         let Some(text) = node.attribute(*attribute).filter(|it| !it.is_empty()) else { continue };
         if let Err(error) = Expression::parse_as(text, release) {
             report(unparsable(text, &error));
+        } else if let Some(problem) = space_before_equals(text) {
+            report(problem);
         } else if only_expressions.contains(attribute) && !text.starts_with('=') {
             report(not_an_expression(text));
         }

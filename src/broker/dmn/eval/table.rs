@@ -190,6 +190,7 @@ fn format_rows(outputs: &[Output], rows: &[Row]) -> String {
 }
 
 /// Orders rows by the position of their values among the allowed values, column by column.
+/// Camunda joins the positions and compares them as text, so 10 comes before 2.
 fn sort_by_priority(
     outputs: &[Output],
     rows: &mut [Row],
@@ -198,13 +199,12 @@ fn sort_by_priority(
     let allowed: usize = outputs.iter().map(|output| output.values.len()).sum();
     charged(budget.visit(rows.len() * allowed))?;
     let rank = |(output, value): (&Output, &Value)| {
-        let text = match value {
-            Value::String(_) | Value::Number(_) => value.to_string(),
-            _ => return usize::MAX,
-        };
-        output.values.iter().position(|known| *known == text).unwrap_or(usize::MAX)
+        let has_rank = matches!(value, Value::String(_) | Value::Number(_));
+        let text = has_rank.then(|| value.to_string());
+        let position = output.values.iter().rposition(|known| Some(known) == text.as_ref());
+        position.map_or_else(|| "_".to_owned(), |position| position.to_string())
     };
-    rows.sort_by_cached_key(|row| outputs.iter().zip(row).map(rank).collect::<Vec<_>>());
+    rows.sort_by_cached_key(|row| outputs.iter().zip(row).map(rank).collect::<String>());
     Ok(())
 }
 

@@ -132,6 +132,9 @@ fn date(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(match args {
         [Value::String(text)] => Some(Value::from(parse_date(text).map(Value::Date))),
         [value] => day(value).map(Value::Date),
+        [year, _, _] if small::<i32>(year).is_some_and(|year| year.unsigned_abs() > 9999) => {
+            return Err(FeelError::year_out_of_range());
+        }
         [year, month, day] => match (small(year), small(month), small(day)) {
             (Some(year), Some(month), Some(day)) => {
                 civil::Date::new(year, month, day).ok().map(Value::Date)
@@ -197,6 +200,10 @@ fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
             };
             let unknown = || FeelError::Failed(format!("Unknown time-zone ID: {name}"));
             let (at, zone) = there.ok_or_else(unknown)?;
+            // The conversion stops at the ends of the range.
+            if at == civil::DateTime::MAX || at == civil::DateTime::MIN {
+                return Err(FeelError::year_out_of_range());
+            }
             Some(Value::DateTime(at, Some(zone)))
         }
         _ => None,

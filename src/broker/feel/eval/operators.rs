@@ -90,18 +90,27 @@ fn subtract(left: &Value, right: &Value) -> Option<Value> {
     }
 }
 
-/// Camunda has later years than 9999. A sum stops at the last moment, so that "never" plus a
-/// duration is still in the future.
+/// Whether an operation moves a date. It then has no result only if the year is out of range.
+pub(crate) fn moves_date(op: BinaryOp, left: &Value, right: &Value) -> bool {
+    let is_date = |value: &Value| matches!(value, Value::Date(_) | Value::DateTime(..));
+    let is_duration = |value: &Value| matches!(value, Value::Duration(_) | Value::Months(_));
+    match op {
+        BinaryOp::Add if is_duration(left) => is_date(right),
+        BinaryOp::Add | BinaryOp::Subtract => is_date(left) && is_duration(right),
+        _ => false,
+    }
+}
+
 fn shift(point: &Value, duration: SignedDuration) -> Option<Value> {
     match point {
         // A date counts as midnight, and the time of the sum is dropped.
         Value::Date(date) => {
-            let sum = date.to_datetime(civil::Time::midnight()).saturating_add(duration);
+            let sum = date.to_datetime(civil::Time::midnight()).checked_add(duration).ok()?;
             Some(Value::Date(sum.date()))
         }
-        Value::DateTime(at, None) => Some(Value::DateTime(at.saturating_add(duration), None)),
+        Value::DateTime(at, None) => Some(Value::DateTime(at.checked_add(duration).ok()?, None)),
         Value::DateTime(at, Some(zone)) => {
-            let (at, zone) = zone.after(*at, duration);
+            let (at, zone) = zone.convert(at.checked_add(duration).ok()?, zone.clone());
             Some(Value::DateTime(at, Some(zone)))
         }
         Value::Time(time, zone) => Some(Value::Time(time.wrapping_add(duration), zone.clone())),
@@ -110,13 +119,11 @@ fn shift(point: &Value, duration: SignedDuration) -> Option<Value> {
 }
 
 fn shift_months(point: &Value, months: i64) -> Option<Value> {
-    // From the first year to the last, which is the most that a span can hold.
-    const MONTHS_MAX: i64 = 2 * 9999 * 12;
-    let span = Span::new().try_months(months.clamp(-MONTHS_MAX, MONTHS_MAX)).ok()?;
+    let span = Span::new().try_months(months).ok()?;
     match point {
-        Value::Date(date) => Some(Value::Date(date.saturating_add(span))),
+        Value::Date(date) => Some(Value::Date(date.checked_add(span).ok()?)),
         Value::DateTime(at, zone) => {
-            let at = at.saturating_add(span);
+            let at = at.checked_add(span).ok()?;
             let Some(zone) = zone else { return Some(Value::DateTime(at, None)) };
             let (at, zone) = zone.at(at)?;
             Some(Value::DateTime(at, Some(zone)))

@@ -58,7 +58,7 @@ pub(crate) struct Call {
     pub builtin: Option<BuiltinId>,
     /// The arguments: in parameter order for a built-in function, otherwise in source order.
     pub arguments: Vec<Expr>,
-    /// The names of the arguments, if they are passed by name.
+    /// The names of the arguments, if they are passed by name. An omitted one is empty.
     pub names: Vec<String>,
 }
 

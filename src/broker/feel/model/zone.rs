@@ -125,18 +125,6 @@ impl Zone {
         (at.saturating_add(to.offset.duration_since(self.offset)), to)
     }
 
-    /// The local date and time `duration` after `at`.
-    pub(crate) fn after(
-        &self,
-        at: civil::DateTime,
-        duration: SignedDuration,
-    ) -> (civil::DateTime, Zone) {
-        let sum = at.saturating_add(duration);
-        let (local, zone) = self.convert(sum, self.clone());
-        // The end of summer time must not move the last moment back.
-        (if sum == civil::DateTime::MAX { sum } else { local }, zone)
-    }
-
     /// Resolves this zone for another local date and time.
     pub(crate) fn at(&self, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
         match &self.region {

@@ -123,12 +123,12 @@ impl Parser<'_> {
         };
         // Arguments are sorted into parameter order. Missing ones are null.
         let mut given: Vec<(String, Expr)> = names.into_iter().zip(arguments).collect();
-        let mut take = |parameter: &&str| {
-            let at = given.iter().position(|(name, _)| name == parameter);
-            at.map_or(Expr::Literal(Value::Null), |at| given.swap_remove(at).1)
+        let take = |parameter: &&str| match given.iter().position(|(name, _)| name == parameter) {
+            Some(at) => given.swap_remove(at),
+            None => (String::new(), Expr::Literal(Value::Null)),
         };
-        let arguments = form.iter().map(&mut take).collect();
-        Ok(Call { name, builtin: Some(builtin), arguments, names: Vec::new() })
+        let (names, arguments) = form.iter().map(take).unzip();
+        Ok(Call { name, builtin: Some(builtin), arguments, names })
     }
 
     /// Parses `name:` or `name with spaces:` before an argument.

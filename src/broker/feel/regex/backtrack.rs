@@ -1,181 +1,93 @@
-//! Patterns with look-around, back-references or atomic groups, matched by `fancy-regex`.
+//! Searches with `fancy-regex`, charged to the budget.
 //!
-//! Such a search can take exponential time, so it is charged to the budget. The library limits
-//! only backtracking: a loop that succeeds is free, and `(?=.*x)` runs one at every position. So
-//! [`metered`] makes each loop iteration backtrack once, and the limit then bounds all work.
+//! The library does not report how much a search backtracked. So a search is tried with a growing
+//! limit, and every attempt is charged its full limit.
 
 use std::cell::OnceCell;
 
 use fancy_regex::{Regex, RegexBuilder};
 
-use super::captures::Captures;
-use super::lines;
-use super::syntax::{MAX_COMPILED, compile_steps, may_ignore_case, token_len};
+use super::Match;
+use super::translate::Translated;
 use crate::error::FeelError;
 use crate::model::budget::Budget;
 
-/// The library does not report how much a search backtracked. So a search is tried with each of
-/// these limits in turn, and every attempt is charged its full limit. The last exceeds any budget.
-const LIMITS: [usize; 10] = [8, 32, 128, 512, 2_048, 8_192, 32_768, 131_072, 524_288, usize::MAX];
-/// Steps charged for one byte of a pattern, whose parts the library compiles one by one.
-const STEPS_PER_BYTE: usize = 16;
-/// A case-insensitive back-reference can compare much of the input after every backtrack, so each
-/// backtrack then costs another step per this many bytes of input.
-const FOLDED_BYTES_PER_STEP: usize = 2_048;
-/// Matches the empty string, after backtracking once.
-const TICK: &str = "(?:(?!)|)";
+/// The backtracks of the first attempt. Each further one has four times as many.
+const FIRST_LIMIT: usize = 16;
+const ATTEMPTS: usize = 11;
+/// Maximum size of a compiled part of a pattern, in bytes.
+const MAX_COMPILED: usize = 1024 * 1024;
+/// Steps charged for compiling one byte of a translated pattern.
+const STEPS_PER_BYTE: usize = 4;
+/// Steps charged for compiling a class such as `\p{L}`, which has hundreds of ranges.
+const UNICODE_CLASS_STEPS: usize = 500;
+/// Characters that are tested in the time of one step.
+const CHARACTERS_PER_STEP: usize = 64;
+/// Bytes that a back-reference compares in the time of one step, exactly and ignoring case.
+const COMPARED_BYTES_PER_STEP: usize = 16_384;
+const FOLDED_BYTES_PER_STEP: usize = 1_024;
 
-/// A pattern for the backtracking engine.
-pub(super) struct Backtracker {
-    pattern: String,
-    flags: String,
-    /// Whether the pattern may have a case-insensitive back-reference.
-    folds_references: bool,
-    /// The pattern compiled with each of the [`LIMITS`], on first use.
-    compiled: [OnceCell<Option<Regex>>; LIMITS.len()],
+/// A translated pattern, which is compiled for each attempt on first use.
+pub(crate) struct Backtracker {
+    pub(super) translated: Translated,
+    compiled: [OnceCell<Regex>; ATTEMPTS],
 }
 
 impl Backtracker {
-    /// Compiles a translated pattern. Returns `None` if it is invalid.
-    pub fn new(
-        pattern: &str,
-        flags: &str,
-        budget: &mut Budget,
-    ) -> Result<Option<Backtracker>, FeelError> {
-        let pattern = lines::translate(pattern, flags, &lines::LOOK_AROUND);
-        let Some(pattern) = pattern.and_then(|it| metered(&it, flags.contains('x'))) else {
-            return Ok(None);
-        };
-        let has_reference = |rest: &str| rest.starts_with(|c| matches!(c, '1'..='9' | 'k'));
-        let folds_references =
-            pattern.split('\\').skip(1).any(has_reference) && may_ignore_case(&pattern, flags);
-        let (flags, compiled) = (flags.to_owned(), Default::default());
-        let this = Backtracker { pattern, flags, folds_references, compiled };
-        budget.steps(this.size())?;
-        Ok(this.regex(0).is_some().then_some(this))
+    pub(super) fn new(translated: Translated) -> Backtracker {
+        Backtracker { translated, compiled: Default::default() }
     }
 
-    /// The cost of compiling the pattern, in steps.
-    fn size(&self) -> usize {
-        self.pattern.len() * STEPS_PER_BYTE + compile_steps(&self.pattern, &self.flags)
+    fn regex(&self, attempt: usize, budget: &mut Budget) -> Result<&Regex, FeelError> {
+        if let Some(regex) = self.compiled[attempt].get() {
+            return Ok(regex);
+        }
+        let Translated { pattern, fold, length, .. } = &self.translated;
+        let unicode_classes = pattern.matches(r"\p").count();
+        budget.steps(pattern.len() * STEPS_PER_BYTE + unicode_classes * UNICODE_CLASS_STEPS)?;
+        budget.steps(*length)?;
+        let regex = RegexBuilder::new(pattern)
+            .optimize(false)
+            .backref_fold(*fold)
+            .delegate_size_limit(MAX_COMPILED)
+            .backtrack_limit(limit(attempt))
+            .build()
+            .map_err(|error| FeelError::Unsupported {
+                what: format!("this regular expression ({error})"),
+            })?;
+        Ok(self.compiled[attempt].get_or_init(|| regex))
     }
 
-    fn regex(&self, attempt: usize) -> Option<&Regex> {
-        let compile = || {
-            RegexBuilder::new(&self.pattern)
-                .case_insensitive(self.flags.contains('i'))
-                .dot_matches_new_line(self.flags.contains('s'))
-                .multi_line(self.flags.contains('m'))
-                .delegate_size_limit(MAX_COMPILED)
-                .backtrack_limit(LIMITS[attempt])
-                .build()
-        };
-        self.compiled[attempt].get_or_init(|| compile().ok()).as_ref()
+    /// The steps that the work between two backtracks can take.
+    fn steps_per_backtrack(&self, text: &str) -> usize {
+        let Translated { length, references, fold, .. } = &self.translated;
+        let compared = if fold.is_some() { FOLDED_BYTES_PER_STEP } else { COMPARED_BYTES_PER_STEP };
+        1 + length / CHARACTERS_PER_STEP + references * text.len() / compared
     }
 
     /// Returns the first match at or after `from`.
-    pub fn find(
+    pub(super) fn find(
         &self,
         text: &str,
         from: usize,
         budget: &mut Budget,
-    ) -> Result<Option<Captures>, FeelError> {
-        let cost = 1 + if self.folds_references { text.len() / FOLDED_BYTES_PER_STEP } else { 0 };
-        for (attempt, limit) in LIMITS.into_iter().enumerate() {
-            budget.steps(limit.saturating_mul(cost))?;
-            if self.compiled[attempt].get().is_none() {
-                budget.steps(self.size())?;
-            }
-            // A search fails only by reaching the limit.
-            if let Some(Ok(found)) = self.regex(attempt).map(|r| r.captures_from_pos(text, from)) {
-                return Ok(found.map(|groups| {
-                    let bounds = |group: Option<fancy_regex::Match<'_>>| {
-                        [group.map(|group| group.start()), group.map(|group| group.end())]
-                    };
-                    Captures(groups.iter().flat_map(bounds).collect())
-                }));
-            }
-        }
-        Err(FeelError::Failed("The regular expression is too complex".to_owned()))
-    }
-}
-
-/// The state that a group restores when it closes.
-#[derive(Clone, Copy)]
-struct Mode {
-    /// The flag `x`: whitespace and comments are ignored.
-    extended: bool,
-    in_look_behind: bool,
-}
-
-/// Adds a [`TICK`] to the start of the pattern and to the body of every loop. Returns `None` for
-/// syntax that the library supports and Java does not, such as recursion.
-fn metered(pattern: &str, extended: bool) -> Option<String> {
-    let (mut out, mut rest) = (TICK.to_owned(), pattern);
-    let (mut mode, mut groups) = (Mode { extended, in_look_behind: false }, Vec::new());
-    // The offset in `out` of the item that a quantifier would repeat.
-    let mut atom = None;
-    while !rest.is_empty() {
-        let (token, after) = rest.split_at_checked(token_len(rest, mode.extended)?)?;
-        rest = after;
-        match token.as_bytes() {
-            [b'#' | b' ' | b'\t'..=b'\r', ..] if mode.extended => continue,
-            [b'\\', b'g' | b'K'] => return None,
-            [b'(', ..] => {
-                if !token.ends_with(')') {
-                    groups.push((out.len(), mode));
-                }
-                atom = None;
-                out.push_str(&open_group(token, &mut mode)?);
+    ) -> Result<Option<Match>, FeelError> {
+        for attempt in 0..ATTEMPTS {
+            budget.steps(limit(attempt).saturating_mul(self.steps_per_backtrack(text)))?;
+            // A search fails only by reaching the limit, or the size of the library's stack.
+            let Ok(found) = self.regex(attempt, budget)?.captures_from_pos(text, from) else {
                 continue;
-            }
-            [b')'] => {
-                let start;
-                (start, mode) = groups.pop()?;
-                atom = Some(start);
-            }
-            [b'*' | b'+' | b'{', ..] => match atom.take() {
-                // As in Java, a look-behind must have a maximum length.
-                Some(_) if mode.in_look_behind && (token.len() == 1 || token.ends_with(",}")) => {
-                    return None;
-                }
-                Some(start) if !mode.in_look_behind => {
-                    out.insert_str(start, &format!("(?:{TICK}"));
-                    out.push(')');
-                }
-                None if token != "+" => return None,
-                _ => {}
-            },
-            [b'?' | b'|'] => atom = None,
-            _ => atom = Some(out.len()),
+            };
+            return Ok(found.map(|groups| {
+                let mut spans = groups.iter().map(|group| group.map_or(0..0, |it| it.range()));
+                Match { span: spans.next().unwrap_or_default(), groups: spans.collect() }
+            }));
         }
-        out.push_str(token);
+        let what = "a search that backtracks this much".to_owned();
+        Err(FeelError::Unsupported { what })
     }
-    Some(out)
 }
 
-/// Applies a token such as `(?<=` or `(?i)` to `mode`, and returns it in the library's syntax.
-fn open_group(token: &str, mode: &mut Mode) -> Option<String> {
-    match token {
-        "(?<=" | "(?<!" => mode.in_look_behind = true,
-        "(?=" | "(?!" => mode.in_look_behind = false,
-        _ if token.ends_with([':', ')']) => {
-            let (flags, end) = token[2..].split_at(token.len() - 3);
-            if !flags.chars().all(|flag| "ismxuUd-".contains(flag)) {
-                return None;
-            }
-            if let Some(at) = flags.find('x') {
-                mode.extended = !flags[..at].contains('-');
-            }
-            // Java's flags `u`, `U` and `d` have no effect here.
-            let flags = flags.replace(['x', 'u', 'U', 'd'], "");
-            return Some(match (flags.trim_end_matches('-'), end) {
-                ("", ")") => String::new(),
-                (flags, end) => format!("(?{flags}{end}"),
-            });
-        }
-        _ if token.starts_with("(?") && !token.starts_with("(?<") && token != "(?>" => return None,
-        _ => {}
-    }
-    Some(token.to_owned())
+fn limit(attempt: usize) -> usize {
+    FIRST_LIMIT << (2 * attempt)
 }

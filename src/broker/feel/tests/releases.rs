@@ -116,3 +116,32 @@ fn the_right_side_of_in_extends_as_far_as_possible() {
         assert_eq!(evaluate(text, None), expected, "{text}");
     }
 }
+
+#[test]
+fn a_new_entry_may_not_hide_its_input_from_camunda() {
+    for text in ["sum(?) > 50", "1, max(?.price) = 2", "not(min(?, 3) = 3)", "append([], ?) = [1]"]
+    {
+        let error = UnaryTests::parse_camunda(text).expect_err(text).to_string();
+        assert!(error.contains("'sum(list: ?)'"), "{text}: {error}");
+        assert!(UnaryTests::parse(text).is_ok(), "{text}");
+    }
+    for text in [
+        "sum(list: ?) > 50",
+        "sum(?) > 50 and count(?) > 1",
+        "append(?, 1) = [1]",
+        "count(?) > sum(limits)",
+        "< sum(limits)",
+    ] {
+        assert!(UnaryTests::parse_camunda(text).is_ok(), "{text}");
+    }
+}
+
+#[test]
+fn a_detail_of_from_ai_may_be_omitted_but_not_null() {
+    let problem = |text| Expression::parse_feel(text).expect(text).agent_parameter_problem();
+    let expected = "Expected fromAi() parameter 'description' to be a string literal.";
+    for text in [r#"fromAi(a.b, null, "number")"#, "fromAi(value: a.b, description: null)"] {
+        assert_eq!(problem(text).as_deref(), Some(expected), "{text}");
+    }
+    assert_eq!(problem(r#"fromAi(type: "number", value: a.b)"#), None);
+}
