@@ -17,10 +17,23 @@ use beegate_tls::{Egress, HttpClient};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of records per request.
 const BATCH: usize = 1000;
-/// The request size after which no further record is added.
+/// Maximum size of a request with several records.
 const BATCH_BYTES: usize = 8 << 20;
 /// Maximum size of a response.
 const RESPONSE_BYTES: usize = 16 << 20;
+
+/// A request that was not accepted.
+struct Failure {
+    /// The status of the response, if there was one.
+    status: Option<StatusCode>,
+    cause: String,
+}
+
+impl From<String> for Failure {
+    fn from(cause: String) -> Self {
+        Self { status: None, cause }
+    }
+}
 
 /// An HTTP export target.
 pub struct Server {
@@ -35,6 +48,8 @@ pub struct Server {
     bulk: bool,
     /// The value types whose index template is installed.
     prepared: BTreeSet<String>,
+    /// [`BATCH_BYTES`], or half of the smallest request that the server found too large.
+    batch_bytes: usize,
     /// Records that the server can never accept, since the worker last took this count.
     pub skipped: u64,
 }
@@ -60,21 +75,53 @@ impl Server {
             secret_parts,
             bulk: bulk.is_some(),
             prepared: BTreeSet::new(),
+            batch_bytes: BATCH_BYTES,
             skipped: 0,
         })
     }
 
     /// Sends as many records as fit into one request.
     pub fn export(&mut self, records: &[Exported]) -> Result<usize, String> {
-        if !self.bulk {
-            let (body, count) = batch(records, |exported| format!("{}\n", exported.record));
-            return self.send(Method::POST, "", body).map(|_| count);
+        loop {
+            let (body, count) = self.batch(records);
+            let size = body.len();
+            match self.post(&records[..count], body) {
+                Ok(()) => return Ok(count),
+                Err(Failure { status: Some(StatusCode::PAYLOAD_TOO_LARGE), .. }) if count > 1 => {
+                    self.batch_bytes = size / 2;
+                }
+                Err(failure) => return Err(failure.cause),
+            }
         }
-        let (body, count) = batch(records, opensearch::lines);
+    }
+
+    /// Builds a request body from the first records, and returns their number too.
+    fn batch(&self, records: &[Exported]) -> (String, usize) {
+        let mut body = String::new();
+        let mut count = 0;
+        for exported in records.iter().take(BATCH) {
+            let lines = if self.bulk {
+                opensearch::lines(exported)
+            } else {
+                format!("{}\n", exported.record)
+            };
+            if count > 0 && body.len() + lines.len() > self.batch_bytes {
+                break;
+            }
+            body += &lines;
+            count += 1;
+        }
+        (body, count)
+    }
+
+    fn post(&mut self, records: &[Exported], body: String) -> Result<(), Failure> {
+        if !self.bulk {
+            return self.send(Method::POST, "", body).map(drop);
+        }
         let taken = self
-            .prepare(&records[..count])
+            .prepare(records)
             .and_then(|()| self.send(Method::POST, "/_bulk", body))
-            .and_then(|response| opensearch::refused(&response));
+            .and_then(|response| Ok(opensearch::refused(&response)?));
         if taken.is_err() {
             // A server that was down may have lost its templates.
             self.prepared.clear();
@@ -83,11 +130,11 @@ impl Server {
             self.skipped += 1;
             event!(Warn, "record_refused", to = self.url.origin(), cause = quoted(cause));
         }
-        Ok(count)
+        Ok(())
     }
 
     /// Installs the index templates of these records, before their first document.
-    fn prepare(&mut self, records: &[Exported]) -> Result<(), String> {
+    fn prepare(&mut self, records: &[Exported]) -> Result<(), Failure> {
         for Exported { record, .. } in records {
             let value_type = record["valueType"].as_str().unwrap_or_default();
             if !self.prepared.contains(value_type) {
@@ -99,7 +146,7 @@ impl Server {
         Ok(())
     }
 
-    fn send(&mut self, method: Method, path: &str, body: String) -> Result<Bytes, String> {
+    fn send(&mut self, method: Method, path: &str, body: String) -> Result<Bytes, Failure> {
         let kind = if method == Method::PUT { "application/json" } else { "application/x-ndjson" };
         let request = Request::builder()
             .method(method)
@@ -120,7 +167,10 @@ impl Server {
         let response = self.client.request_repeatable(request);
         let response = runtime.block_on(self.client.read(response, TIMEOUT, RESPONSE_BYTES))?;
         let (status, body) = (response.status(), response.into_body());
-        if status.is_success() { Ok(body) } else { Err(self.describe_error(status, &body)) }
+        if status.is_success() {
+            return Ok(body);
+        }
+        Err(Failure { status: Some(status), cause: self.describe_error(status, &body) })
     }
 
     /// Describes an error response by its status and the start of its body.
@@ -134,17 +184,4 @@ impl Server {
         let text: String = text.chars().filter(|c| !c.is_control()).take(TEXT).collect();
         format!("status {status} {}", text.replace('"', "'"))
     }
-}
-
-/// Builds a request body from the first records, and returns their number too.
-fn batch(records: &[Exported], line: impl Fn(&Exported) -> String) -> (String, usize) {
-    let (mut body, mut count) = (String::new(), 0);
-    for exported in records.iter().take(BATCH) {
-        body += &line(exported);
-        count += 1;
-        if body.len() > BATCH_BYTES {
-            break;
-        }
-    }
-    (body, count)
 }

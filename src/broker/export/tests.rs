@@ -259,6 +259,20 @@ fn any_server_gets_lines_in_requests_of_at_most_a_thousand() {
 }
 
 #[test]
+fn a_request_that_is_too_large_is_halved_down_to_one_record() {
+    const LARGE: (u16, &str) = (413, "too large");
+    let (url, requests) = server(&[(502, ""), LARGE, LARGE, (204, ""), LARGE, LARGE, (204, "")]);
+    let mut target = Target::open(&url).unwrap();
+    let records = numbered(&mut Progress::new(NOW), 9);
+    assert!(target.export(&records).is_err());
+    assert_eq!(target.export(&records), Ok(2));
+    assert!(target.export(&records[2..]).is_err_and(|cause| cause.contains("413")));
+    assert_eq!(target.export(&records[2..]), Ok(1));
+    let lines: Vec<usize> = requests.try_iter().map(|(_, body)| body.lines().count()).collect();
+    assert_eq!(lines, [9, 9, 4, 2, 2, 1, 1]);
+}
+
+#[test]
 fn a_server_that_closes_idle_connections_causes_no_failure() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
