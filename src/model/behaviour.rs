@@ -102,6 +102,8 @@ behaviours! {
     BracketedZones: V8_9, true;
     /// ids, names, job types and file names have at most 32,768 characters
     LimitedNames: V8_9, true;
+    /// the record `PROCESS_INSTANCE_CREATION CREATED` has no variables
+    CreationOmitsVariables: V8_9, true;
 
     /// `beforeAll` and `cancel` listeners
     BeforeAllAndCancel: V8_10, true;
@@ -133,6 +135,8 @@ behaviours! {
     TerminatingConflicts: V8_10, true;
     /// searches show the job states `TIMEOUT_UPDATED` and `PRIORITY_UPDATED`
     UpdatedJobStates: V8_10, true;
+    /// the record `JOB COMPLETED` has no variables
+    CompletionOmitsVariables: V8_10, true;
 }
 
 #[cfg(test)]

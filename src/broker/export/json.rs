@@ -333,6 +333,20 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content<'static> {
             });
             ("TIMER", intent, timer.key, in_process(value, definition))
         }
+        // Camunda keeps the body only of a message that expires as it is published.
+        TriggerStep::Message { intent: "EXPIRED", message } if message.expires.is_some() => {
+            let value = json!({
+                "name": "",
+                "correlationKey": "",
+                "messageId": "",
+                "businessId": "",
+                "timeToLive": -1,
+                "deadline": -1,
+                "variables": {},
+                "tenantId": &*message.address.tenant,
+            });
+            ("MESSAGE", "EXPIRED", message.key, value)
+        }
         TriggerStep::Message { intent, message } => {
             let deadline = message.expires.unwrap_or(at).0;
             let value = json!({

@@ -53,6 +53,11 @@ pub async fn send(
 /// Does one round of everything that instances wait for.
 pub async fn work(broker: &BrokerHandle) {
     for incident in found(broker, "incidents", json!({"state": "ACTIVE"})).await {
+        // Its deployment lacks the script that it links to.
+        if incident["processDefinitionId"] == "refused-script" {
+            assert_eq!(incident["errorType"], "RESOURCE_NOT_FOUND");
+            continue;
+        }
         assert_eq!(incident["processDefinitionId"], "incident", "{incident}");
         send(broker, CommandKind::UpdateJobRetries, (&incident, "jobKey"), json!({"retries": 1}))
             .await;
@@ -97,12 +102,12 @@ async fn old_definitions_run_and_old_instances_can_be_finished() {
     let instances = found(&broker, "process-instances", json!({})).await;
     assert_eq!(instances.len(), 47);
     for instance in &instances {
-        let is_canceled = instance["processDefinitionId"] == "canceling-listener";
-        assert_eq!(
-            instance["state"],
-            if is_canceled { "TERMINATED" } else { "COMPLETED" },
-            "{instance}"
-        );
+        let expected = match text(instance, "processDefinitionId") {
+            "canceling-listener" => "TERMINATED",
+            "refused-script" if instance["hasIncident"] == true => "ACTIVE",
+            _ => "COMPLETED",
+        };
+        assert_eq!(instance["state"], expected, "{instance}");
     }
     let mut handlers = BTreeMap::new();
     for job in found(&broker, "jobs", json!({"elementId": "undo_a", "state": "COMPLETED"})).await {
@@ -237,7 +242,7 @@ async fn what_a_more_lenient_release_stored_can_be_finished() {
     broker.stop();
     // That release must refuse the log now, because it cannot read shared values.
     let log = rusqlite::Connection::open(dir.path().join("partition-1.db")).unwrap();
-    assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(4));
+    assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(5));
 }
 
 #[tokio::test]

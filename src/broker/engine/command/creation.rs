@@ -12,10 +12,10 @@ use crate::execution::transaction::Transaction;
 use crate::state::{Definition, Entries, Event, Labels, entries};
 use beegate_bpmn::ElementIndex;
 use beegate_model::intent::process_instance_creation;
-use beegate_model::{Key, RejectionType, ValueType};
+use beegate_model::{Behaviour, Key, RejectionType, ValueType};
 use beegate_wire::record::{
-    CreationInstructions, CreationLabels, CreationVersionTag, ProcessInstanceCreationRecord,
-    Record, RuntimeInstruction, StartInstruction,
+    CreationInstructions, CreationLabels, CreationVersionTag, Document,
+    ProcessInstanceCreationRecord, Record, RuntimeInstruction, StartInstruction,
 };
 
 /// Maximum number of different tags of a process instance.
@@ -38,7 +38,7 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Creation { mut record, definition, launch, variables } = validate(tx, command)?;
     let names = launch.names.clone();
     let process_instance = element::start_process(tx, &definition, variables, launch);
-    notes::command(tx, CREATED, process_instance, || record.to_bytes());
+    note_creation(tx, process_instance, &record);
     record.process_instance_key = process_instance.0;
     definition.process_id().clone_into(&mut record.bpmn_process_id);
     record.process_definition_key = definition.key.0;
@@ -57,13 +57,24 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 pub fn create_with_result(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Creation { record, definition, launch, variables } = validate(tx, command)?;
     let process_instance = element::start_process(tx, &definition, variables, launch);
-    notes::command(tx, CREATED, process_instance, || record.to_bytes());
+    note_creation(tx, process_instance, &record);
     tx.emit(Event::ResultAwaited {
         process_instance,
         request: command.request,
         fetch_variables: record.fetch_variables,
     });
     Ok(Outcome::Held)
+}
+
+fn note_creation(tx: &mut Transaction<'_>, key: Key, record: &ProcessInstanceCreationRecord) {
+    let omits_variables = tx.config.has(Behaviour::CreationOmitsVariables);
+    notes::command(tx, CREATED, key, || {
+        let mut record = record.clone();
+        if omits_variables {
+            record.variables = Document::empty();
+        }
+        record.to_bytes()
+    });
 }
 
 fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Refusal> {

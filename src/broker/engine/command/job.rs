@@ -10,7 +10,7 @@ use crate::state::{Event, IncidentKind, Job, JobState, ListenerEvent, entries};
 use crate::variables::scope;
 use crate::{element, jobs};
 use beegate_model::intent::job as intents;
-use beegate_model::{Key, Millis, RejectionType, ValueType};
+use beegate_model::{Behaviour, Key, Millis, RejectionType, ValueType};
 use beegate_wire::record::{Document, JobCompletion, JobRecord, Record};
 
 /// The reply to a job command: the job as it is now, with the command's variables.
@@ -83,7 +83,7 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if let Some(ListenerEvent::Task(event)) = job.listener {
         element::check_task_result(tx, &job, event, &result, !variables.is_empty())
             .or_else(|reason| reject(RejectionType::InvalidArgument, reason))?;
-        removed(tx, &job, named);
+        removed(tx, &job, named, &Document::empty());
         element::task_listener_completed(tx, &job, result);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
@@ -95,14 +95,12 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let cancel_rest = result.is_cancel_remaining_instances && (done || !requested.is_empty());
         let plan = element::plan_ad_hoc(tx, scope, requested, done, cancel_rest)
             .or_else(|(rejection, reason)| reject(rejection, reason))?;
-        removed(tx, &job, named);
-        report_variables(tx, &record.variables);
+        removed(tx, &job, named, &record.variables);
         scope::propagate(tx, scope, variables);
         element::execute_ad_hoc_plan(tx, scope, plan);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
-    removed(tx, &job, named);
-    report_variables(tx, &record.variables);
+    removed(tx, &job, named, &record.variables);
     match job.listener {
         Some(event) => element::listener_completed(tx, job.element_instance, event, variables),
         None => element::complete(tx, job.element_instance, variables),
@@ -111,11 +109,14 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 }
 
 /// Removes a completed job, after assigning the business id if there is one.
-fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>) {
+fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>, variables: &Document) {
     if let Some(named) = named {
         tx.emit(named);
     }
     tx.emit(Event::JobRemoved { key: job.key, element_instance: job.element_instance });
+    if !tx.config.has(Behaviour::CompletionOmitsVariables) {
+        report_variables(tx, variables);
+    }
 }
 
 /// Adds the command's variables to the record of the job's last event.

@@ -10,7 +10,7 @@ use crate::api::CommandInput;
 use crate::element;
 use crate::execution::agents;
 use crate::execution::transaction::Transaction;
-use crate::state::{Definition, ElementInstance, MigrationPlan, Phase};
+use crate::state::{Definition, ElementInstance, Entry, MigrationPlan, Phase};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Process};
 use beegate_model::intent::process_instance_migration;
 use beegate_model::{Key, RejectionType, ValueType};
@@ -49,6 +49,11 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::NotFound, reason);
     };
     let target = target.clone();
+    if has_pending_start_instructions(instance) {
+        let problem = "its start instructions have not been applied yet. Retry after its start \
+                       listeners have completed.";
+        return refuse(key, RejectionType::InvalidState, problem);
+    }
     let plan = plan(instance, &target, &record)?;
     let instances = tx.state.elements.of_process_instance(key);
     let rules = Rules { state: tx.state, target: &target, plan: &plan, release: tx.config.release };
@@ -65,6 +70,13 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     }
     let value_type = ValueType::ProcessInstanceMigration;
     event(command.key, value_type, process_instance_migration::MIGRATED, &record)
+}
+
+/// Whether the instance will start elsewhere than at its start event. A migration would drop that.
+fn has_pending_start_instructions(instance: &ElementInstance) -> bool {
+    let Entry::Elements(starts) = &instance.entry else { return false };
+    let start_event = instance.definition.process.none_start(ElementIndex::PROCESS);
+    starts.iter().any(|start| Some(*start) != start_event)
 }
 
 fn refuse<T>(key: Key, rejection: RejectionType, problem: &str) -> Result<T, Refusal> {

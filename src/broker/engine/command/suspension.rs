@@ -2,8 +2,8 @@
 
 use super::outcome::{Processed, Refusal, event, reject};
 use crate::api::CommandInput;
-use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
+use crate::execution::{deadlines, suspension};
 use crate::state::{ElementInstance, Event, Phase};
 use beegate_model::intent::process_instance;
 use beegate_model::{Behaviour, Key, RejectionType, ValueType};
@@ -33,7 +33,7 @@ pub fn resume(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::InvalidState, reason);
     }
-    suspension::end(tx, key);
+    deadlines::resume(tx, key);
     event(key, ValueType::ProcessInstance, process_instance::RESUMED, &record)
 }
 

@@ -20,7 +20,7 @@ pub fn tokens_present(container: &ElementInstance, consumed: &[FlowIndex]) -> bo
     consumed.iter().all(|flow| container.tokens.contains_key(flow))
 }
 
-/// Camunda's engine reads a gateway's flows from last to first, although its manual says otherwise.
+/// Camunda's engine reads an element's flows from last to first, although its manual says otherwise.
 pub fn reads_last_to_first(tx: &Transaction<'_>) -> bool {
     tx.config.has(Behaviour::ConditionsLastToFirst) && !tx.config.options.conditions_in_file_order
 }
@@ -35,6 +35,7 @@ pub fn flows_to_take(tx: &Transaction<'_>, context: &Context) -> Result<Vec<Flow
         ElementKind::InclusiveGateway(branching) => choose(tx, context, *branching, every),
         // The triggered event was activated instead of the gateway's flows.
         ElementKind::EventBasedGateway => Ok(Vec::new()),
+        _ if reads_last_to_first(tx) => Ok(element.outgoing.iter().rev().copied().collect()),
         _ => Ok(element.outgoing.clone()),
     }
 }
@@ -109,8 +110,6 @@ fn every(candidates: &[&Candidate]) -> Result<Vec<FlowIndex>, Failure> {
             flows.push(candidate.choice.flow);
         }
     }
-    // Like those of any fork, the branches start in the order of the file.
-    flows.sort();
     Ok(flows)
 }
 

@@ -9,7 +9,7 @@ use crate::execution::incident;
 use crate::execution::transaction::Transaction;
 use crate::jobs;
 use crate::records::change::derived_key;
-use crate::state::{Event, Job, JobState};
+use crate::state::{Event, Job, JobState, SecretUse};
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_feel::Expression;
 use beegate_model::{Behaviour, Key};
@@ -38,12 +38,18 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
     if let Some(header) = agent_header(tx, context) {
         headers.to_mut().push(header);
     }
-    let inputs = &context.element().io_mapping.inputs;
-    let mut secrets = jobs::secrets::of_inputs(tx.config, &context.definition.tenant, inputs);
-    if !secrets.is_empty() && expression::hides_camunda(tx, context.key) {
-        secrets = Box::default();
-    }
+    let secrets = secrets(tx, context);
     Ok(Job { priority, secrets, ..job(context, &job_type, retries, &headers) })
+}
+
+/// The secrets that the worker gets in place of the references in the element's inputs.
+fn secrets(tx: &Transaction<'_>, context: &Context) -> Box<[SecretUse]> {
+    let inputs = &context.element().io_mapping.inputs;
+    let secrets = jobs::secrets::of_inputs(tx.config, &context.definition.tenant, inputs);
+    if !secrets.is_empty() && expression::hides_camunda(tx, context.key) {
+        return Box::default();
+    }
+    secrets
 }
 
 /// The header for all jobs of an element that defines an agent.
@@ -77,7 +83,8 @@ pub fn new_user_task_job(
 ) -> Result<Job, Failure> {
     let details = user_task::details(tx, context, task)?;
     let headers = user_task::headers(task, &details);
-    Ok(job(context, user_task::JOB_TYPE, user_task::RETRIES, &headers))
+    let secrets = secrets(tx, context);
+    Ok(Job { secrets, ..job(context, user_task::JOB_TYPE, user_task::RETRIES, &headers) })
 }
 
 /// Builds a job for an element, without a key.

@@ -38,18 +38,7 @@ pub fn resources(
             "linkName": link.link_name,
         }))
     };
-    // Earlier releases deployed a process without the scripts bound to its deployment. They can
-    // never be added, so an incident would leave its instances stuck.
-    let is_unresolvable = |link: &LinkedResource| {
-        let is_missing = |id| {
-            let resources = &tx.state.resources;
-            let kind = ResourceKind::linked_as(&link.resource_type);
-            resources.bound(kind, id, &link.binding, &context.definition).is_none()
-        };
-        matches!(link.binding, Binding::Deployment) && link.id.static_text().is_some_and(is_missing)
-    };
-    let links = links.iter().filter(|link| !is_unresolvable(link));
-    let entries: Result<serde_json::Value, Failure> = links.map(entry).collect();
+    let entries: Result<serde_json::Value, Failure> = links.iter().map(entry).collect();
     Ok(entries?.to_string())
 }
 

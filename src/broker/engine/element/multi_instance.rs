@@ -121,7 +121,7 @@ pub fn completed(
             overload::hold(tx, context.key, context.process_instance, reason);
             return Ok(());
         }
-        output_collection::collect(tx, body, output, index, value);
+        output_collection::collect(tx, body, output, index, value)?;
     }
     let enough = is_completion_condition_met(tx, context, body, model)?;
     compensation::register_inner(tx, context);

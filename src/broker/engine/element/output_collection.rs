@@ -5,8 +5,8 @@
 
 use bytes::Bytes;
 
-use super::context::Context;
-use super::expression;
+use super::context::{Context, Failure};
+use super::{expression, mapping};
 use crate::execution::transaction::Transaction;
 use crate::state::{Loop, Name, Part, State, list};
 use crate::variables::scope;
@@ -55,18 +55,23 @@ pub fn size(state: &State, activity: Key, output: &LoopOutput) -> Result<usize, 
 }
 
 /// Sets an item of a collection that has a [`size`], or appends it if `index` is past the end.
+///
+/// # Errors
+/// The collection would be too large for a variable.
 pub fn collect(
     tx: &mut Transaction<'_>,
     activity: Key,
     output: &LoopOutput,
     index: usize,
     value: Bytes,
-) {
+) -> Result<(), Failure> {
     let name = name(output);
-    if holder(tx.state, activity, &name).is_some() {
-        return scope::collect_output(tx, activity, index, value);
+    if let Some(found) = holder(tx.state, activity, &name) {
+        mapping::check_bytes(tx, &name, found.output_bytes() + value.len())?;
+        scope::collect_output(tx, activity, index, value);
+        return Ok(());
     }
-    let Some(collection) = tx.state.variables.value(activity, &name) else { return };
+    let Some(collection) = tx.state.variables.value(activity, &name) else { return Ok(()) };
     tx.spend_bytes(collection.len());
     let mut input = Reader::new(&collection);
     let items = input.array().and_then(|size| (0..size).map(|_| input.raw()).collect());
@@ -75,7 +80,10 @@ pub fn collect(
         Some(item) => *item = value,
         None => items.push(value),
     }
-    scope::set_local(tx, activity, vec![(name, list(&items))]);
+    let entries = vec![(name, list(&items))];
+    mapping::check_size(tx, &entries)?;
+    scope::set_local(tx, activity, entries);
+    Ok(())
 }
 
 /// Propagates the collection of a completing element, if it has one, to the enclosing scope.

@@ -225,9 +225,9 @@ impl<'a> Transaction<'a> {
         self.config.max_variable_bytes.saturating_sub(self.state.variable_bytes())
     }
 
-    /// Schedules the steps that earlier transactions postponed.
-    pub fn resume(&mut self) {
-        self.resuming = self.state.postponed.len();
+    /// Schedules the first `count` of the postponed steps.
+    pub fn resume(&mut self, count: usize) {
+        self.resuming = self.resuming.max(count);
     }
 
     /// The number of queued steps.

@@ -50,7 +50,7 @@ impl State {
     }
 
     /// Compensation handlers are children of their throw event, but belong to its scope.
-    fn flow_scope(&self, parent: Key) -> Key {
+    pub(crate) fn flow_scope(&self, parent: Key) -> Key {
         let throw_event = self.elements.get(parent).filter(|it| {
             let kind = &it.definition.process.element(it.element).kind;
             matches!(kind, ElementKind::IntermediateThrowEvent(_) | ElementKind::EndEvent(_))

@@ -40,6 +40,9 @@ pub struct Loop {
     /// Where each item of the input collection starts.
     #[serde(skip)]
     starts: Vec<usize>,
+    /// The size of the items of the output collection.
+    #[serde(skip)]
+    output_bytes: usize,
 }
 
 impl Loop {
@@ -47,7 +50,16 @@ impl Loop {
         const NIL: Bytes = Bytes::from_static(&[0xc0]);
         let len = Reader::new(&items).array().unwrap_or_default();
         let collected = output.map(|name| (name, vec![NIL; len]));
-        Self { items, kind, begun: 0, completed: 0, cut: false, collected, starts: Vec::new() }
+        Self {
+            items,
+            kind,
+            begun: 0,
+            completed: 0,
+            cut: false,
+            collected,
+            starts: Vec::new(),
+            output_bytes: 0,
+        }
     }
 
     /// An item of the input collection.
@@ -86,6 +98,12 @@ impl Loop {
     #[must_use]
     pub fn output_len(&self) -> usize {
         self.output_items().len()
+    }
+
+    /// The size of the items of the output collection.
+    #[must_use]
+    pub const fn output_bytes(&self) -> usize {
+        self.output_bytes
     }
 
     /// Its memory without the input collection.
@@ -165,6 +183,7 @@ impl Loops {
         self.remove(body);
         found.items = self.inputs.acquire(&found.items);
         found.starts = starts(&found.items);
+        found.output_bytes = found.output_items().iter().map(Bytes::len).sum();
         self.bytes += found.bytes();
         self.by_body.insert(body, found);
     }
@@ -179,21 +198,25 @@ impl Loops {
     /// Replaces the output collection if `name` is its name and `value` is a list, and returns
     /// whether it did. A called process may return its copy of the collection.
     pub fn replace_output(&mut self, body: Key, name: &Name, value: &Bytes) -> bool {
-        let found = self.by_body.get_mut(&body).and_then(|found| found.collected.as_mut());
-        let Some((_, values)) = found.filter(|(known, _)| known == name) else { return false };
+        let Some(found) = self.by_body.get_mut(&body) else { return false };
+        let collected = found.collected.as_mut().filter(|(known, _)| known == name);
+        let Some((_, values)) = collected else { return false };
         let mut input = Reader::new(value);
         let items = input.array().and_then(|len| (0..len).map(|_| input.raw()).collect());
         let Ok(items) = items else { return false };
         self.bytes -= values.iter().map(size).sum::<usize>();
         *values = items;
+        found.output_bytes = values.iter().map(Bytes::len).sum();
         self.bytes += values.iter().map(size).sum::<usize>();
         true
     }
 
     /// Sets an output element, or appends it if `index` is past the end.
     pub fn collect(&mut self, body: Key, index: usize, value: Bytes) {
-        let found = self.by_body.get_mut(&body).and_then(|found| found.collected.as_mut());
-        let Some((_, values)) = found else { return };
+        let Some(found) = self.by_body.get_mut(&body) else { return };
+        let Some((_, values)) = &mut found.collected else { return };
+        found.output_bytes += value.len();
+        found.output_bytes -= values.get(index).map_or(0, Bytes::len);
         self.bytes += size(&value);
         match values.get_mut(index) {
             Some(slot) => self.bytes -= size(&std::mem::replace(slot, value)),

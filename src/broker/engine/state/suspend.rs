@@ -33,7 +33,7 @@ impl State {
     }
 
     /// Resumes a process instance. Its deferred steps run after all postponed ones, and its
-    /// deferred timers fire now, in the order of their due dates.
+    /// deferred timers are due now.
     pub fn resume(&mut self, process_instance: Key, now: Millis) {
         let Some(it) = self.suspensions.remove(process_instance) else {
             return;

@@ -15,6 +15,9 @@ pub struct Suspension {
     pub(super) steps: Vec<Step>,
     /// Timers that became due meanwhile.
     pub(super) timers: Vec<Key>,
+    /// For each timer, the number of steps that were deferred before it became due.
+    #[serde(default)]
+    steps_before: BTreeMap<Key, usize>,
 }
 
 impl Suspension {
@@ -45,6 +48,16 @@ impl Suspensions {
         self.by_process_instance.iter().map(|(key, it)| (*key, it))
     }
 
+    /// The deferred timers of a process instance, each with the number of steps that precede it.
+    #[must_use]
+    pub fn timers(&self, process_instance: Key) -> Vec<(Key, usize)> {
+        let Some(found) = self.by_process_instance.get(&process_instance) else {
+            return Vec::new();
+        };
+        let with_steps = |key: &Key| (*key, found.steps_before.get(key).copied().unwrap_or(0));
+        found.timers.iter().map(with_steps).collect()
+    }
+
     /// Whether an equal step is already deferred, so that this one can be dropped.
     #[must_use]
     pub fn has(&self, step: &Step) -> bool {
@@ -70,6 +83,7 @@ impl Suspensions {
     pub fn hold_timer(&mut self, process_instance: Key, timer: Key) {
         if let Some(found) = self.by_process_instance.get_mut(&process_instance) {
             found.timers.push(timer);
+            found.steps_before.insert(timer, found.steps.len());
         }
     }
 

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::harness::Cluster;
+use super::harness::{Cluster, json as to_json};
 use super::models::{
-    ad_hoc, associations_last, end, event_sub_process, flows, for_each, gateway, on_timer, process,
-    repeated, start, sub_process, task, throw, throwing_end, when,
+    ad_hoc, associations_last, end, event_sub_process, flows, for_each, gateway, io, on_timer,
+    process, repeated, start, sub_process, task, throw, throwing_end, when,
 };
 
 pub const ALL: &str = "<bpmn:compensateEventDefinition/>";
@@ -143,4 +143,20 @@ fn handlers_inside_a_container_run_once_per_completion() {
         assert_eq!(work_all(&mut cluster, "undo-a"), undone);
         cluster.check_empty();
     }
+}
+
+#[test]
+fn a_handler_neither_sees_nor_sets_the_inputs_of_the_throw_event() {
+    let mut cluster = Cluster::new(1);
+    let inputs = io(&[("=1", "x"), ("=1", "hidden")], &[]);
+    let event = format!("<bpmn:extensionElements>{inputs}</bpmn:extensionElements>{ALL}");
+    let body =
+        [start("s"), undoable("a"), throw("undo", &event), task("z", "z"), flows("s>a>undo>z")];
+    cluster.deploy(&model(&body));
+    cluster.create(1, "p", json!({"x": 0}));
+    work(&mut cluster, "a");
+    let (job, record) = cluster.take(1, "undo-a");
+    assert_eq!(to_json(&record.variables), json!({"x": 0}));
+    cluster.complete(job, json!({"x": 2}));
+    assert_eq!(to_json(&cluster.take(1, "z").1.variables), json!({"x": 2}));
 }

@@ -4,7 +4,10 @@ use beegate_model::Release;
 use serde_json::json;
 
 use super::harness::Cluster;
-use super::models::{boundary, choice, end, flows, gateway, on_timer, process, start, task, when};
+use super::models::{
+    boundary, choice, element, end, flows, gateway, on_timer, process, script_task, start, task,
+    when,
+};
 
 fn branching() -> String {
     let body = [
@@ -255,5 +258,21 @@ fn a_gateway_without_outgoing_flows_ends_its_path() {
         cluster.deploy(&process("p", &[start("s"), gateway(kind, "g"), flows("s>g")].concat()));
         cluster.create(1, "p", json!({}));
         cluster.check_empty();
+    }
+}
+
+#[test]
+fn the_branches_of_a_fork_start_from_last_to_first() {
+    let conditions = when("g", "a", "=true") + &when("g", "b", "=true");
+    for fork in [
+        gateway("parallel", "g") + &flows("g>a, g>b"),
+        gateway("inclusive", "g") + &conditions,
+        element("task", "g", "") + &flows("g>a, g>b"),
+    ] {
+        let mut cluster = Cluster::configured(1, |config| config.release = Some(Release::V8_10));
+        let branches = script_task("a", "1", "r") + &script_task("b", "2", "r");
+        cluster.deploy(&process("p", &(start("s") + &fork + &branches + &flows("s>g"))));
+        let request = cluster.start(1, "p", json!({}));
+        assert_eq!(cluster.result(request), json!({"r": 1}), "{fork}");
     }
 }

@@ -75,11 +75,11 @@ fn a_missing_script_is_an_incident_until_it_is_deployed() {
 }
 
 #[test]
-fn a_definition_whose_deployment_lacks_the_script_still_runs() {
+fn a_definition_whose_deployment_lacks_the_script_has_an_incident() {
     let mut cluster = Cluster::new(1);
     let model = model(&[r#"bindingType="deployment""#]);
     let key = deploy(&mut cluster, &[("r.rpa", &script("a")), ("p.bpmn", &model)]);
     cluster.delete(key);
     cluster.create(1, "p", json!({}));
-    assert_eq!(links(&mut cluster, 1), json!([]));
+    assert_eq!(cluster.incidents(1).remove(0).1, "RESOURCE_NOT_FOUND");
 }

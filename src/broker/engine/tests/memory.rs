@@ -304,6 +304,7 @@ fn outputs_stop_at_twice_the_budget_and_continue_with_more_room() {
         complete_all(&mut cluster, "work");
         assert_eq!(cluster.engines[0].state.variable_bytes() / LARGE, 10);
         cluster.engines[0].config.max_variable_bytes = usize::MAX;
+        cluster.engines[0].config.max_record_bytes = usize::MAX;
         for (incident, ..) in cluster.incidents(1) {
             cluster.resolve(incident);
         }

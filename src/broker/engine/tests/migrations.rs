@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::compensation::{ALL, undoable};
 use super::conditions::on;
-use super::harness::{Cluster, done, rejected};
+use super::harness::{Cluster, creation, done, rejected};
 use super::models::{
     associations_last, boundary, element, end, event_sub_process, flows, for_each, gateway,
     message, on_message, on_timer, process_with, repeated, start, sub_process, task, throw,
@@ -12,7 +12,8 @@ use super::models::{
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::{
-    MappingInstruction, ProcessInstanceMigrationRecord, ProcessInstanceRecord, UserTaskRecord,
+    MappingInstruction, ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
+    ProcessInstanceRecord, StartInstruction, UserTaskRecord,
 };
 
 fn migrate(cluster: &mut Cluster, instance: Key, target: i64, plan: &[(&str, &str)]) -> Response {
@@ -304,4 +305,31 @@ fn mapped_conditional_events_keep_their_conditions() {
         let jobs = ["a", "b"].map(|job_type| cluster.activate(1, job_type, 9).len());
         assert_eq!(jobs, expected, "{variable}");
     }
+}
+
+#[test]
+fn an_instance_is_not_migrated_before_its_start_instructions_are_applied() {
+    let mut cluster = Cluster::new(1);
+    let listener = r#"<bpmn:extensionElements><zeebe:executionListeners>
+        <zeebe:executionListener eventType="start" type="before"/>
+        </zeebe:executionListeners></bpmn:extensionElements>"#;
+    let body = [listener, &start("s"), &task("a", "a"), &task("b", "b"), &flows("s>a>b")].concat();
+    deploy(&mut cluster, "p", &body);
+    let target = deploy(&mut cluster, "q", &body);
+    let record = ProcessInstanceCreationRecord {
+        start_instructions: vec![StartInstruction { element_id: "b".to_owned() }],
+        ..creation("p", json!({}))
+    };
+    let created = cluster.call(1, CommandKind::CreateProcessInstance, Key::NONE, &record);
+    let instance = Key(done::<ProcessInstanceCreationRecord>(&created).1.process_instance_key);
+    let refused = migrate(&mut cluster, instance, target, &[("b", "b")]);
+    let (kind, reason) = rejected(&refused);
+    assert_eq!(kind, RejectionType::InvalidState);
+    assert!(reason.contains("its start instructions have not been applied"), "{reason}");
+    let (job, _) = cluster.take(1, "before");
+    cluster.complete(job, json!({}));
+    done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, instance, target, &[("b", "b")]));
+
+    let plain = cluster.create(1, "p", json!({}));
+    done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, plain, target, &[("b", "b")]));
 }

@@ -39,6 +39,7 @@ mod random_models;
 mod recorded;
 mod records;
 mod signals;
+mod sizes;
 mod streams;
 mod suspensions;
 mod task_lifecycle;

@@ -4,8 +4,9 @@ use serde_json::json;
 
 use super::harness::{Cluster, done, rejected};
 use super::models::{
-    boundary, catch, element, end, flows, gateway, message, on_message, on_signal, on_timer,
-    process, process_with, signal, start, task,
+    boundary, call_activity, catch, element, end, flows, for_each, gateway, message, on_message,
+    on_signal, on_timer, one_task, process, process_with, repeated, signal, start, sub_process,
+    task,
 };
 use crate::{Input, JobStream, StreamId};
 use beegate_model::{CommandKind, Key, RejectionType};
@@ -251,6 +252,41 @@ fn a_called_process_continues_and_returns_after_resumption() {
     cluster.suspend(instance);
     cluster.cancel(instance);
     cluster.check_empty();
+}
+
+#[test]
+fn a_suspended_call_times_out_only_if_its_process_ended_late() {
+    let call = call_activity("t", "child");
+    for activity in [
+        call.clone(),
+        repeated(&call, &for_each("[1]", false)),
+        sub_process("t", &[start("is"), call_activity("c", "child"), flows("is>c")].concat()),
+    ] {
+        for (before, after, expected) in [(1_000, 60_000, "done"), (60_000, 1_000, "late")] {
+            let mut cluster = Cluster::new(1);
+            cluster.deploy_as("child.bpmn", &one_task("child", "inner"));
+            let body = [
+                start("s"),
+                activity.clone(),
+                boundary("b", "t", true, &on_timer("timeDuration", "PT30S")),
+                task("done", "done"),
+                task("late", "late"),
+                flows("s>t>done, b>late"),
+            ];
+            cluster.deploy(&process("p", &body.concat()));
+            let instance = cluster.create(1, "p", json!({}));
+            cluster.suspend(instance);
+            cluster.advance(before);
+            let (job, _) = cluster.take(1, "inner");
+            cluster.complete(job, json!({}));
+            cluster.advance(after);
+            cluster.check_restart();
+            cluster.resume(instance);
+            let (job, _) = cluster.take(1, expected);
+            cluster.complete(job, json!({}));
+            cluster.check_empty();
+        }
+    }
 }
 
 #[test]

@@ -37,9 +37,18 @@ fn collected<'a>(
     found.output().map(|(name, value)| (&*name.0, Vec::from(value).into()))
 }
 
+/// A scope and those whose variables it sees, innermost first.
+fn scopes(state: &State, scope: Key) -> impl Iterator<Item = Key> {
+    std::iter::successors(Some(scope), |key| parent(state, *key))
+}
+
+fn parent(state: &State, scope: Key) -> Option<Key> {
+    Some(state.flow_scope(state.elements.get(scope)?.scope?))
+}
+
 /// The value of a variable as seen from a scope.
 pub fn lookup(state: &State, scope: Key, name: &Name) -> Option<Bytes> {
-    let scope = state.elements.enclosing(scope).find(|key| state.has_local(*key, name))?;
+    let scope = scopes(state, scope).find(|key| state.has_local(*key, name))?;
     own(state, scope, name)
 }
 
@@ -48,7 +57,7 @@ pub fn collect(state: &State, scope: Key, fetch: &[String]) -> Document {
     let mut entries: Vec<(&str, Cow<'_, [u8]>)> = Vec::new();
     // The names in the scopes further in.
     let mut hidden = BTreeSet::new();
-    for key in state.elements.enclosing(scope) {
+    for key in scopes(state, scope) {
         hidden.extend(entries[hidden.len()..].iter().map(|(name, _)| *name));
         let is_wanted = |name: &str| {
             (fetch.is_empty() || fetch.iter().any(|it| it == name)) && !hidden.contains(name)
@@ -64,7 +73,7 @@ pub fn collect(state: &State, scope: Key, fetch: &[String]) -> Document {
 /// All variables visible in a scope, innermost first, to pass them to another process instance.
 pub fn visible(state: &State, scope: Key) -> Entries {
     let mut entries = Entries::new();
-    for key in state.elements.enclosing(scope) {
+    for key in scopes(state, scope) {
         entries.extend(state.variables.local_entries(key));
         let output = state.loops.get(key).and_then(Loop::output);
         entries.extend(output.map(|(name, value)| (name.clone(), value)));
@@ -97,9 +106,9 @@ pub fn propagate(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
 
 /// Like [`propagate`], for variables that the element instance `by` passes to a scope.
 pub fn propagate_from(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries: Entries) {
-    let mut current = scope;
+    let mut current = if scope == by { scope } else { tx.state.flow_scope(scope) };
     let mut affected = Vec::new();
-    while let Some(parent) = tx.state.elements.get(current).and_then(|element| element.scope) {
+    while let Some(parent) = parent(tx.state, current) {
         let (here, above) = entries.into_iter().partition(|(name, new)| {
             tx.state.has_local(current, name)
                 && value(tx.state, current, name).as_deref() != Some(&**new)

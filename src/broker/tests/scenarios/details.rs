@@ -90,6 +90,44 @@ fn a_job_has_the_workers_variables_and_an_incident_its_call_path() {
 }
 
 #[test]
+fn newer_releases_export_creations_and_completions_without_variables() {
+    for (release, created, completed) in [
+        (Release::V8_8, json!({"key": "k", "items": [1, 2]}), json!({"total": 7})),
+        (Release::V8_9, json!({}), json!({"total": 7})),
+        (Release::V8_10, json!({}), json!({})),
+    ] {
+        let mut world = World::of_release(Some(release));
+        world.deploy(&[(
+            "p.bpmn",
+            &process("p", &(start("s") + &task("a", "work") + &flows("s>a"))),
+        )]);
+        world.start("p");
+        let job = world.view().jobs[0].key;
+        world.call(CommandKind::CompleteJob, job, json!({"variables": {"total": 7}})).unwrap();
+        let records = exported(&mut world);
+        assert_eq!(of_type(&records, "PROCESS_INSTANCE_CREATION", "variables")[0][1], created);
+        assert_eq!(of_type(&records, "JOB", "variables")[1], json!(["COMPLETED", completed]));
+    }
+}
+
+#[test]
+fn a_buffered_message_expires_without_its_body() {
+    let mut world = World::new();
+    for time_to_live in [0, 1000] {
+        let message = json!({
+            "name": "m", "correlationKey": "k", "timeToLive": time_to_live, "tenantId": TENANT,
+        });
+        world.call(CommandKind::PublishMessage, Key::NONE, message).unwrap();
+    }
+    world.now = world.now + Millis(1000);
+    world.input(Input::Tick);
+    assert_eq!(
+        of_type(&exported(&mut world), "MESSAGE", "name"),
+        json!([["PUBLISHED", "m"], ["EXPIRED", "m"], ["PUBLISHED", "m"], ["EXPIRED", ""]])
+    );
+}
+
+#[test]
 fn a_short_output_collection_is_exported_after_each_result() {
     let updates = |items: usize, output: &str| {
         let each = format!(
@@ -118,7 +156,7 @@ fn a_creation_and_its_variables_precede_the_activation() {
     let expected = json!({
         "bpmnProcessId": "p", "version": 1, "processDefinitionKey": records[0]["key"],
         "processInstanceKey": instance.0, "rootProcessInstanceKey": instance.0,
-        "variables": {"key": "k", "items": [1, 2]}, "startInstructions": [], "tags": [],
+        "variables": {}, "startInstructions": [], "tags": [],
         "businessId": "", "tenantId": TENANT,
     });
     assert_eq!(records[4]["value"], expected);

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::models::{flows, io, mapped_task, process, start};
+use super::models::{element, flows, io, mapped_task, process, start};
 use super::rules::{activate, resolve};
 use super::world::{TENANT, World, msgpack};
 use beegate_engine::{Access, ClusterWide, Input, JobStream, Output, StreamId, VariableChange};
@@ -42,8 +42,12 @@ fn variables(job: &JobRecord) -> Json {
 
 /// The variables `x` and `y` of the next job.
 fn poll(world: &mut World) -> Option<Json> {
+    poll_for(world, "work")
+}
+
+fn poll_for(world: &mut World, job_type: &str) -> Option<Json> {
     let poll = msgpack(&json!({
-        "type": "work", "timeout": 1000, "maxJobsToActivate": 1, "tenantIds": [TENANT], "variables": ["x", "y"],
+        "type": job_type, "timeout": 1000, "maxJobsToActivate": 1, "tenantIds": [TENANT], "variables": ["x", "y"],
     }));
     let kind = CommandKind::ActivateJobs;
     let batch = world.send_as((kind.value_type(), kind.intent()), Key::NONE, poll).unwrap();
@@ -70,6 +74,17 @@ fn only_the_references_of_the_model_are_resolved_and_no_value_is_stored() {
         let stored = world.everything_stored();
         assert!(stored.contains(SECRET_PREFIX) && !stored.contains("-value"), "{row}");
     }
+}
+
+#[test]
+fn the_worker_of_a_job_based_user_task_gets_its_secret() {
+    let mut world = World::new();
+    let task = element("userTask", "a", &io(&[("=camunda.secrets.A", "x")], &[]));
+    world.deploy(&[("p.bpmn", &process("p", &(start("s") + &task + &flows("s>a"))))]);
+    create(&mut world, json!({}));
+    let received = poll_for(&mut world, "io.camunda.zeebe:userTask");
+    assert_eq!(received, Some(json!({"x": "first-value"})));
+    assert!(!world.everything_stored().contains("-value"));
 }
 
 #[test]
