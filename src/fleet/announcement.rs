@@ -2,7 +2,8 @@
 //!
 //! The value is base64 of a version byte followed, in version 1, by the fields of [`Announcement`]
 //! in bincode 2's standard encoding. The number of REST connections follows in four little-endian
-//! bytes, unless it is 0. In a fleet with a secret the [seal](super::seal) comes last. Readers ignore
+//! bytes, and then the byte 1 if the gateway shares idempotency keys. Both are left out as far as
+//! they are 0. In a fleet with a secret the [seal](super::seal) comes last. Readers ignore
 //! appended fields that they do not know, and tell them from seals by being shorter than one.
 //!
 //! Any gossip member can set the property, so it is read in two steps. [`Envelope::open`] checks
@@ -75,10 +76,8 @@ impl<Context> Decode<Context> for Load {
     }
 }
 
-bincode::impl_borrow_decode!(Load);
-
-/// A gateway's description of itself. The field order is part of the wire format.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+/// A gateway's description of itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Announcement {
     /// Its fleet.
     pub cluster_id: String,
@@ -100,6 +99,36 @@ pub struct Announcement {
     pub draining: bool,
     /// Its load.
     pub load: Load,
+    /// Whether it honours idempotency keys and shares them; false if its release does not say.
+    pub shares_keys: bool,
+}
+
+/// Only the fields that every release has.
+impl Encode for Announcement {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        (&self.cluster_id, &self.member_id, &self.rack, &self.grpc, &self.rest).encode(encoder)?;
+        (&self.version, self.started, self.sequence, self.draining, self.load).encode(encoder)
+    }
+}
+
+impl<Context> Decode<Context> for Announcement {
+    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (cluster_id, member_id, rack, grpc, rest) = Decode::decode(decoder)?;
+        let (version, started, sequence, draining, load) = Decode::decode(decoder)?;
+        Ok(Self {
+            cluster_id,
+            member_id,
+            rack,
+            grpc,
+            rest,
+            version,
+            started,
+            sequence,
+            draining,
+            load,
+            shares_keys: false,
+        })
+    }
 }
 
 /// Why a property value is invalid.
@@ -145,8 +174,11 @@ impl Announcement {
         let mut bytes = vec![VERSION];
         let body = bincode::encode_to_vec(self, bincode::config::standard());
         bytes.extend(body.map_err(|error| AnnouncementError::Malformed(error.to_string()))?);
-        if self.load.rest_connections > 0 {
+        if self.load.rest_connections > 0 || self.shares_keys {
             bytes.extend(self.load.rest_connections.to_le_bytes());
+        }
+        if self.shares_keys {
+            bytes.push(1);
         }
         secret.seal(context.as_bytes(), &mut bytes, now);
         match bytes.len() {
@@ -234,8 +266,10 @@ impl Envelope {
                 Rejection::Invalid(AnnouncementError::Malformed(error.to_string()))
             })?;
         let appended = body.get(length..).unwrap_or_default();
-        if let Some(count) = appended.first_chunk().filter(|_| appended.len() % SEAL >= 4) {
+        let before_seals = &appended[..appended.len() % SEAL];
+        if let Some((count, flags)) = before_seals.split_first_chunk() {
             announcement.load.rest_connections = u32::from_le_bytes(*count);
+            announcement.shares_keys = flags.first() == Some(&1);
         }
         announcement.check().map_err(Rejection::Invalid)?;
         Ok((announcement, authenticated))
@@ -296,6 +330,7 @@ mod tests {
                 in_flight: 1,
                 rest_connections: 0,
             },
+            shares_keys: false,
         }
     }
 
@@ -349,13 +384,13 @@ mod tests {
     }
 
     #[test]
-    fn rest_connections_are_appended_and_no_seal_is_taken_for_them() {
+    fn newer_fields_are_appended_and_no_seal_is_taken_for_them() {
         let released =
             STANDARD.decode(announcement().to_property().expect("plain")).expect("base64");
         let one = Secret::new("0123456789abcdef", false);
         for secret in [Secret::none(), one.clone(), one.replacing("fedcba9876543210")] {
-            for count in [0, 7] {
-                let mut sent = announcement();
+            for (count, shares_keys) in [(0, false), (7, false), (0, true), (7, true)] {
+                let mut sent = Announcement { shares_keys, ..announcement() };
                 sent.load.rest_connections = count;
                 let value = sent.to_sealed_property(&secret, "g", Millis(1)).expect("fits");
                 assert!(STANDARD.decode(&value).expect("base64").starts_with(&released));
@@ -415,6 +450,7 @@ mod tests {
                 in_flight: u32::MAX,
                 rest_connections: u32::MAX,
             },
+            shares_keys: true,
         };
         let secret = Secret::new("0123456789abcdef", false);
         let value = longest.to_sealed_property(&secret, "g@host:1", Millis(1)).expect("fits");
@@ -475,6 +511,7 @@ mod tests {
             rack in "[!-~]{0,64}",
             port in 1_u16..,
             rest_connections: u32,
+            shares_keys: bool,
             numbers: (i64, u32, bool, u32, u32, u32, u32),
         ) {
             let (started, sequence, draining, connections, streams, polls, in_flight) = numbers;
@@ -489,6 +526,7 @@ mod tests {
                 sequence,
                 draining,
                 load: Load { connections, streams, polls, in_flight, rest_connections },
+                shares_keys,
             };
             let value = one.to_property().expect("plain");
             prop_assert_eq!(from_property(&value), Ok(one));

@@ -27,7 +27,7 @@ mod view;
 
 pub use announcement::{Announcement, AnnouncementError, Limit, Load, PROPERTY, is_listener};
 pub use mapping::{BrokerRackOf, PartitionMapping, brokers, candidates, partitions, preferred};
-pub use ownership::owners;
+pub use ownership::{all_share_keys, owners};
 pub use pace::Pace;
 pub use seal::{SEAL, SealError, Secret};
 pub use shedding::Shedding;

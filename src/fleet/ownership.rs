@@ -5,7 +5,7 @@
 
 use sha2::{Digest, Sha256};
 
-use super::view::{FleetMember, FleetView};
+use super::view::{FleetMember, FleetView, Ignored};
 
 /// The reachable, authenticated gateways in order of preference for this key. Draining gateways are
 /// included, because their cached results stay useful until they exit.
@@ -23,6 +23,19 @@ pub fn owners<'v>(view: &'v FleetView, key: &[u8]) -> Vec<&'v FleetMember> {
     members.into_iter().map(|(_, member)| member).collect()
 }
 
+/// Whether a retry finds its key at whichever gateway of the fleet it arrives. Any gateway that is
+/// stopping, silent or not understood may have a key that the others cannot get.
+#[must_use]
+pub fn all_share_keys(view: &FleetView) -> bool {
+    let shares =
+        |one: &FleetMember| one.authenticated && one.is_usable() && one.announcement.shares_keys;
+    let ignored_of_this_fleet = Ignored { foreign: 0, ..view.ignored };
+    view.own().is_some()
+        && view.members.iter().all(shares)
+        && ignored_of_this_fleet == Ignored::default()
+        && view.vanished.is_empty()
+}
+
 fn weight(member_id: &str, key: &[u8]) -> [u8; 32] {
     let mut hash = Sha256::new();
     hash.update((member_id.len() as u64).to_le_bytes());
@@ -35,6 +48,7 @@ fn weight(member_id: &str, key: &[u8]) -> [u8; 32] {
 mod tests {
     use super::*;
     use crate::Announcement;
+    use crate::view::VanishedGateway;
     use beegate_model::{MemberId, Millis};
 
     fn view(names: &[&str]) -> FleetView {
@@ -75,6 +89,31 @@ mod tests {
         fleet.members[2].authenticated = false;
         assert!((0..100).all(|key| owner(&fleet, key).as_deref() == Some("b")));
         assert_eq!(owner(&view(&[]), 1), None);
+    }
+
+    #[test]
+    fn keys_are_shared_only_if_every_gateway_says_so_and_stays() {
+        let shared_after = |change: fn(&mut FleetView)| {
+            let mut fleet = view(&["a", "b"]);
+            fleet.members[0].own = true;
+            fleet.members.iter_mut().for_each(|member| member.announcement.shares_keys = true);
+            change(&mut fleet);
+            all_share_keys(&fleet)
+        };
+        assert!(shared_after(|_| ()));
+        assert!(shared_after(|fleet| fleet.ignored.foreign = 1));
+        assert!(!shared_after(|fleet| fleet.members.clear()));
+        assert!(!shared_after(|fleet| fleet.members[0].announcement.shares_keys = false));
+        assert!(!shared_after(|fleet| fleet.members[1].announcement.shares_keys = false));
+        assert!(!shared_after(|fleet| fleet.members[1].announcement.draining = true));
+        assert!(!shared_after(|fleet| fleet.members[1].suspect = true));
+        assert!(!shared_after(|fleet| fleet.members[1].authenticated = false));
+        assert!(!shared_after(|fleet| fleet.ignored.unauthenticated = 1));
+        assert!(!shared_after(|fleet| {
+            let member_id = "c".to_owned();
+            let failed = VanishedGateway { member_id, grpc: String::new(), since: Millis(0) };
+            fleet.vanished.push(failed);
+        }));
     }
 
     /// Gateways of different releases must agree during an upgrade. The order is from Python's

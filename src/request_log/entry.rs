@@ -196,6 +196,8 @@ pub enum Blame {
     Caller,
     /// The request is too large.
     Size,
+    /// It timed out, although its status does not say so.
+    Timeout,
     /// The failure is already counted under its cause.
     Counted,
 }

@@ -29,6 +29,8 @@ const INTERRUPTED: &str =
     "The gateway is closing this connection; the command may have been executed";
 /// The timeout of calls, which no test reaches.
 const HOUR_MS: i64 = 3_600_000;
+/// How long the gateway waits for a client to close its side.
+const CLOSE_WAIT: Duration = Duration::from_secs(5);
 
 /// A running call. It ends with its status and message, or panics if its connection closes.
 type Call = JoinHandle<(String, String)>;
@@ -179,9 +181,16 @@ const REPEATING: [&str; 3] = [
 ];
 
 #[tokio::test]
-async fn a_client_that_repeats_after_502_gets_500_unless_its_key_is_honoured() {
-    for (honours_keys, with_key) in [(false, (500, "ABORTED")), (true, (502, "ABORTED"))] {
-        let scene = Scene::start(false, |config| config.idempotency.enabled = honours_keys).await;
+async fn a_client_that_repeats_after_502_gets_500_unless_its_fleet_shares_its_key() {
+    for (secret, with_key) in [("", (500, "ABORTED")), ("known to the fleet", (502, "ABORTED"))] {
+        let scene = Scene::start(false, |config| {
+            config.fleet.cluster_id = "fleet".to_owned();
+            config.fleet.secret = secret.to_owned();
+        });
+        let scene = scene.await;
+        let fleet = scene.fixture.gateway.fleet();
+        fleet.serve(1, None);
+        eventually("its announcement", || fleet.view().own().is_some()).await;
         let mut rows = Vec::from(REPEATING.map(|agent| (agent, "Other", (500, "ABORTED"))));
         rows.push((REPEATING[0], "Idempotency-Key", with_key));
         rows.push(("camunda-orchestration-sdk-python/10.0.0", "Other", (502, "ABORTED")));
@@ -264,7 +273,31 @@ async fn such_a_client_gets_500_for_a_forwarded_creation_too() {
     ] {
         assert_eq!(status(REPEATING[0], "/v2/process-instances", field, cookie).await, 500);
         assert_eq!(status("curl/8", "/v2/process-instances", field, cookie).await, 502);
-        assert_eq!(status(REPEATING[0], "/v2/signals/broadcast", field, cookie).await, 502);
+        assert_eq!(status(REPEATING[0], "/v2/signals/broadcast", field, cookie).await, 500);
+    }
+    for (path, expected) in [
+        ("/v2/process-instances/modification", 500),
+        ("/v2/future-command", 500),
+        ("/v2/process-instances/search", 502),
+        ("/v2/process-instances/1/cancellation", 502),
+    ] {
+        let status = status(REPEATING[0], path, "filter", "camunda-session=1").await;
+        assert_eq!(status, expected, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_browser_sessions_creation_is_not_forwarded_with_a_key() {
+    let cluster = forwarding_to(mock::serve(|_| mock::Response::new(200))).await;
+    for (path, header, status) in [
+        ("/v2/process-instances", "Idempotency-Key", 400),
+        ("/v2/process-instances/", "X-Idempotency-Key", 400),
+        ("/v2/process-instances", "Other", 200),
+        ("/v2/signals/broadcast", "Idempotency-Key", 200),
+    ] {
+        let request = crate::http::Request::new("POST", path).header("Cookie", "camunda-session=1");
+        let request = request.header(header, "order-1").json(r#"{"processDefinitionId":"p"}"#);
+        assert_eq!(request.send(cluster.fixture.rest).await.status, status, "{path} {header}");
     }
 }
 
@@ -304,7 +337,6 @@ async fn the_end_of_a_connections_grace_interrupts_commands() {
 async fn frames_that_cross_a_graceful_close_cause_no_reset() {
     const ACK: u8 = 1;
     const PING_HEADER: &[u8] = &[0, 0, 8, raw::PING, 0, 0, 0, 0, 0];
-    const CLOSE_WAIT: Duration = Duration::from_secs(5);
     let fixture = Fixture::start(|config| {
         config.grpc.max_connection_age = Duration::from_millis(100);
         config.rest.max_connection_age = Duration::from_millis(100);
@@ -335,6 +367,29 @@ async fn frames_that_cross_a_graceful_close_cause_no_reset() {
         }
     }
     eventually("both sessions end", || fixture.sessions() == 0).await;
+}
+
+#[tokio::test]
+async fn a_request_that_is_pipelined_behind_the_last_response_causes_no_reset() {
+    const REQUEST: &[u8] = b"GET /v2/topology HTTP/1.1\r\nhost: localhost\r\n\r\n";
+    let fixture = Fixture::start(|config| {
+        config.rest.max_connection_age = Duration::from_millis(100);
+    });
+    let fixture = fixture.await;
+    let mut client = Raw::connect(&fixture.rest.to_string()).await;
+    assert!(client.send(REQUEST).await);
+    let sessions = || fixture.gateway.actors_of(|kind| kind == "session");
+    eventually("its age", || sessions().iter().any(|one| one.observed["closing"] == true)).await;
+    let started = Instant::now();
+    assert!(client.send(REQUEST).await);
+    while !client.read_some().await.is_empty() {}
+    // A reset fails only the writes after the one that caused it.
+    for _ in 0..3 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        assert!(client.send(REQUEST).await || started.elapsed() >= CLOSE_WAIT, "a reset");
+    }
+    drop(client);
+    eventually("the session ends", || fixture.sessions() == 0).await;
 }
 
 #[tokio::test]

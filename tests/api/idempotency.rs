@@ -14,7 +14,7 @@ fn with_key<T>(key: &str, request: T) -> Call<T> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_call_over_grpc_creates_once() {
-    let fixture = Fixture::start(|config| config.idempotency.enabled = true).await;
+    let fixture = Fixture::start(|_| ()).await;
     fixture.deploy(&empty_process("quick")).await.expect("deployed");
     let mut client = fixture.client().await;
     let create = creation("quick", r#"{"a":1}"#);
@@ -48,7 +48,7 @@ async fn the_same_call_over_grpc_creates_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_request_over_rest_creates_once() {
-    let fixture = Fixture::start(|config| config.idempotency.enabled = true).await;
+    let fixture = Fixture::start(|_| ()).await;
     fixture.deploy(&empty_process("quick")).await.expect("deployed");
     let create = async |key: &str, body: &str| -> Response {
         let request = Request::new("POST", "/v2/process-instances").json(body);
@@ -68,8 +68,8 @@ async fn the_same_request_over_rest_creates_once() {
     assert_eq!(
         refused.json()["detail"],
         "Expected every request with the same idempotency key to be the same, but the key was used \
-         for a different request, or the caller's tenants have changed since then; if this is a \
-         retry, search for the instance first, because a new key starts another one"
+         for a different request; if this is a retry, search for the instance first, because a new \
+         key starts another one"
     );
     let first = instance(&create("three", awaited).await);
     assert_eq!(instance(&create("three", awaited).await), first);
@@ -78,7 +78,7 @@ async fn the_same_request_over_rest_creates_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retry_does_not_start_a_cancelled_instance_again() {
-    let fixture = Fixture::start(|config| config.idempotency.enabled = true).await;
+    let fixture = Fixture::start(|_| ()).await;
     fixture.deploy(&task_process("slow", "work")).await.expect("deployed");
     let body = r#"{"processDefinitionId":"slow","awaitCompletion":true,"requestTimeout":60000}"#;
     let create = Request::new("POST", "/v2/process-instances").json(body);
@@ -95,5 +95,57 @@ async fn a_retry_does_not_start_a_cancelled_instance_again() {
         assert_eq!(response.status, 409, "{response:?}");
         assert!(response.body.contains("but it was cancelled"), "{response:?}");
     }
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retry_may_use_the_other_api_and_another_order() {
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
+    let mut client = fixture.client().await;
+    let by_id = creation("quick", r#"{"city": "K\u00f6ln", "lines": [{"id": 1, "price": 2.50}]}"#);
+    let first = client.create_process_instance(with_key("id", by_id.clone())).await;
+    let first = first.expect("created").into_inner();
+    let by_key = pb::CreateProcessInstanceRequest {
+        process_definition_key: first.process_definition_key,
+        variables: by_id.variables,
+        ..Default::default()
+    };
+    let second = client.create_process_instance(with_key("key", by_key)).await;
+    let second = second.expect("created").into_inner();
+    for (key, definition, created) in [
+        ("id", r#""processDefinitionId":"quick""#.to_owned(), &first),
+        ("key", format!(r#""processDefinitionKey":"{}""#, first.process_definition_key), &second),
+    ] {
+        let variables = r#"{"lines":[{"price":2.5,"id":1}],"city":"Köln"}"#;
+        let body = format!(r#"{{{definition},"variables":{variables}}}"#);
+        let request = Request::new("POST", "/v2/process-instances").header("Idempotency-Key", key);
+        let response = request.json(&body).send(fixture.rest).await;
+        assert_eq!(response.status, 200, "{response:?}");
+        assert!(response.body.contains(&created.process_instance_key.to_string()), "{response:?}");
+    }
+    drop(client);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_orders_keep_their_keys() {
+    let fixture = Fixture::start(|config| config.idempotency.bytes = 100_000).await;
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
+    let create = async |key: &str, awaited: bool| {
+        let order = serde_json::json!({"processDefinitionId": "quick", "awaitCompletion": awaited,
+            "variables": {"text": "x".repeat(if awaited { 60_000 } else { 200_000 })}});
+        let request = Request::new("POST", "/v2/process-instances").json(&order.to_string());
+        request.header("Idempotency-Key", key).send(fixture.rest).await
+    };
+    let plain = create("plain", false).await;
+    assert_eq!((plain.status, create("plain", false).await.body), (200, plain.body));
+
+    assert_eq!(create("older", true).await.status, 200);
+    let newer = create("newer", true).await;
+    assert_eq!((newer.status, create("newer", true).await.body), (200, newer.body));
+    let refused = create("older", true).await;
+    assert_eq!(refused.status, 409, "{refused:?}");
+    assert!(refused.body.contains("did not fit `idempotency.bytes`"), "{refused:?}");
     fixture.end().await;
 }

@@ -29,6 +29,7 @@ mod physical_tenants;
 mod processes_page;
 mod proof;
 mod releases;
+mod repetition;
 mod replay;
 mod request_forms;
 mod request_log;

@@ -227,6 +227,7 @@ impl FleetParts {
                 in_flight: total(self.shared.admission().in_flight() as u64),
                 rest_connections: usage.connections(Frontend::Rest).staying(),
             },
+            shares_keys: crate::idempotency::is_shared(&config),
         })
     }
 

@@ -32,4 +32,5 @@ pub use beegate_limits::client::SessionInfo;
 pub use beegate_limits::permits::RequestBytes;
 pub use beegate_limits::response_bytes::Charge;
 pub use beegate_routing::failures::{Cause, Failure, Failures, PERSISTENT};
+pub use beegate_routing::idempotency::Fingerprint;
 pub use beegate_routing::management::{ManagementError, Refusal};

@@ -1,4 +1,4 @@
-//! The wire format of idempotent creations that are relayed between gateways.
+//! The wire format of idempotent creations and their outcomes, as they pass between gateways.
 //!
 //! A version byte followed by bincode 2's standard encoding. Strings and records are borrowed from
 //! the input, so a declared length allocates nothing.
@@ -12,13 +12,16 @@ use bytes::Bytes;
 use crate::ticket::CommandResult;
 use beegate_error::{ConnectCause, GatewayError, Limit};
 use beegate_model::{
-    Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Reply, Route, ValueType,
+    Command, CommandKind, ErrorCode, Key, Millis, PartitionId, RejectionType, Reply, Route,
+    ValueType,
 };
-use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
+use beegate_routing::idempotency::{Fingerprint, IdempotencyKey, Outcome, StoredOutcome};
 use beegate_wire::record::{AuthInfo, CreationLabels, Record as _};
 
 /// The only version that is written and read.
 const VERSION: u8 = 1;
+/// Bounds what the declared length of a list can make bincode allocate. No record is that large.
+const DECODED_MAX: usize = 1 << 30;
 
 /// A creation relayed to its key's owner, or a lookup of the key.
 #[derive(Clone, Debug)]
@@ -72,7 +75,8 @@ fn read<'a, F: BorrowDecode<'a, ()>>(bytes: &'a [u8]) -> Result<F, RelayError> {
     let Some((&VERSION, form)) = bytes.split_first() else {
         return Err(RelayError::Version(bytes.first().copied()));
     };
-    let read = bincode::borrow_decode_from_slice(form, bincode::config::standard());
+    let config = bincode::config::standard().with_limit::<DECODED_MAX>();
+    let read = bincode::borrow_decode_from_slice(form, config);
     read.map(|(form, _)| form).map_err(|error| RelayError::Malformed(error.to_string()))
 }
 
@@ -136,14 +140,40 @@ fn route(form: &CommandForm<'_>, record: &Bytes) -> Route {
 enum ResponseForm<'a> {
     /// The receiver does not have the key.
     NotKnown,
-    Created {
-        partition: u16,
-        key: i64,
-        value_type: u8,
-        intent: u8,
-        value: &'a [u8],
-    },
+    Created(ReplyForm<'a>),
     Failed(ErrorForm<'a>),
+}
+
+#[derive(BorrowDecode, Encode)]
+struct ReplyForm<'a> {
+    partition: u16,
+    key: i64,
+    value_type: u8,
+    intent: u8,
+    value: &'a [u8],
+}
+
+impl<'a> ReplyForm<'a> {
+    fn of(reply: &'a Reply) -> Self {
+        Self {
+            partition: reply.partition.0,
+            key: reply.key.0,
+            value_type: reply.value_type.to_wire(),
+            intent: reply.intent,
+            value: &reply.value,
+        }
+    }
+
+    /// The reply with this form's record in `value`.
+    fn reply(&self, value: Bytes) -> Reply {
+        Reply {
+            partition: PartitionId(self.partition),
+            key: Key(self.key),
+            value_type: ValueType::from_wire(self.value_type),
+            intent: self.intent,
+            value,
+        }
+    }
 }
 
 type Text<'a> = Cow<'a, str>;
@@ -261,13 +291,7 @@ impl<'a> ErrorForm<'a> {
 pub fn encode_response(response: Option<&CommandResult>) -> Bytes {
     write(match response {
         None => ResponseForm::NotKnown,
-        Some(Ok(reply)) => ResponseForm::Created {
-            partition: reply.partition.0,
-            key: reply.key.0,
-            value_type: reply.value_type.to_wire(),
-            intent: reply.intent,
-            value: &reply.value,
-        },
+        Some(Ok(reply)) => ResponseForm::Created(ReplyForm::of(reply)),
         Some(Err(error)) => ResponseForm::Failed(ErrorForm::of(error)),
     })
 }
@@ -282,15 +306,51 @@ pub fn decode_response(
 ) -> Result<Option<CommandResult>, RelayError> {
     Ok(match read(bytes)? {
         ResponseForm::NotKnown => None,
-        ResponseForm::Created { partition, key, value_type, intent, value } => Some(Ok(Reply {
-            partition: PartitionId(partition),
-            key: Key(key),
-            value_type: ValueType::from_wire(value_type),
-            intent,
-            value: bytes.slice_ref(value),
-        })),
+        ResponseForm::Created(form) => Some(Ok(form.reply(bytes.slice_ref(form.value)))),
         ResponseForm::Failed(error) => Some(Err(error.error(intent))),
     })
+}
+
+#[derive(BorrowDecode, Encode)]
+struct OutcomeForm<'a> {
+    key: [u8; 32],
+    fingerprint: [u8; 32],
+    ttl_ms: i64,
+    /// The reply, or why there is none.
+    reply: Result<ReplyForm<'a>, &'a str>,
+}
+
+/// Encodes outcomes for the gateway that adopts them.
+#[must_use]
+pub fn encode_outcomes(outcomes: &[StoredOutcome]) -> Bytes {
+    let forms = outcomes.iter().map(|stored| OutcomeForm {
+        key: *stored.key.bytes(),
+        fingerprint: *stored.fingerprint.bytes(),
+        ttl_ms: stored.ttl.0,
+        reply: match &stored.outcome {
+            Outcome::Replied(reply) => Ok(ReplyForm::of(reply)),
+            Outcome::Unknown(cause) => Err(cause),
+        },
+    });
+    write(forms.collect::<Vec<_>>())
+}
+
+/// Decodes outcomes. They are copied, because they are stored for longer than their message.
+///
+/// # Errors
+/// [`RelayError`].
+pub fn decode_outcomes(bytes: &[u8]) -> Result<Vec<StoredOutcome>, RelayError> {
+    let forms: Vec<OutcomeForm<'_>> = read(bytes)?;
+    let outcomes = forms.into_iter().map(|form| StoredOutcome {
+        key: IdempotencyKey::from_bytes(form.key),
+        fingerprint: Fingerprint::from_bytes(form.fingerprint),
+        ttl: Millis(form.ttl_ms),
+        outcome: match form.reply {
+            Ok(form) => Outcome::Replied(form.reply(Bytes::copy_from_slice(form.value))),
+            Err(cause) => Outcome::Unknown(cause.to_owned().into()),
+        },
+    });
+    Ok(outcomes.collect())
 }
 
 #[cfg(test)]
@@ -389,6 +449,27 @@ mod tests {
         let read = decode_response(&encode_response(Some(&Err(ours))), "CREATE").expect("readable");
         let Some(Err(error @ GatewayError::Overloaded { .. })) = read else { panic!("{read:?}") };
         assert!(error.to_string().contains("limits.in_flight"), "{error}");
+    }
+
+    #[test]
+    fn outcomes_round_trip_and_a_cut_batch_is_refused() {
+        let reply = Reply {
+            partition: PartitionId(3),
+            key: Key(9),
+            value_type: ValueType::ProcessInstanceResult,
+            intent: 1,
+            value: Bytes::from_static(b"\x80"),
+        };
+        let RelayRequest { key, fingerprint, .. } = request(None);
+        let sent = [Outcome::Replied(reply), Outcome::Unknown("why".into())]
+            .map(|outcome| StoredOutcome { key, fingerprint, ttl: Millis(1500), outcome });
+        let bytes = encode_outcomes(&sent);
+        assert_eq!(decode_outcomes(&bytes), Ok(sent.into()));
+        for length in 0..bytes.len() {
+            assert!(decode_outcomes(&bytes[..length]).is_err(), "{length}");
+        }
+        let endless = [VERSION, 253, 255, 255, 255, 255, 255, 255, 255, 0];
+        assert!(decode_outcomes(&endless).is_err());
     }
 
     proptest! {

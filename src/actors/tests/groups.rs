@@ -25,7 +25,6 @@ const GROUP: &str = "billing";
 /// The fixture, and its broker's command port for partitions 1 and 2 of another group.
 async fn fixture(register: impl FnOnce(&mut Handlers)) -> (Fixture, FakeBroker) {
     let mut config = config();
-    config.idempotency.enabled = true;
     config.multi_tenancy.enabled = true;
     config.quotas.tenant.concurrency = 100;
     // No probe may hide a missed notification.
@@ -144,7 +143,9 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
     let here = session(&fixture.gateway);
     let there = here.for_call(in_group(&fixture.open_group(&billing).await));
     for session in [&here, &there, &here, &there] {
-        let (reply, _) = session.execute_once(b"key", None, creation(), Some("acme")).await;
+        let fingerprint = crate::gateway::Fingerprint::of(&creation());
+        let (reply, _) =
+            session.execute_once(b"key", None, fingerprint, creation(), Some("acme")).await;
         assert!(reply.is_ok(), "{reply:?}");
     }
     assert_eq!((partitions(&default), partitions(&other)), (vec![1], vec![1]), "once in each");

@@ -17,16 +17,14 @@ use beegate_routing::IdempotencyKey;
 use beegate_routing::idempotency::Fingerprint;
 use beegate_wire::broker_info::property_of;
 
-fn enabled() -> Config {
-    let mut config = config();
-    config.idempotency.enabled = true;
-    config
-}
-
 /// Sends a creation with a key, in its own task.
 pub(super) fn create(session: &SessionHandle, key: &'static str, command: Command) -> Call {
     let session = session.clone();
-    tokio::spawn(async move { session.execute_once(key.as_bytes(), None, command, None).await.0 })
+    tokio::spawn(async move { once(&session, key, command).await })
+}
+
+async fn once(session: &SessionHandle, key: &str, command: Command) -> Result<Reply, GatewayError> {
+    session.execute_once(key.as_bytes(), None, Fingerprint::of(&command), command, None).await.0
 }
 
 pub(super) async fn response_of(created: Call) -> Result<Reply, GatewayError> {
@@ -40,7 +38,7 @@ pub(super) async fn response_of(created: Call) -> Result<Reply, GatewayError> {
 async fn creations_with_the_same_key_run_once() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
-    let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
+    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let (session, other) = (session(&gateway), session(&gateway));
     let first = create(&session, "order-1", creation());
     let held = arrived.recv().await.expect("the first one");
@@ -79,7 +77,7 @@ async fn creations_with_the_same_key_run_once() {
 #[tokio::test]
 async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
     for (factor, actors) in [(1, 1), (3, 3), (9, 4)] {
-        let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
+        let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
         config.threads.data = 4;
         config.idempotency.keys *= factor;
         config.idempotency.bytes *= factor;
@@ -87,7 +85,7 @@ async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
         let session = session(&gateway);
         for number in (0..40).chain(0..40) {
             let key = format!("order-{number}");
-            session.execute_once(key.as_bytes(), None, creation(), None).await.0.expect("created");
+            once(&session, &key, creation()).await.expect("created");
         }
         let sent = |kind: &str| {
             let all = gateway.actors_of(|other| other == kind);
@@ -105,7 +103,7 @@ async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
 
 #[tokio::test]
 async fn an_expired_key_is_evicted_without_new_keys() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
+    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
     config.idempotency.ttl = Duration::from_millis(10);
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let keys =
@@ -120,7 +118,7 @@ async fn an_expired_key_is_evicted_without_new_keys() {
 async fn a_late_response_is_cached_for_the_retry() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
-    let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
+    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let brief = Command { timeout: Some(Duration::from_millis(100)), ..creation() };
     connected(&gateway).await;
@@ -142,7 +140,7 @@ async fn a_late_response_is_cached_for_the_retry() {
 #[tokio::test]
 async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
     let broker = FakeBroker::start(&[1]).await;
-    let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
+    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     broker.on_command(|arrived| arrived.fail(ErrorCode::ResourceExhausted, "full"));
     let full = response_of(create(&session, "a", creation())).await;
@@ -161,7 +159,9 @@ async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
 #[tokio::test]
 async fn keys_are_ignored_unless_enabled() {
     let broker = FakeBroker::start(&[1]).await;
-    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    let mut config = config();
+    config.idempotency.enabled = false;
+    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     for differs in [b"\x80", b"\x81"] {
         let command = Command { value: Bytes::from_static(differs), ..creation() };
@@ -202,7 +202,7 @@ pub(super) async fn joined_with(
 }
 
 pub(super) fn of_fleet(name: &str) -> Config {
-    let mut config = enabled();
+    let mut config = config();
     config.threads.data = 1;
     config.cluster.member_id = name.to_owned();
     config.cluster.membership.gossip_interval = Duration::from_millis(20);
@@ -231,7 +231,7 @@ pub(super) async fn all_know(gateways: &[&Gateway]) {
 }
 
 /// Makes the broker respond to each command with its number, and returns their count.
-fn number_responses(broker: &FakeBroker) -> Arc<AtomicUsize> {
+pub(super) fn number_responses(broker: &FakeBroker) -> Arc<AtomicUsize> {
     let count = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&count);
     broker.on_command(move |arrived| {
@@ -241,7 +241,7 @@ fn number_responses(broker: &FakeBroker) -> Arc<AtomicUsize> {
 }
 
 /// This gateway's response for each key.
-async fn responses(gateway: &Gateway, keys: usize) -> Vec<Bytes> {
+pub(super) async fn responses(gateway: &Gateway, keys: usize) -> Vec<Bytes> {
     responses_to(&session(gateway), keys).await
 }
 
@@ -249,8 +249,8 @@ async fn responses_to(session: &SessionHandle, keys: usize) -> Vec<Bytes> {
     let mut responses = Vec::new();
     for key in 0..keys {
         let key = format!("order-{key}");
-        let created = session.execute_once(key.as_bytes(), None, creation(), None);
-        let (response, _) = tokio::time::timeout(TEST_TIMEOUT, created).await.expect("in time");
+        let created = once(session, &key, creation());
+        let response = tokio::time::timeout(TEST_TIMEOUT, created).await.expect("in time");
         responses.push(response.expect("created").value);
     }
     responses
@@ -293,13 +293,10 @@ async fn gateways_of_a_fleet_create_once_together() {
     assert_eq!(created.load(Relaxed), KEYS, "none again");
     assert!(cached(&three) > 0);
 
-    // Keys that only this gateway had are lost; all others remain.
     one_stop.stop(TEST_TIMEOUT).await;
     all_know(&[&two, &three]).await;
-    let after = responses(&two, KEYS).await;
-    let same = after.iter().zip(&through_one).filter(|(after, before)| after == before).count();
-    assert!(same >= cached(&three).min(KEYS / 4), "{same} of {KEYS}");
-    assert_eq!(responses(&three, KEYS).await, after);
+    assert_eq!(responses(&two, KEYS).await, through_one);
+    assert_eq!(responses(&three, KEYS).await, through_one);
     for stop in [two_stop, three_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
@@ -345,7 +342,7 @@ fn assert_unknown(response: Result<Reply, GatewayError>) {
 async fn a_closing_session_admits_only_jobs_results_and_interrupts_none_of_them() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
-    let (gateway, _shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
+    let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let completion = |job| keyed(1, job);
     let mut early = Box::pin(session.execute(completion(1)));
@@ -368,7 +365,7 @@ async fn a_closing_session_admits_only_jobs_results_and_interrupts_none_of_them(
 async fn an_interrupted_caller_may_retry_unless_its_gateway_loses_the_key() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
-    let (gateway, _shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
+    let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let (first, second) = (session(&gateway), session(&gateway));
     let created = create(&first, "a", creation());
     let at_broker = arrived.recv().await.expect("the creation");
@@ -502,9 +499,10 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     assert_eq!(counts(), [0, KEYS], "each once, and there");
     assert_eq!(responses(&one, KEYS).await, responses(&two, KEYS).await);
     assert_eq!(counts(), [KEYS, KEYS], "the same keys mean others here");
-    for stop in [one_stop, two_stop] {
-        stop.stop(TEST_TIMEOUT).await;
-    }
+    one_stop.stop(TEST_TIMEOUT).await;
+    all_know(&[&two]).await;
+    assert_eq!(responses_to(&there[1], KEYS).await, through_one, "handed over within the group");
+    two_stop.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -527,7 +525,7 @@ async fn unauthenticated_peers_create_nothing() {
         };
         eventually("its address", || address().is_some()).await;
         let there: Address = address().expect("it was present a moment ago");
-        for subject in ["beegate-create-once", "beegate-recall"] {
+        for subject in ["beegate-create-once", "beegate-recall", "beegate-adopt-keys"] {
             let request =
                 messenger.request(&there, subject, Bytes::from_static(b"\x01"), TEST_TIMEOUT);
             let refused = request.await;

@@ -6,6 +6,7 @@ mod failures;
 mod faults;
 mod fixture;
 mod groups;
+mod handover;
 mod holding;
 mod idempotency;
 mod jobs;

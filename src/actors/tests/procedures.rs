@@ -100,15 +100,14 @@ async fn idempotency_keys_end_with_the_data_of_the_cluster() {
         arrived.request.key = instances;
         arrived.complete();
     });
-    let mut config = config();
-    config.idempotency.enabled = true;
     let leaders = view(1, &[Some(&broker.address)]);
-    let (gateway, shutdown) = gateway(config, leaders.clone());
+    let (gateway, shutdown) = gateway(config(), leaders.clone());
     let session = session(&gateway);
     let purged = Some(Millis(5));
     for (replaced_at, instance) in [(None, 1), (None, 1), (purged, 2), (purged, 2)] {
         gateway.publish(ClusterView { replaced_at, ..leaders.clone() });
-        let (reply, _) = session.execute_once(b"order", None, creation(), None).await;
+        let fingerprint = crate::gateway::Fingerprint::of(&creation());
+        let (reply, _) = session.execute_once(b"order", None, fingerprint, creation(), None).await;
         assert_eq!(reply.unwrap().key, Key(instance));
     }
     shutdown.stop(TEST_TIMEOUT).await;

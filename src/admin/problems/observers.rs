@@ -57,9 +57,11 @@ fn cause(entry: &Entry) -> Option<Cause> {
         (Status::Cancelled, _) => Some(Cause::Abandoned),
         // Streams are renewed, by the client's deadline or with a status of ours.
         _ if note.operation.name == "StreamActivatedJobs" && entry.total >= SLOW => None,
-        (DEADLINE_EXCEEDED | Status::Http(504), _) if entry.waits() => Some(Cause::WaitEnded),
+        (DEADLINE_EXCEEDED | Status::Http(504), _) | (_, Blame::Timeout) if entry.waits() => {
+            Some(Cause::WaitEnded)
+        }
         (DEADLINE_EXCEEDED, Blame::Caller) => Some(Cause::Abandoned),
-        (_, Blame::Unknown) if status.is_outage() => Some(Cause::Other),
+        (_, Blame::Unknown | Blame::Timeout) if status.is_outage() => Some(Cause::Other),
         // Clients rely on these to send a message once, and to wait until something exists.
         (ALREADY_EXISTS | Status::Http(409), _) => None,
         (Status::Http(404), _) if note.operation.verb == "GET" => None,

@@ -2,13 +2,16 @@
 
 use super::account;
 use super::caller::Caller;
+use super::large::offload_if_large;
 use super::name_limit::NameLimit;
-use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
+use beegate_actors::gateway::{
+    Fingerprint, Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle,
+};
 use beegate_auth::Lease;
 use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::{
-    ActivateJobs, Authorization, Command, CommandKind, ErrorCode, RejectionType, Reply,
-    Requirement, StreamJobs, ValueType,
+    ActivateJobs, Authorization, Command, CommandKind, DispatchInfo, ErrorCode, RejectionType,
+    Reply, Requirement, StreamJobs, ValueType,
 };
 use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
@@ -59,17 +62,7 @@ pub(crate) async fn execute(
     let (result, dispatch) = match call.idempotency_key {
         // Boxed, so that the future of a call without a key stays small.
         Some(key) if kind.value_type() == ValueType::ProcessInstanceCreation => {
-            Box::pin(async {
-                let (result, dispatch) =
-                    session.execute_once(key, caller.id().as_deref(), command, tenant).await;
-                match (result, caller.lease()) {
-                    (Ok(reply), Some(lease)) => {
-                        (if_still_permitted(lease, kind, reply).await, dispatch)
-                    }
-                    (result, _) => (result, dispatch),
-                }
-            })
-            .await
+            Box::pin(execute_once(key, command, tenant, call)).await
         }
         _ => session.execute_traced(command, tenant).await,
     };
@@ -85,6 +78,29 @@ pub(crate) async fn execute(
     })?;
     account::reply(&reply).map_err(|e| GatewayError::Internal(format!("unreadable reply: {e}")))?;
     Ok(reply)
+}
+
+/// Executes a creation that has an idempotency key.
+async fn execute_once(
+    key: &[u8],
+    command: Command,
+    tenant: Option<&str>,
+    call: &Context<'_>,
+) -> (Result<Reply, GatewayError>, DispatchInfo) {
+    let Context { caller, session, .. } = call;
+    let kind = command.kind;
+    let copy = command.clone();
+    let hash = move || Ok(Fingerprint::of(&copy));
+    let fingerprint = match offload_if_large(command.value.len(), hash).await {
+        Ok(fingerprint) => fingerprint,
+        Err(error) => return (Err(error), DispatchInfo::default()),
+    };
+    let (result, dispatch) =
+        session.execute_once(key, caller.id().as_deref(), fingerprint, command, tenant).await;
+    match (result, caller.lease()) {
+        (Ok(reply), Some(lease)) => (if_still_permitted(lease, kind, reply).await, dispatch),
+        (result, _) => (result, dispatch),
+    }
 }
 
 /// Camunda's text for a timeout blames the broker, although an awaited instance may just be slow.

@@ -19,6 +19,8 @@
 //! | The brokers still support its fields, and check a tenant that was left to them | `routing::versions` | the cluster's release after any wait |
 //! | With an idempotency key, the caller may still start the process | [`execute()`] | `broker.authorizations` |
 //!
+//! If a command's outcome is unknown afterwards, [`repetition`] decides on its status.
+//!
 //! [`RequestBytes`]: beegate_actors::gateway::RequestBytes
 //! [`SessionHandle`]: beegate_actors::gateway::SessionHandle
 
@@ -33,6 +35,7 @@ mod kind;
 mod large;
 mod name_limit;
 mod refused;
+pub(crate) mod repetition;
 pub(crate) mod topology;
 pub(crate) mod unread;
 mod user_task;

@@ -19,6 +19,7 @@ mod library;
 mod metrics;
 mod reflection;
 mod renewal;
+mod repetition;
 mod request;
 mod response;
 mod rpcs;

@@ -97,6 +97,23 @@ pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility
     bounded(Code::ResourceExhausted, text, Vec::new(), reason)
 }
 
+/// Whether a status has the reason of a message that is too large. With `compatibility.exact`, none
+/// has a reason.
+pub(super) fn is_too_large(status: &Status) -> bool {
+    let reasons = details(status).into_iter().filter(|one| one.type_url == ERROR_INFO_TYPE);
+    let mut reasons = reasons.filter_map(|one| ErrorInfo::decode(one.value.as_slice()).ok());
+    reasons.any(|info| info.reason == TOO_LARGE)
+}
+
+/// The same message and details under another code.
+pub(super) fn with_code(status: &Status, code: Code) -> Status {
+    bounded(code, status.message().to_owned(), Vec::new(), details(status))
+}
+
+fn details(status: &Status) -> Vec<Any> {
+    tonic_types::Status::decode(status.details()).map_or_else(|_| Vec::new(), |rich| rich.details)
+}
+
 /// The status of a path that names no rpc.
 pub fn method_not_found(path: &str) -> Status {
     let method = shortened(path.strip_prefix('/').unwrap_or(path));
@@ -194,10 +211,6 @@ mod tests {
 
     const EXACT: Compatibility = Compatibility { exact: true };
     const OURS: Compatibility = Compatibility { exact: false };
-
-    fn details(status: &Status) -> Vec<Any> {
-        tonic_types::Status::decode(status.details()).unwrap().details
-    }
 
     /// Bytes of both headers on the wire.
     fn headers(status: &Status) -> usize {

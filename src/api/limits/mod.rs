@@ -5,7 +5,7 @@
 //! [`flood`], which enforces rate limits. [`frames`] and [`flood`] are sans-IO. How long a
 //! connection may live is decided by its session actor.
 
-mod close_wait;
+pub(crate) mod close_wait;
 pub mod flood;
 pub mod frame_guard;
 pub mod frames;

@@ -417,6 +417,7 @@ mod tests {
     fn a_fleet_without_a_secret_causes_a_warning() {
         let mut config = Config::defaults();
         config.fleet.cluster_id = "orders".to_owned();
+        config.idempotency.enabled = false;
         let warnings = config.cautions().join("\n");
         assert!(
             warnings.contains("fleet.secret is empty") && !warnings.contains("idempotency"),

@@ -102,9 +102,9 @@ async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_version_tag_reaches_the_clusters_rest_api_or_nobody() {
     let body = json!({"processDefinitionId": "p", TAG: "v1"}).to_string();
-    let with_keys = |config: &mut Config| {
+    let without_keys = |config: &mut Config| {
         transparent(config);
-        config.idempotency.enabled = true;
+        config.idempotency.enabled = false;
     };
     let without_api = |config: &mut Config| {
         transparent(config);
@@ -112,9 +112,9 @@ async fn a_version_tag_reaches_the_clusters_rest_api_or_nobody() {
     };
     let own_tenants = |_: &mut Config| ();
     for (version, configure, header, status) in [
-        ("8.10.0", transparent as fn(&mut Config), "Idempotency-Key", 200),
-        ("8.10.0", with_keys, "Other", 200),
-        ("8.10.0", with_keys, "Idempotency-Key", 400),
+        ("8.10.0", transparent as fn(&mut Config), "Idempotency-Key", 400),
+        ("8.10.0", transparent, "Other", 200),
+        ("8.10.0", without_keys, "Idempotency-Key", 200),
         ("8.10.0", without_api, "Other", 400),
         ("8.10.0", own_tenants, "Other", 400),
         ("8.9.0", transparent, "Other", 400),

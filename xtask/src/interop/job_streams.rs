@@ -6,9 +6,9 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::libraries::{self, attempt, require_program};
+use super::libraries;
 use super::tours::Tours;
-use crate::{cache, run, skipped};
+use crate::run;
 
 /// Builds the workers whose toolchains are installed, and runs the test with them.
 pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
@@ -19,17 +19,8 @@ pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
     if let Some(folder) = libraries::node()? {
         workers.insert("node", words(Command::new("node").arg(folder.join("streaming_worker.js"))));
     }
-    if !skipped(require_program("go", "version"))? {
-        let program = cache()?.join("go-streaming-worker");
-        let options = ["build", "-C", "tests/interop/go-client", "-mod=readonly", "-o"];
-        attempt(|| {
-            run(Command::new("go")
-                .env("CGO_ENABLED", "0")
-                .args(options)
-                .arg(&program)
-                .arg("./streaming"))
-        })?;
-        workers.insert("go", words(&Command::new(program)));
+    if let Some(go) = libraries::go_program("streaming")? {
+        workers.insert("go", words(&go));
     }
     let mut test = tours.script("test_job_streams.py");
     run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_WORKERS", serde_json::to_string(&workers)?))

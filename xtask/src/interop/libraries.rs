@@ -191,6 +191,20 @@ fn go() -> Result<Option<PathBuf>> {
     Ok(Some(built))
 }
 
+/// Builds a program beside the Go tour and returns the command that runs it, or `None` without Go.
+pub(super) fn go_program(package: &str) -> Result<Option<Command>> {
+    if skipped(require_program("go", "version"))? {
+        return Ok(None);
+    }
+    let program = cache()?.join(format!("go-{package}"));
+    attempt(|| {
+        let mut build = Command::new("go");
+        build.env("CGO_ENABLED", "0").args(["build", "-C", GO_FOLDER, "-mod=readonly", "-o"]);
+        run(build.arg(&program).arg(format!("./{package}")))
+    })?;
+    Ok(Some(Command::new(program)))
+}
+
 /// Installs the JavaScript tours with their dependencies, and returns their directory.
 pub(crate) fn node() -> Result<Option<PathBuf>> {
     npm_project("node-client")

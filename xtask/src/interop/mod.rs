@@ -12,6 +12,7 @@ mod licences;
 mod load;
 mod newest;
 mod opensearch;
+mod orders;
 mod process_test;
 pub mod proxies;
 mod recorded;
@@ -59,6 +60,9 @@ pub enum Mode {
     /// Check that the libraries' job streams outlive tokens and restarts.
     #[command(long_flag = "job-streams")]
     JobStreams,
+    /// Count the instances that an order starts in each library when its call times out.
+    #[command(long_flag = "orders")]
+    Orders,
     /// Replay the 8.6.0 recordings against the embedded broker.
     #[command(long_flag = "recorded")]
     Recorded,
@@ -112,6 +116,7 @@ pub fn run(mode: Mode) -> Result<()> {
         Mode::JsonCases => json_cases::check(&gateway::build()?),
         Mode::Newest => newest_clients(),
         Mode::JobStreams => job_streams::check(&Tours::prepare()?, &gateway::build()?),
+        Mode::Orders => orders::check(&gateway::build()?),
         Mode::Recorded => recorded::run(&Tours::prepare()?, &gateway::build()?),
         Mode::Upstream => upstream::check(),
         Mode::Xds => in_front_of(&[], "xds", xds::run),
@@ -167,6 +172,7 @@ fn embedded() -> Result<()> {
     let others = || {
         traces::check(&tours, &binary)?;
         job_streams::check(&tours, &binary)?;
+        orders::check(&binary)?;
         recorded::run(&tours, &binary)
     };
     let suites: [&(dyn Fn() -> Result<()> + Sync); 2] = [&schema, &others];

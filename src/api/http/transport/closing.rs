@@ -1,5 +1,6 @@
 //! Announces that a connection closes after a response.
 
+use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::http::{ConnectionType, StatusCode, Version};
 use actix_web::{HttpRequest, HttpResponse};
 
@@ -24,6 +25,14 @@ pub(in crate::http) fn announce(
     // actix-http closes the connection after an upgrade offer that `scanner` could not blank out.
     if request.version() < Version::HTTP_2 && (moves || request.head().upgrade()) {
         close_after(response);
+        if let Some(connection) = connection {
+            let bytes = match response.body().size() {
+                BodySize::None => 0,
+                BodySize::Sized(bytes) => usize::try_from(bytes).unwrap_or(usize::MAX),
+                BodySize::Stream => usize::MAX,
+            };
+            connection.half_close.last_response.set(Some(bytes));
+        }
     }
     // actix-http writes a 408 of its own for late headers, and only that counts as abuse.
     if let Some(connection) = connection

@@ -66,11 +66,9 @@ async fn order(clients: &Clients, id: &str) {
 
 /// Sends a command after each of these delays, whatever becomes of the other attempts.
 async fn attempt(clients: &Clients, id: &str, command: &Command, delays: &[u64]) {
-    // An idempotency key holds within one API.
-    let api = Api::any();
     let after = |delay| async move {
         sleep(delay).await;
-        clients.send_to(any_gateway(), api, id, command).await
+        clients.send_to(any_gateway(), Api::any(), id, command).await
     };
     join_all(delays.iter().copied().map(after)).await;
 }

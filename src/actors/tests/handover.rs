@@ -1,0 +1,92 @@
+//! The idempotency keys of a gateway that stops.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::broker::FakeBroker;
+use super::fixture::announce;
+use super::idempotency::{
+    all_know, create, joined, joined_with, keys_of_neighbour, number_responses, response_of,
+    responses,
+};
+use super::*;
+
+const KEYS: usize = 24;
+
+#[tokio::test]
+async fn keys_outlast_the_replacement_of_every_gateway() {
+    let broker = FakeBroker::start(&[1]).await;
+    let created = number_responses(&broker);
+    let contact = announce(&broker.address).await;
+    let (mut gateway, mut stop) = joined("first", &contact).await;
+    let first = responses(&gateway, KEYS).await;
+    for name in ["second", "third"] {
+        let (next, next_stop) = joined(name, &contact).await;
+        all_know(&[&gateway, &next]).await;
+        stop.stop(TEST_TIMEOUT).await;
+        all_know(&[&next]).await;
+        gateway = next;
+        stop = next_stop;
+    }
+    assert_eq!(responses(&gateway, KEYS).await, first);
+    assert_eq!(created.load(Relaxed), KEYS);
+}
+
+#[tokio::test]
+async fn keys_pass_over_gateways_that_ignore_them_or_stop_too() {
+    let broker = FakeBroker::start(&[1]).await;
+    let created = number_responses(&broker);
+    let contact = announce(&broker.address).await;
+    let (owner, owner_stop) = joined("owner", &contact).await;
+    let first = responses(&owner, KEYS).await;
+    // Successors are tried in the order of their names.
+    let ignore = |config: &mut Config| config.idempotency.enabled = false;
+    let (ignoring, _ignoring_stop) = joined_with("a", &contact, ignore).await;
+    let (stopping, _stopping_stop) = joined("b", &contact).await;
+    let (staying, _staying_stop) = joined("c", &contact).await;
+    all_know(&[&owner, &ignoring, &stopping, &staying]).await;
+    stopping.shared().admission().stop();
+
+    owner_stop.stop(TEST_TIMEOUT).await;
+    let keys =
+        || staying.actors_of(|kind| kind == "idempotency").remove(0).observed["keys"].clone();
+    eventually("the keys", || keys() == KEYS).await;
+    all_know(&[&ignoring, &stopping, &staying]).await;
+    assert_eq!(responses(&staying, KEYS).await, first);
+    assert_eq!(created.load(Relaxed), KEYS);
+}
+
+#[tokio::test]
+async fn a_creation_that_outlasts_its_owner_is_not_repeated() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let contact = announce(&broker.address).await;
+    let (owner, owner_stop) = joined("owner", &contact).await;
+    let (other, _other_stop) = joined("other", &contact).await;
+    all_know(&[&owner, &other]).await;
+    let [key] = keys_of_neighbour(&other).await;
+    let session = session(&other);
+    let _first = create(&session, key, creation());
+    let _at_broker = arrived.recv().await.expect("the creation");
+
+    owner_stop.stop(Duration::ZERO).await;
+    all_know(&[&other]).await;
+    let retry = response_of(create(&session, key, creation())).await;
+    assert!(matches!(retry, Err(GatewayError::OutcomeUnknown { .. })), "{retry:?}");
+    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
+}
+
+#[tokio::test]
+async fn a_fleet_shares_keys_only_while_all_its_gateways_honour_them() {
+    let broker = FakeBroker::start(&[1]).await;
+    let contact = announce(&broker.address).await;
+    let (one, _one_stop) = joined("one", &contact).await;
+    let (two, _two_stop) = joined("two", &contact).await;
+    all_know(&[&one, &two]).await;
+    eventually("shared", || one.shares_idempotency_keys()).await;
+
+    let mut ignoring = Config::clone(&two.shared().config());
+    ignoring.idempotency.enabled = false;
+    two.reconfigure(ignoring);
+    assert!(!two.shares_idempotency_keys());
+    eventually("no longer shared", || !one.shares_idempotency_keys()).await;
+}

@@ -1,0 +1,67 @@
+//! The rule for a command whose outcome is unknown, after a timeout or a lost connection.
+//!
+//! Some official SDKs send a command again by themselves after the usual status for that. If a
+//! second execution would have an effect, they get a status that they do not repeat. Each frontend
+//! knows which clients those are, and has that status.
+
+use bytes::Bytes;
+
+use beegate_actors::gateway::Gateway;
+use beegate_model::{CommandKind, ValueType};
+use beegate_request_log::{Blame, note};
+use beegate_wire::record::{MessageRecord, Record as _};
+
+/// What a client would send again.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Repeated<'a> {
+    Command {
+        kind: CommandKind,
+        /// The record, if the gateway has it. Only that of a message matters.
+        record: Option<&'a Bytes>,
+        /// Whether this gateway has stored an idempotency key for it.
+        has_key: bool,
+    },
+    /// A change that only the cluster's REST API knows, such as a batch operation.
+    UnknownChange,
+}
+
+/// Whether a client must be kept from sending this again, although it may have been executed.
+#[cold]
+pub(crate) fn must_not_repeat(repeated: Repeated<'_>, gateway: &Gateway) -> bool {
+    if gateway.config().compatibility.exact {
+        return false;
+    }
+    let Repeated::Command { kind, record, has_key } = repeated else { return true };
+    if has_key && kind.value_type() == ValueType::ProcessInstanceCreation {
+        // The retry gets the first response, but it may arrive at any gateway.
+        return !gateway.shares_idempotency_keys();
+    }
+    acts_twice(kind, record)
+}
+
+/// Records a timeout that the call's status no longer shows.
+pub(crate) fn note_timeout() {
+    note(|note| {
+        if note.blame == Blame::Unknown {
+            note.blame = Blame::Timeout;
+        }
+    });
+}
+
+/// Whether a second execution would have an effect of its own. The brokers refuse the other
+/// commands the second time, or arrive at the same state.
+fn acts_twice(kind: CommandKind, record: Option<&Bytes>) -> bool {
+    match kind {
+        CommandKind::PublishMessage => !record.is_some_and(is_unique_message),
+        CommandKind::ModifyProcessInstance
+        | CommandKind::MigrateProcessInstance
+        | CommandKind::ActivateAdHocActivities => true,
+        _ => kind.starts_instances(),
+    }
+}
+
+/// Whether the brokers refuse a second copy. They know an id only while its message lives.
+fn is_unique_message(record: &Bytes) -> bool {
+    let message = MessageRecord::from_bytes(record);
+    message.is_ok_and(|message| !message.message_id.is_empty() && message.time_to_live > 0)
+}

@@ -1,0 +1,30 @@
+//! One order starts one instance with the libraries for Node, Go, Python and Java, despite a timeout.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::job_streams::words;
+use super::libraries;
+use super::tours::{environment, script};
+use crate::run;
+
+/// Builds the clients whose toolchains are installed, and runs the test with them.
+pub fn check(binary: &Path) -> Result<()> {
+    let bin = environment("orchestration-10", "orchestration-10-requirements.txt")?;
+    let python = bin.join("python");
+    let mut clients = BTreeMap::from([("python", words(&script(&python, "ordering_client.py")))]);
+    if let Some(java) = libraries::newest_java("beegate.tour.Orders")? {
+        clients.insert("java", words(&java));
+    }
+    if let Some(folder) = libraries::node()? {
+        clients.insert("node", words(Command::new("node").arg(folder.join("orders.js"))));
+    }
+    if let Some(go) = libraries::go_program("orders")? {
+        clients.insert("go", words(&go));
+    }
+    let mut test = script(&python, "test_orders.py");
+    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_CLIENTS", serde_json::to_string(&clients)?))
+}
