@@ -9,8 +9,8 @@ use beegate_model::{Millis, Release};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|xml: &[u8]| {
-    let release = [None, Some(Release::V8_10)][xml.len() % 2];
-    let is_accepted = DecisionRequirements::parse_as(xml, &[], release).is_ok();
+    let release = [Release::V8_6, Release::V8_10][xml.len() % 2];
+    let is_accepted = DecisionRequirements::parse(xml, release).is_ok();
     let Ok(graph) = DecisionRequirements::load(xml, &[]) else {
         return assert!(!is_accepted, "does not load what it accepted");
     };

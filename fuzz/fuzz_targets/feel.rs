@@ -3,31 +3,16 @@
 
 #![no_main]
 
-use beegate_feel::{Budget, Context, Expression, FeelError, Scope, UnaryTests, Value};
-use beegate_model::{Millis, Release};
+use beegate_feel::{Budget, Context, Expression, UnaryTests, Value};
+use beegate_model::Millis;
 use beegate_wire::msgpack::Writer;
 use libfuzzer_sys::fuzz_target;
-
-/// No variables, and the functions of one release.
-struct Camunda;
-
-impl Scope for Camunda {
-    fn variable(&self, _: &str) -> Result<Option<Value>, FeelError> {
-        Ok(None)
-    }
-
-    fn release(&self) -> Option<Release> {
-        Some(Release::V8_10)
-    }
-}
 
 fuzz_target!(|text: &str| {
     let variables = Context::from_iter([("n".to_owned(), Value::from(5_i64))]);
     if let Ok(expression) = Expression::parse_feel(text) {
-        let is_portable = Expression::parse_camunda(text).is_ok();
-        let scope: &dyn Scope =
-            if is_portable && text.len() % 2 == 0 { &Camunda } else { &variables };
-        if let Ok(value) = expression.evaluate(scope, Millis(0)) {
+        drop(Expression::parse_camunda(text));
+        if let Ok(value) = expression.evaluate(&variables, Millis(0)) {
             value.to_msgpack(&mut Writer::default());
         }
     } else if let Ok(tests) = UnaryTests::parse(text) {

@@ -59,7 +59,7 @@ pub fn feel_error(text: &str) -> Option<String> {
 
 /// The line and the warning of each call in a model to a function that the release lacks.
 #[must_use]
-pub fn unknown_functions(xml: &str, release: Option<Release>) -> Vec<(u32, String)> {
+pub fn unknown_functions(xml: &str, release: Release) -> Vec<(u32, String)> {
     let Ok(document) = beegate_xml::parse(xml) else { return Vec::new() };
     let defined = Vec::from_iter(document.descendants().filter_map(function_name));
     let parts = document.root_element().children();
@@ -78,9 +78,7 @@ pub fn unknown_functions(xml: &str, release: Option<Release>) -> Vec<(u32, Strin
 /// The name under which an element may offer a function to other expressions.
 fn function_name<'a>(node: Node<'a, '_>) -> Option<&'a str> {
     match node.tag_name().name() {
-        "businessKnowledgeModel" | "decisionService" | "formalParameter" | "variable" => {
-            node.attribute("name")
-        }
+        "businessKnowledgeModel" | "formalParameter" | "variable" => node.attribute("name"),
         _ => node
             .attribute("target")
             .filter(|_| node.attribute("source").is_some_and(|it| it.contains("function"))),
@@ -112,8 +110,10 @@ mod tests {
 
     #[test]
     fn a_call_after_a_comment_is_found() {
-        let found =
-            unknown_functions("<a><b><condition><!--c-->=nope(1)</condition></b></a>", None);
+        let found = unknown_functions(
+            "<a><b><condition><!--c-->=nope(1)</condition></b></a>",
+            Release::SUPPORTED,
+        );
         assert_eq!(found.len(), 1);
         assert!(found[0].1.contains("nope"), "{found:?}");
     }

@@ -6,7 +6,7 @@
 use super::release::Release;
 
 macro_rules! behaviours {
-    ($(#[doc = $text:literal] $name:ident: $since:ident, $without_version:literal;)*) => {
+    ($(#[doc = $text:literal] $name:ident: $since:ident;)*) => {
         /// Something that not every release does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Behaviour {
@@ -17,139 +17,120 @@ macro_rules! behaviours {
             #[cfg(test)]
             const ALL: &[(Self, &str)] = &[$((Self::$name, $text),)*];
 
-            /// Whether the broker does this with the chosen release, or without one.
+            /// Whether the broker does this when it follows a release.
             #[inline]
-            pub fn applies(self, chosen: Option<Release>) -> bool {
-                let (since, without_version) = match self {
-                    $(Self::$name => (Release::$since, $without_version),)*
+            pub fn applies(self, release: Release) -> bool {
+                let since = match self {
+                    $(Self::$name => Release::$since,)*
                 };
-                chosen.map_or(without_version, |release| release >= since)
+                release >= since
             }
         }
     };
 }
 
-// Each row has the first release, and whether it applies without a version. `NEWEST` is no release.
+// Each row has the first release with the behaviour.
 behaviours! {
-    /// beegate's extensions of FEEL and DMN
-    Extensions: NEWEST, true;
-    /// a boundary event needs an outgoing flow, as in patches before August 2025
-    BoundaryNeedsFlow: NEWEST, true;
-    /// a file needs its `targetNamespace`, and an event-based gateway its `outgoing` children
-    CompleteXml: V8_6, false;
-    /// a loop needs a waiting element other than a FEEL script task
-    ScriptsDoNotWait: V8_6, false;
-    /// a gateway evaluates its conditions from last to first
-    ConditionsLastToFirst: V8_6, false;
-    /// FEEL: `now()` has the zone id `GMT`
-    NowHasZoneId: V8_6, false;
-    /// fewer events catch an error or escalation from an interrupting event sub-process
-    InterruptionEndsSearch: V8_6, false;
-    /// a boundary event with the code precedes a catch-all event sub-process
-    CodesBeforeCatchAll: V8_6, false;
-
     /// ad-hoc sub-processes
-    AdHocSubProcesses: V8_7, true;
+    AdHocSubProcesses: V8_7;
     /// `.rpa` files and linked resources
-    LinkedResources: V8_7, true;
+    LinkedResources: V8_7;
     /// FEEL: `is blank`, `partition`
-    IsBlankAndPartition: V8_7, true;
+    IsBlankAndPartition: V8_7;
     /// a gateway's condition that is no boolean raises an incident, instead of being false
-    BooleanConditions: V8_7, true;
+    BooleanConditions: V8_7;
     /// a job needs retries before its incident can be resolved
-    ResolutionNeedsRetries: V8_7, true;
+    ResolutionNeedsRetries: V8_7;
 
     /// task listeners
-    TaskListeners: V8_8, true;
+    TaskListeners: V8_8;
     /// a candidate group's name becomes its id
-    GroupNames: V8_8, true;
+    GroupNames: V8_8;
     /// input mappings without a source
-    InputsWithoutSource: V8_8, true;
+    InputsWithoutSource: V8_8;
     /// FEEL: `fromAi`
-    FromAi: V8_8, true;
+    FromAi: V8_8;
     /// an ad-hoc sub-process may have a job worker, a completion condition and an output
-    AdHocControl: V8_8, true;
+    AdHocControl: V8_8;
     /// the variable `adHocSubProcessElements`
-    AdHocElements: V8_8, true;
+    AdHocElements: V8_8;
     /// migrating a token that waits at a joining gateway
-    JoinMigration: V8_8, true;
+    JoinMigration: V8_8;
     /// messages, signals, escalations, flows, data elements and embedded forms need an id
-    RequiredIds: V8_8, true;
+    RequiredIds: V8_8;
     /// an interrupting event sub-process directly in an ad-hoc sub-process is rejected
-    NoAdHocInterruption: V8_8, true;
+    NoAdHocInterruption: V8_8;
     /// a job that timed out is not pushed again
-    NoPushAfterTimeout: V8_8, true;
+    NoPushAfterTimeout: V8_8;
     /// a loop needs a waiting element other than a link event
-    LinksDoNotWait: V8_8, false;
+    LinksDoNotWait: V8_8;
     /// a loop needs a waiting element other than a business rule task that calls a decision
-    DecisionsDoNotWait: V8_8, false;
+    DecisionsDoNotWait: V8_8;
     /// a process with running instances can be deleted
-    DrainingDeletion: V8_8, false;
+    DrainingDeletion: V8_8;
     /// evaluating an unknown decision gets 404 instead of 400
-    DecisionNotFound: V8_8, false;
+    DecisionNotFound: V8_8;
     /// a REST command with an unknown or newer field gets 400, if you chose the version yourself
-    UnknownFieldsRejected: V8_8, false;
+    UnknownFieldsRejected: V8_8;
 
     /// conditional events
-    ConditionalEvents: V8_9, true;
+    ConditionalEvents: V8_9;
     /// migrating an active ad-hoc sub-process
-    AdHocMigration: V8_9, true;
+    AdHocMigration: V8_9;
     /// migrating a job-based user task to a native one
-    UserTaskConversion: V8_9, true;
+    UserTaskConversion: V8_9;
     /// FEEL: `from json`, `to json`
-    JsonFunctions: V8_9, true;
+    JsonFunctions: V8_9;
     /// FEEL reads a zone id in brackets, as in `Z[GMT]`
-    BracketedZones: V8_9, true;
+    BracketedZones: V8_9;
     /// ids, names, job types and file names have at most 32,768 characters
-    LimitedNames: V8_9, true;
+    LimitedNames: V8_9;
     /// the record `PROCESS_INSTANCE_CREATION CREATED` has no variables
-    CreationOmitsVariables: V8_9, true;
+    CreationOmitsVariables: V8_9;
 
     /// `beforeAll` and `cancel` listeners
-    BeforeAllAndCancel: V8_10, true;
+    BeforeAllAndCancel: V8_10;
     /// a boundary event's correlation key sees the local variables of its activity
-    BoundaryKeyInActivity: V8_10, false;
+    BoundaryKeyInActivity: V8_10;
     /// a listener's own headers; ignored before
-    ListenerHeaders: V8_10, true;
+    ListenerHeaders: V8_10;
     /// `jobPriorityDefinition`; ignored before
-    JobPriorities: V8_10, true;
+    JobPriorities: V8_10;
     /// a call activity's `businessId`; ignored before
-    CalledBusinessId: V8_10, true;
+    CalledBusinessId: V8_10;
     /// an expression as a called decision's version tag; plain text before
-    VersionTagExpressions: V8_10, true;
+    VersionTagExpressions: V8_10;
     /// FEEL: `camunda.processInstance`; null before
-    InstanceContext: V8_10, true;
+    InstanceContext: V8_10;
     /// any file as a resource
-    GenericResources: V8_10, true;
+    GenericResources: V8_10;
     /// secrets
-    Secrets: V8_10, true;
+    Secrets: V8_10;
     /// agent instances
-    Agents: V8_10, true;
+    Agents: V8_10;
     /// job priorities and agent definitions are validated, and public start forms are rejected
-    StricterExtensions: V8_10, true;
+    StricterExtensions: V8_10;
     /// FEEL: `from base64`
-    FromBase64: V8_10, true;
+    FromBase64: V8_10;
     /// a decision may name FEEL 1.5 as its language
-    Feel15: V8_10, true;
+    Feel15: V8_10;
     /// suspending or cancelling a terminating instance gets 409 instead of 404
-    TerminatingConflicts: V8_10, true;
+    TerminatingConflicts: V8_10;
     /// searches show the job states `TIMEOUT_UPDATED` and `PRIORITY_UPDATED`
-    UpdatedJobStates: V8_10, true;
+    UpdatedJobStates: V8_10;
     /// the record `JOB COMPLETED` has no variables
-    CompletionOmitsVariables: V8_10, true;
+    CompletionOmitsVariables: V8_10;
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const HEAD: &str =
-        "| behaviour | first release with it | applies without a version |\n|---|---|---|\n";
+    const HEAD: &str = "| behaviour | first release with it |\n|---|---|\n";
 
     fn row((behaviour, text): &(Behaviour, &str)) -> String {
-        let since = Release::ALL.iter().find(|release| behaviour.applies(Some(**release)));
-        let since = since.map_or("none".to_owned(), Release::to_string);
-        format!("|{text} | {since} | {} |", if behaviour.applies(None) { "yes" } else { "no" })
+        let since = Release::ALL.iter().find(|release| behaviour.applies(**release));
+        format!("|{text} | {} |", since.expect("a release has it"))
     }
 
     #[test]

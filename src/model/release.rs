@@ -26,18 +26,14 @@ macro_rules! releases {
         /// `broker.camunda_version`: the release whose rules the embedded broker follows.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
         pub enum CamundaVersion {
-            /// Mostly the newest release, with beegate's extensions.
-            #[serde(rename = "")]
-            Unset,
             $($(#[$doc])* #[serde(rename = $name)] $id,)*
         }
 
         impl CamundaVersion {
-            /// The release that it selects, if any.
-            pub const fn release(self) -> Option<Release> {
+            /// The release that it selects.
+            pub const fn release(self) -> Release {
                 match self {
-                    Self::Unset => None,
-                    $(Self::$id => Some(Release::$id),)*
+                    $(Self::$id => Release::$id,)*
                 }
             }
         }
@@ -66,7 +62,7 @@ impl CamundaVersion {
 
     /// The version that the broker announces. Gateways enable features by it.
     pub fn announced(self) -> String {
-        format!("{}.0", self.release().unwrap_or(Release::SUPPORTED))
+        format!("{}.0", self.release())
     }
 }
 
@@ -91,6 +87,13 @@ impl Release {
             (Some(Ok(major)), Some(Ok(minor))) => Self::new(major, minor),
             _ => Self::NEWEST,
         }
+    }
+}
+
+impl Default for Release {
+    /// The release that the embedded broker follows unless another is chosen.
+    fn default() -> Self {
+        Self::SUPPORTED
     }
 }
 

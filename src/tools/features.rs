@@ -19,10 +19,7 @@ pub(crate) const fn feel_error(_: &str) -> Option<String> {
     None
 }
 #[cfg(not(feature = "broker"))]
-pub(crate) const fn unknown_functions(
-    _: &str,
-    _: Option<beegate_model::Release>,
-) -> Vec<(u32, String)> {
+pub(crate) const fn unknown_functions(_: &str, _: beegate_model::Release) -> Vec<(u32, String)> {
     Vec::new()
 }
 

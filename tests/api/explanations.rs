@@ -15,7 +15,12 @@ struct Loans(Fixture);
 impl Loans {
     /// One partition, so that subscriptions open in the transaction of their instance.
     async fn start() -> Self {
-        let fixture = Fixture::with_searches(|config| config.broker.partitions = 1).await;
+        let fixture = Fixture::with_searches(|config| {
+            config.broker.partitions = 1;
+            // The conditions of the model overlap.
+            config.broker.conditions_in_file_order = true;
+        })
+        .await;
         let resource = |(name, content): (&str, &'static str)| pb::Resource {
             name: name.into(),
             content: content.into(),

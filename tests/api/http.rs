@@ -152,3 +152,8 @@ impl Response {
         serde_json::from_str(&self.body).unwrap_or_else(|e| panic!("{e}: {}", self.body))
     }
 }
+
+/// A key in a response, which is a string from 8.7 on.
+pub fn key_of(key: &serde_json::Value) -> i64 {
+    key.as_str().and_then(|key| key.parse().ok()).unwrap_or_else(|| panic!("{key} is no key"))
+}

@@ -169,7 +169,10 @@ async fn replay(config: beegate::config::Config, deviations: &'static [&'static 
 
 #[tokio::test]
 async fn validation_and_routing_match_the_recording() {
-    replay(config(), &[DEVIATIONS, EXACT_MODE_DEVIATIONS]).await;
+    let mut config = config();
+    // As in front of the recorded brokers.
+    config.rest.keys = beegate::config::Keys::Number;
+    replay(config, &[DEVIATIONS, EXACT_MODE_DEVIATIONS]).await;
 }
 
 #[tokio::test]

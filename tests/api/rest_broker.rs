@@ -14,7 +14,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::fixture::Fixture;
-use crate::http::{FORM, Request, Response, form, post};
+use crate::http::{FORM, Request, Response, form, key_of, post};
 use crate::setup::{config, start_broker};
 
 /// The view of a broker of 8.6.0 at the address of the embedded one.
@@ -70,7 +70,7 @@ async fn instances_are_created_awaited_changed_and_cancelled() {
     let created = post(to, "/v2/process-instances", r#"{"processDefinitionId":"waits"}"#).await;
     let created = created.json();
     assert_eq!(created["variables"], serde_json::json!({}));
-    let key = created["processInstanceKey"].as_i64().expect("a key");
+    let key = key_of(&created["processInstanceKey"]);
     let vendor = "application/vnd.camunda.api.keys.string+json";
     let strings = Request::new("POST", "/v2/process-instances");
     let created = strings.body(vendor, r#"{"processDefinitionId":"waits"}"#).send(to).await;
@@ -123,13 +123,13 @@ async fn a_search_reflects_the_commands_before_it() {
     let to = fixture.rest;
     let deployed = deploy(to, "<default>").await.json();
     let definition = &deployed["deployments"][1]["processDefinition"]["processDefinitionKey"];
-    let definition = definition.as_i64().expect("a key");
+    let definition = key_of(definition);
     let xml = Request::new("GET", &format!("/v2/process-definitions/{definition}/xml"));
     let xml = xml.send(to).await;
     assert_eq!((xml.status, xml.header("content-type")), (200, Some("text/xml")), "{xml:?}");
     let body = format!(r#"{{"processDefinitionKey":{definition}}}"#);
     let created = post(to, "/v2/process-instances", &body).await.json();
-    let key = created["processInstanceKey"].as_i64().expect("a key").to_string();
+    let key = key_of(&created["processInstanceKey"]).to_string();
     let found = post(to, "/v2/process-instances/search", r#"{"page":{"limit":1}}"#).await.json();
     assert_eq!(found["items"][0]["processInstanceKey"], key.as_str(), "{found}");
     assert_eq!(found["page"]["totalItems"], 1, "{found}");
@@ -149,13 +149,13 @@ async fn without_authentication_every_caller_may_use_all_tenants() {
     let deployed = deploy(to, "a").await.json();
     let definition = &deployed["deployments"][1]["processDefinition"];
     assert_eq!(definition["tenantId"], "a", "{deployed}");
-    let definition = definition["processDefinitionKey"].as_i64().expect("a key");
+    let definition = key_of(&definition["processDefinitionKey"]);
     let create = |tenant: &str| {
         let body = format!(r#"{{"processDefinitionKey":{definition},"tenantId":"{tenant}"}}"#);
         async move { post(to, "/v2/process-instances", &body).await }
     };
     assert_eq!(create("b").await.status, 404);
-    let key = create("a").await.json()["processInstanceKey"].as_i64().expect("a key");
+    let key = key_of(&create("a").await.json()["processInstanceKey"]);
     let found = post(to, "/v2/process-instances/search", r#"{"filter":{"tenantId":"a"}}"#);
     assert_eq!(found.await.json()["items"][0]["processInstanceKey"], key.to_string());
     let path = format!("/v2/process-instances/{key}/cancellation");
@@ -201,7 +201,7 @@ async fn messages_are_published_once_and_correlated() {
     let body = r#"{"name":"m","correlationKey":"k","messageId":"1","timeToLive":60000}"#;
     let first = post(to, "/v2/messages/publication", body).await;
     assert_eq!(first.status, 200, "{first:?}");
-    assert!(first.json()["messageKey"].as_i64() > Some(1 << 51));
+    assert!(key_of(&first.json()["messageKey"]) > 1 << 51);
     assert_eq!(first.json()["tenantId"], "<default>");
     let second = post(to, "/v2/messages/publication", body).await;
     assert_eq!((second.status, &second.json()["title"]), (409, &"ALREADY_EXISTS".into()));

@@ -43,7 +43,7 @@ fn stores(change: fn(&mut Config)) -> ([Fixture; 2], tempfile::TempDir) {
 
 #[tokio::test]
 async fn documents_are_stored_read_and_deleted() {
-    let (fixtures, _folder) = stores(|_| {});
+    let (fixtures, _folder) = stores(|config| config.rest.keys = Keys::Number);
     for to in fixtures.iter().map(|fixture| fixture.rest) {
         let content = "0123456789".repeat(20_000);
         let about = r#"{"contentType":"text/x","expiresAt":"9999-12-31T23:59:00Z","n":1,"o":null}"#;

@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
 use crate::fixture::{self, Fixture, task_process};
-use crate::http::{Request, post};
+use crate::http::{Request, key_of, post};
 
 /// A gateway whose broker has the process `waits`, with jobs of the type `work`, on three partitions.
 pub async fn with_process(change: impl FnOnce(&mut Config)) -> Fixture {
@@ -49,7 +49,7 @@ fn activation(max: usize, request_timeout: i64) -> Request {
 }
 
 fn partition(job: &Value) -> i64 {
-    job["jobKey"].as_i64().expect("a key") >> 51
+    key_of(&job["jobKey"]) >> 51
 }
 
 /// Starts instances, round robin over the partitions. Each creates a job.
@@ -113,7 +113,7 @@ async fn a_poll_brings_the_jobs_of_all_partitions() {
     let all: Vec<&Value> = some.iter().chain(&rest).collect();
     let partitions: BTreeSet<i64> = all.iter().map(|job| partition(job)).collect();
     assert_eq!(partitions, BTreeSet::from([1, 2, 3]));
-    let keys: BTreeSet<i64> = all.iter().map(|job| job["jobKey"].as_i64().unwrap()).collect();
+    let keys: BTreeSet<i64> = all.iter().map(|job| key_of(&job["jobKey"])).collect();
     assert_eq!(keys.len(), 9);
     assert_eq!(poll(&fixture, 50, -1).await, Vec::<Value>::new());
     assert_eq!(fixture.observed("job-activation")["jobs_given_back"], 0);
@@ -200,7 +200,7 @@ async fn pollers_of_both_frontends_share_the_jobs() {
     let over_rest = async || {
         while keys.borrow().len() < JOBS {
             let jobs = poll(&fixture, 4, 300).await;
-            keys.borrow_mut().extend(jobs.iter().map(|job| job["jobKey"].as_i64().expect("a key")));
+            keys.borrow_mut().extend(jobs.iter().map(|job| key_of(&job["jobKey"])));
         }
     };
     let over_grpc = async {

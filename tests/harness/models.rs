@@ -188,6 +188,20 @@ pub fn gateway(kind: &str, id: &str) -> String {
     format!(r#"<bpmn:{kind}Gateway id="{id}"/>"#)
 }
 
+/// An event-based gateway, which must list its flows to these events.
+pub fn event_gateway(id: &str, events: [&str; 2]) -> String {
+    let flows = events.map(|event| format!("<bpmn:outgoing>{id}-{event}</bpmn:outgoing>")).concat();
+    format!(r#"<bpmn:eventBasedGateway id="{id}">{flows}</bpmn:eventBasedGateway>"#)
+}
+
+/// An event that sets a variable and continues at once. Unlike a script task, it counts as
+/// waiting, so a loop needs nothing else.
+pub fn loop_step(id: &str, expression: &str, variable: &str) -> String {
+    let output = io(&[], &[(&format!("={expression}"), variable)]);
+    let extensions = format!("<bpmn:extensionElements>{output}</bpmn:extensionElements>");
+    catch(id, &(extensions + &on_condition("=true")))
+}
+
 /// An exclusive gateway with a default flow.
 pub fn choice(id: &str, default_target: &str) -> String {
     format!(r#"<bpmn:exclusiveGateway id="{id}" default="{id}-{default_target}"/>"#)

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, model, script, service};
-use crate::process::{beegate, on_free_ports, run};
-use crate::requests::response;
+use crate::process::{Process, beegate, on_free_ports, run};
+use crate::requests::{request, response, success};
 
 /// A model that needs 8.8.
 fn with_task_listener() -> String {
@@ -32,7 +32,8 @@ fn check_applies_the_rules_of_the_chosen_release() {
         (vec!["--config", &broken, "--camunda", "8.7", &listens], 1, "need Camunda 8.8"),
         (vec!["--camunda", "8.8", &listens], 0, "can be deployed"),
         (vec!["--camunda", "8.10", &extended], 1, "Camunda does not accept 'e3'"),
-        (vec![&extended], 0, "can be deployed"),
+        (vec![&extended], 1, "Camunda does not accept 'e3'"),
+        (vec!["--set", "broker.camunda_version=", &listens], 78, "broker.camunda_version"),
         (vec!["--camunda", "8.5", &listens], 2, "8.6, 8.7, 8.8, 8.9, 8.10"),
     ] {
         let (found, out, err) = run(beegate().arg("check").args(&arguments));
@@ -46,17 +47,43 @@ async fn dev_follows_the_newest_release_unless_another_is_chosen() {
     let folder = Folder::new();
     let extended = folder.write("extended.bpmn", &script("extended", "1e3"));
     let blank = folder.write("blank.bpmn", &script("blank", r#"string([is blank("")])"#));
-    for (arguments, version, deploys, result) in [
-        (&[][..], "8.10.0", false, "[true]"),
-        (&["--camunda", "8.6"], "8.6.0", false, "[null]"),
-        (&["--set", "broker.camunda_version="], "8.10.0", true, "[true]"),
-    ] {
+    for (arguments, version, result) in
+        [(&[][..], "8.10.0", "[true]"), (&["--camunda", "8.6"], "8.6.0", "[null]")]
+    {
         let dev = Dev::start(arguments);
         assert_eq!(announced(&dev).await, version);
         let (code, out, err) = run(&mut dev.command(&format!("deploy {extended}")));
-        assert_eq!(code == 0, deploys, "{arguments:?}: {out}{err}");
+        assert!(code != 0 && err.contains("does not accept 'e3'"), "{arguments:?}: {out}{err}");
         let out = dev.ok(&format!("run {blank}"));
         assert!(out.contains(result), "{arguments:?}: {out}");
+    }
+}
+
+/// Whatever else differed could make a model or a client work with only one of them.
+#[test]
+fn dev_changes_only_the_addresses_the_log_and_how_it_is_operated() {
+    let (code, out, err) = run(beegate().args(["--print-config", "dev"]));
+    assert_eq!(code, 0, "{err}");
+    let preset = out.lines().filter_map(|line| line.split_once("# beegate dev; BEEGATE_"));
+    let mut keys = Vec::from_iter(preset.map(|(_, key)| key));
+    keys.retain(|key| !key.ends_with("_HOST") && !key.starts_with("LOG_"));
+    let expected = ["BROKER_ENABLED", "DRAIN_TIMEOUT", "GRPC_REFLECTION", "LIMITS_MAX_QUEUE_TIME"];
+    assert_eq!(keys, expected);
+}
+
+#[tokio::test]
+async fn a_plain_start_has_the_keys_and_the_rules_of_its_release() {
+    let folder = Folder::new();
+    let extended = folder.write("extended.bpmn", &script("extended", "1e3"));
+    for (lines, has_strings) in [("", true), ("camunda_version = '8.6'", false)] {
+        let plain = Process::embedded(lines).await;
+        let publication =
+            request(&plain.rest, "POST /v2/messages/publication", json!({"name": "m"}));
+        let published = success(publication).await;
+        assert_eq!(published["messageKey"].is_string(), has_strings, "{published}");
+        assert_eq!(published["messageKey"].is_number(), !has_strings, "{published}");
+        let (code, _, err) = run(beegate().args(["deploy", &extended, "--address", &plain.grpc]));
+        assert!(code != 0 && err.contains("Camunda does not accept 'e3'"), "{err}");
     }
 }
 
@@ -185,14 +212,16 @@ async fn the_job_search_shows_only_the_states_of_the_chosen_release() {
 #[test]
 fn stored_definitions_run_under_a_release_that_would_reject_them() {
     let (folder, data) = (Folder::new(), Folder::new());
-    let extended = folder.write("extended.bpmn", &script("extended", "1e3 + 234"));
+    let listens = folder.write("listens.bpmn", &with_task_listener());
     let start = |version: &str| {
         let mut command = on_free_ports();
         command.args(["dev", "--json", "--data", data.path()]);
         Dev::of(command.args(["--set", &format!("broker.camunda_version={version}")]))
     };
-    start("").ok(&format!("deploy {extended}"));
-    assert!(start("8.6").ok("start extended --wait").contains("1234"));
+    start("8.8").ok(&format!("deploy {listens}"));
+    let older = start("8.6");
+    older.ok("start listens");
+    assert!(older.ok("jobs list").contains("listens"));
 }
 
 #[tokio::test]

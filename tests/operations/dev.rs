@@ -19,28 +19,6 @@ async fn the_first_requests_get_string_keys_and_the_newest_version() {
     }
 }
 
-#[test]
-fn a_start_warns_of_numeric_keys_that_nobody_chose() {
-    let hint = "SDKs for Python and TypeScript need strings: set rest.keys = 'string'";
-    for (arguments, warns) in [
-        ("", true),
-        ("--set broker.camunda_version=8.8", true),
-        ("dev --set log.level=info", false),
-        ("--set rest.keys=string", false),
-        ("--set rest.keys=number", false),
-        ("--set compatibility.exact=true", false),
-        ("--set rest.enabled=false", false),
-        ("--set cluster.initial_contact_points=127.0.0.1:1", false),
-    ] {
-        let gateway = Running::start(on_loopback().args(arguments.split_whitespace()));
-        gateway.err.until("event=started");
-        signal(gateway.child.id(), "TERM");
-        let log = gateway.err.until("event=announcing");
-        let warning = log.lines().find(|line| line.contains("event=keys_are_numbers hint="));
-        assert_eq!(warning.map(|it| it.contains(hint)), warns.then_some(true), "{arguments}");
-    }
-}
-
 #[tokio::test]
 async fn ephemeral_brokers_are_isolated_and_end_with_their_input() {
     let folder = Folder::new();

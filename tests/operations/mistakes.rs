@@ -162,7 +162,7 @@ fn check_notes_what_the_files_use_but_lack() {
         "beegate: note: {caller}:6: the process chlid is not in these files; did you mean child?\n"
     );
     let lacks_form = format!("beegate: note: {child}:6: the form review is not in these files\n");
-    let passed = "can be deployed\nchecked for Camunda 8.10, with beegate's extensions\n";
+    let passed = "can be deployed\nchecked for Camunda 8.10\n";
     assert_eq!(check(&child), (0, format!("{child} {passed}"), lacks_form));
     folder.write("e.form", r#"{"id": "review", "components": []}"#);
     assert_eq!(check(folder.path()), (0, format!("5 files {passed}"), misspelt));

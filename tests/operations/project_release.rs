@@ -124,7 +124,7 @@ fn check_judges_each_model_by_its_own_release() {
     let newer = script("newer", "from json(x)");
     let folder = services(&[("a", V8_8)]);
     folder.write("b/newer.bpmn", &newer);
-    expect(&folder, "check . --strict", 0, "extensions: 2 files\nchecked for Camunda 8.8: 1 file");
+    expect(&folder, "check . --strict", 0, "8.8: 1 file\nchecked for Camunda 8.10: 2 files");
     expect(&folder, "check a b", 0, "no config.toml names a release for 2 files, such as b/");
     folder.write("b/config.toml", V8_9);
     expect(&folder, "check . --strict", 0, "checked for Camunda 8.9: 2 files");

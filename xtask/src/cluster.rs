@@ -116,8 +116,7 @@ impl Cluster {
     /// Starts the cluster and waits until it is ready.
     pub fn start(shape: Shape) -> Result<Self> {
         let log = cache()?.join(format!("cluster-{}.log", shape.ports));
-        let arguments =
-            ["--set=broker.camunda_version=", "--set=broker.failover=false"].map(str::to_owned);
+        let arguments = ["--set=broker.failover=false".to_owned()];
         let dev = Dev::start(&gateway::build()?, &shape, &arguments, File::create(&log)?.into())
             .with_context(|| format!("see {}", log.display()))?;
         let cluster = Self { shape, dev, log };

@@ -24,8 +24,7 @@ const RELEASES: [(&str, [&str; 3]); 5] = [
 ];
 const NEWEST: &str = "8.10";
 
-/// Runs all cases for the newest release. The others, and a broker without a version, get a sample
-/// unless `all` is set.
+/// Runs all cases for the newest release. The others get a sample unless `all` is set.
 pub fn run(all: bool) -> Result<()> {
     if skipped(java::home_since(JAVA).and(require_program("mvn", "--version")))? {
         return Ok(());
@@ -33,13 +32,9 @@ pub fn run(all: bool) -> Result<()> {
     let (home, binary) = (java::home_since(JAVA)?, gateway::build()?);
     let mut runs = Vec::new();
     for (release, versions) in RELEASES {
-        let built = reference(release, versions, &home)?;
-        runs.push((release, built.clone()));
-        if release == NEWEST {
-            runs.push(("", built));
-        }
+        runs.push((release, reference(release, versions, &home)?));
     }
-    // Two runs at a time. The last two share a cache of answers, so they stay in sequence.
+    // Two runs at a time: the samples, and the newest release.
     concurrently(runs.chunks(4), |runs| {
         runs.iter().try_for_each(|(release, built)| {
             compare(&binary, &home, release, built, all || *release == NEWEST)

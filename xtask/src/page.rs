@@ -27,7 +27,7 @@ pub fn run_tour() -> Result<()> {
     let open = Gateway::start(&binary, Backend::Embedded, &[], cache()?.join("page-open.log"))?;
     let token = format!("admin.token={TOKEN}");
     let log = cache()?.join("page-guarded.log");
-    // The conditions of loan.bpmn overlap, and a chosen release would try the last one first.
+    // The conditions of loan.bpmn overlap, and the broker would try the last one first.
     let settings = [&token, "broker.conditions_in_file_order=true"];
     let guarded = Gateway::start(&binary, Backend::Embedded, &settings, log)?;
     let mut tour = script(&python, "page_tour.py");

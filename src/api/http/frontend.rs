@@ -131,6 +131,7 @@ impl Frontend {
         lifecycle: Lifecycle,
     ) -> io::Result<Self> {
         let emulate_8_6 = config.compatibility.exact;
+        let own_release = config.broker.camunda_version.release();
         let rows = |endpoints: &'static [Endpoint]| -> Vec<(&str, &str)> {
             endpoints.iter().map(|endpoint| (endpoint.method.as_str(), endpoint.path)).collect()
         };
@@ -163,10 +164,12 @@ impl Frontend {
             name_limit: NameLimit::new(config),
             unknown_fields: UnknownFields::new(config),
             disabled_apis: DisabledApis::new(config),
-            // 8.6 has no string keys, and clients of the embedded broker expect numbers.
+            // 8.6 has no string keys. The embedded broker's release is known before it has joined.
             keys: match config.rest.keys {
                 _ if emulate_8_6 => Keys::Number,
-                Keys::Auto if config.embedded_broker() => Keys::Number,
+                Keys::Auto if config.has_own_brokers() && own_release >= Release::V8_7 => {
+                    Keys::String
+                }
                 wanted => wanted,
             },
             documents: Arc::new(Store::open(&config.documents, data_directory(config))?),

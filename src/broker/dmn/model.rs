@@ -35,39 +35,20 @@ pub struct Decision {
     /// The variable in which dependent decisions receive the result.
     pub(super) result_name: String,
     pub(super) result_type: Option<String>,
-    pub(super) required: Vec<Required<Decision>>,
-    pub(super) knowledge: Vec<Required<Knowledge>>,
+    pub(super) required: Vec<Arc<Decision>>,
+    pub(super) knowledge: Vec<Arc<Knowledge>>,
 }
 
-/// A required decision or function.
-#[derive(Debug)]
-pub(super) struct Required<T> {
-    /// The name of the import, if it is in another file. Expressions use it as a prefix.
-    pub import: Option<String>,
-    pub target: Arc<T>,
-}
-
-/// A function that decisions share: a business knowledge model or a decision service.
+/// A business knowledge model: a function that decisions share.
 #[derive(Debug)]
 pub(super) struct Knowledge {
     pub id: String,
     pub name: String,
     pub parameters: Vec<Parameter>,
     pub parameter_names: Vec<String>,
-    pub body: Body,
+    pub body: Logic,
     /// The functions that it may call.
-    pub required: Vec<Required<Knowledge>>,
-}
-
-/// The implementation of a shared function.
-#[derive(Debug)]
-pub(super) enum Body {
-    Logic(Logic),
-    /// Evaluates `outputs`. The results of the input decisions, `given`, are parameters.
-    Service {
-        outputs: Vec<Arc<Decision>>,
-        given: Vec<Arc<Decision>>,
-    },
+    pub required: Vec<Arc<Knowledge>>,
 }
 
 /// A parameter and its type.
@@ -92,18 +73,10 @@ pub(super) enum Logic {
     Relation { columns: Vec<String>, rows: Vec<Vec<Logic>> },
     /// A call of a business knowledge model.
     Invocation { knowledge: Arc<Knowledge>, bindings: Vec<(String, Expression)> },
-    /// A call of the function that an expression yields.
-    Call { function: Expression, bindings: Vec<(String, Expression)> },
     /// A function, for other entries of a context to call.
     Function(Arc<Definition>),
-    /// A conditional.
-    If { condition: Box<Logic>, then: Box<Logic>, otherwise: Box<Logic> },
-    /// The items of a list that match a condition, which refers to each as `item`.
-    Filter { list: Box<Logic>, condition: Box<Logic> },
-    /// A result for each item of a list.
-    For { name: String, list: Box<Logic>, result: Box<Logic> },
-    /// `some` or `every`.
-    Quantified { every: bool, name: String, list: Box<Logic>, condition: Box<Logic> },
+    /// Stored logic that Camunda does not support, with a description of the construct. It fails.
+    Unsupported(String),
     /// No logic: null.
     Nothing,
 }
@@ -174,7 +147,7 @@ impl Logic {
             Logic::Context { .. } => "CONTEXT",
             Logic::List(_) => "LIST",
             Logic::Relation { .. } => "RELATION",
-            Logic::Invocation { .. } | Logic::Call { .. } => "INVOCATION",
+            Logic::Invocation { .. } => "INVOCATION",
             // Camunda has no names for the other types.
             _ => "UNKNOWN",
         }
@@ -194,6 +167,24 @@ pub(super) struct Definition {
 pub(super) enum Parsed {
     Decision(Arc<Decision>),
     Knowledge(Arc<Knowledge>),
+}
+
+impl Parsed {
+    /// The element, if it is a decision.
+    pub fn decision(&self) -> Option<Arc<Decision>> {
+        match self {
+            Self::Decision(decision) => Some(decision.clone()),
+            Self::Knowledge(_) => None,
+        }
+    }
+
+    /// The element, if it is a business knowledge model.
+    pub fn knowledge(&self) -> Option<Arc<Knowledge>> {
+        match self {
+            Self::Decision(_) => None,
+            Self::Knowledge(knowledge) => Some(knowledge.clone()),
+        }
+    }
 }
 
 /// All elements of a graph, each before those that it requires. They are freed in this order, one

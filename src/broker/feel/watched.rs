@@ -61,7 +61,7 @@ impl Scope for Watched<'_> {
         self.scope.random()
     }
 
-    fn release(&self) -> Option<Release> {
+    fn release(&self) -> Release {
         self.scope.release()
     }
 }

@@ -36,7 +36,7 @@ pub struct Database {
     /// The position up to which each partition is indexed.
     pub positions: BTreeMap<PartitionId, u64>,
     /// The release whose job states it shows; `None` is the newest.
-    pub release: Option<Release>,
+    pub release: Release,
 }
 
 impl Database {
@@ -108,7 +108,14 @@ impl Database {
         writer.busy_timeout(WRITE_LOCK_TIMEOUT).map_err(failed)?;
         let readers = (0..CONNECTIONS).map(|_| reader(path)).collect::<Result<_, _>>();
         let readers = readers.map_err(failed)?;
-        Ok(Self { path: None, writer, readers, turns: None, positions, release: None })
+        Ok(Self {
+            path: None,
+            writer,
+            readers,
+            turns: None,
+            positions,
+            release: Release::default(),
+        })
     }
 }
 

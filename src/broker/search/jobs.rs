@@ -20,7 +20,7 @@ pub fn write(
     record: &Record,
     job: &Job,
     step: JobStep,
-    release: Option<Release>,
+    release: Release,
 ) -> Written {
     let at = record.at;
     let shows_updates = Behaviour::UpdatedJobStates.applies(release);

@@ -159,7 +159,11 @@ pub fn fill<'a>(
     scratch.execute("ATTACH ? AS file", [path.to_string_lossy()])?;
     let change = scratch.transaction()?;
     for (partition, records) in all {
-        records::write(&change, &Vec::from_iter(records.iter().map(|it| (partition, it))), None)?;
+        records::write(
+            &change,
+            &Vec::from_iter(records.iter().map(|it| (partition, it))),
+            beegate_model::Release::default(),
+        )?;
     }
     // Instances first, because the rows of other tables depend on them.
     let unfilled =

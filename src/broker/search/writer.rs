@@ -92,14 +92,14 @@ pub struct Shared {
     /// The file in the data directory. Only that can be rebuilt.
     pub path: Option<PathBuf>,
     /// The release that the broker follows, if one is chosen.
-    release: Option<Release>,
+    release: Release,
     /// Whether the file waits to be rebuilt.
     pub is_damaged: watch::Sender<bool>,
 }
 
 impl Shared {
     /// The state of a database in this file, or of a temporary one.
-    pub fn new(path: Option<PathBuf>, release: Option<Release>) -> Self {
+    pub fn new(path: Option<PathBuf>, release: Release) -> Self {
         Self { path, release, ..Self::default() }
     }
 
@@ -351,7 +351,7 @@ pub fn describe(error: &rusqlite::Error) -> String {
 fn apply(
     database: &Connection,
     batch: &[Write],
-    release: Option<Release>,
+    release: Release,
     mode: Mode,
 ) -> rusqlite::Result<()> {
     let index = |all: &[_]| mode.write(all, |some| records::write(database, some, release));

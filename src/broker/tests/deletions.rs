@@ -1,6 +1,5 @@
 //! Deleted processes in searches.
 
-use beegate_config::CamundaVersion;
 use beegate_model::{CommandKind, RejectionType};
 use beegate_wire::record::{
     ProcessInstanceRecord, Record as _, ResourceDeletionRecord, property_bytes, with_properties,
@@ -23,7 +22,6 @@ async fn definition_states(broker: &BrokerHandle) -> Vec<Json> {
 
 fn start_in(data: &str) -> BrokerHandle {
     let (mut config, cluster) = broker_config();
-    config.camunda_version = CamundaVersion::V8_10;
     data.clone_into(&mut config.data);
     start(&config, &cluster).unwrap()
 }

@@ -9,6 +9,7 @@ mod deletions;
 mod directory;
 mod encodings;
 mod exports;
+mod extensions;
 mod groups;
 mod limits;
 mod members;

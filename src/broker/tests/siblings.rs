@@ -24,7 +24,7 @@ fn leads(broker: &BrokerHandle, partition: usize) -> bool {
     broker.observe()["partitions"][partition - 1]["leader"] == true
 }
 
-fn count(broker: &BrokerHandle, partition: usize, what: &str) -> u64 {
+pub fn count(broker: &BrokerHandle, partition: usize, what: &str) -> u64 {
     let reported = broker.observe();
     reported["partitions"][partition - 1]["stats"]["engine"][what].as_u64().unwrap()
 }

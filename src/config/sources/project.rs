@@ -14,7 +14,7 @@ use crate::config::Config;
 use crate::encoding;
 use crate::error::{ConfigError, Source};
 use crate::jvm::spelling::{canonical, is_near};
-use beegate_model::{CamundaVersion, Release};
+use beegate_model::CamundaVersion;
 
 /// The file that is read, if it exists, when none is named.
 pub(super) const DEFAULT_FILE: &str = "config.toml";
@@ -47,13 +47,11 @@ impl ProjectRelease {
         !matches!(find(folder, &mut BTreeSet::new()), Ok(None))
     }
 
-    /// Whether both have the same release and exceptions, where the default is the newest release.
+    /// Whether both have the same release and exceptions.
     #[must_use]
     pub fn agrees_with(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|it| {
-            let is_default = it.source == Source::Default;
-            let release = if is_default { Some(Release::SUPPORTED) } else { it.version.release() };
-            (release, Vec::from_iter(it.settings.iter().filter(|(key, _)| key != RELEASE)))
+            (it.version, Vec::from_iter(it.settings.iter().filter(|(key, _)| key != RELEASE)))
         });
         own == others
     }

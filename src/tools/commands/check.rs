@@ -118,8 +118,7 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let has_warnings = !warnings.is_empty() || models.iter().any(Model::is_plain);
     let ok = rejection.is_none() && !(arguments.strict && has_warnings);
     let files: Vec<String> = models.iter().map(Model::file).collect();
-    let release = |version: &CamundaVersion| version.release().unwrap_or(Release::SUPPORTED);
-    let oldest = groups.iter().map(|(version, _)| release(version)).min().map(|it| it.to_string());
+    let oldest = groups.iter().map(|(version, _)| version.release()).min().map(|it| it.to_string());
     match (&rejection, &files[..]) {
         _ if arguments.json => print_json(&json!({
             "ok": ok, "files": files, "error": rejection, "camundaVersion": oldest,
@@ -130,9 +129,7 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     }
     if !arguments.json {
         for (version, members) in &groups {
-            let extensions =
-                if version.release().is_none() { ", with beegate's extensions" } else { "" };
-            let mut line = format!("checked for Camunda {}{extensions}", release(version));
+            let mut line = format!("checked for Camunda {}", version.release());
             if groups.len() > 1 {
                 line += &format!(": {}", counted(members.len(), "file"));
             }
@@ -184,11 +181,7 @@ pub(super) fn connector_errors(file: &str, outline: &Outline) -> Vec<String> {
 }
 
 /// A line for each call of a FEEL function that the release lacks.
-pub(super) fn unknown_calls(
-    file: &str,
-    outline: &Outline,
-    release: Option<Release>,
-) -> Vec<String> {
+pub(super) fn unknown_calls(file: &str, outline: &Outline, release: Release) -> Vec<String> {
     let located =
         |(line, call)| printable(&format!("{file}:{line}: {call}, so the call yields null"));
     unknown_functions(&outline.text, release).into_iter().map(located).collect()

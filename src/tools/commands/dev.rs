@@ -12,12 +12,9 @@ use crate::project::{models, releases};
 use beegate_config::{Config, ConfigError, Loaded, Loader, Preset, Source};
 use beegate_model::Release;
 
-/// What differs from the defaults of plain `beegate`. The file and the environment override it.
-const DEFAULTS: [(&str, &str); 7] = [
-    // A model that deploys here must deploy in production, so our extensions are off.
-    ("broker.camunda_version", CAMUNDA_VERSIONS[CAMUNDA_VERSIONS.len() - 1]),
-    // What every client expects from 8.7 on.
-    ("rest.keys", "string"),
+/// What differs from the defaults of plain `beegate`. None of it may change how a model runs or
+/// what a response contains. The file and the environment override it.
+const DEFAULTS: [(&str, &str); 5] = [
     ("grpc.reflection", "true"),
     ("log.level", "warn"),
     // It logs an error when a client uses the wrong port or protocol, which the client reports.

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use beegate::config::{CamundaVersion, Config, MappingMode};
+use beegate::config::{Config, MappingMode};
 use harness::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
@@ -139,7 +139,6 @@ async fn check(file: &str, configure: fn(&mut Config)) {
     let table = std::fs::read_to_string(path).expect("the table");
     let configure = |config: &mut Config| {
         config.broker.partitions = 3;
-        config.broker.camunda_version = CamundaVersion::V8_10;
         configure(config);
     };
     let fixture = embedded(configure).await;

@@ -16,7 +16,7 @@ use tonic::Streaming;
 
 use super::streams::{SIZE, WINDOW, narrow, open, registered};
 use crate::fixture::{Fixture, creation, poll, take, task_process};
-use crate::http::Request;
+use crate::http::{Request, key_of};
 
 /// A connection that polls for a job: preface, SETTINGS, HEADERS, DATA.
 fn grpc_poll() -> Vec<u8> {
@@ -84,7 +84,7 @@ fn rest_job(bytes: &[u8]) -> (Option<i64>, bool) {
     let length: usize = length.lines().next().expect("a line").parse().expect("a number");
     let body = body.get(..length);
     let body = body.map(|b| serde_json::from_str::<serde_json::Value>(b).expect("JSON"));
-    let key = body.map(|body| body["jobs"][0]["jobKey"].as_i64().expect("a key"));
+    let key = body.map(|body| key_of(&body["jobs"][0]["jobKey"]));
     (key, key.is_some())
 }
 

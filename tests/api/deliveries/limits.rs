@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::streams::{open, registered};
 use crate::fixture::{Fixture, poll, take, task_process};
-use crate::http::Request;
+use crate::http::{Request, key_of};
 
 const MEBIBYTE: usize = 1 << 20;
 
@@ -41,7 +41,7 @@ async fn a_rest_response_takes_no_more_jobs_once_it_is_large() {
         let jobs = rest_poll(&fixture, JOBS).await;
         // The limit of 4 MiB, plus the rest of the batch that reaches it.
         assert!(jobs.len() <= 8, "{} jobs in one response", jobs.len());
-        keys.extend(jobs.iter().map(|job| job["jobKey"].as_i64().expect("a key")));
+        keys.extend(jobs.iter().map(|job| key_of(&job["jobKey"])));
         responses += 1;
         assert!(responses < 200, "{} of {JOBS} jobs came", keys.len());
     }

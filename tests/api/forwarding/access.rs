@@ -265,7 +265,7 @@ async fn the_history_of_a_deleted_definition_is_left_to_a_cluster_that_checks_th
         let request = request(line).header("Authorization", DEMO).json(body);
         (request.send(fixture.rest).await.status, cluster.count())
     };
-    assert_eq!(delete(&line, &fixture, HISTORY).await, (204, 0));
+    assert_eq!(delete(&line, &fixture, HISTORY).await, (200, 0));
     // The embedded broker would find the history of that definition itself.
     let line = format!("POST /v2/resources/{}/deletion", key + 1000);
     assert_eq!(delete(&line, &fixture, "{}").await, (404, 0));

@@ -221,10 +221,10 @@ async fn documents_go_to_the_cluster_unless_a_store_is_chosen() {
     assert!(cluster.last().starts_with("get /v2/documents/a?storeid=aws "));
 
     config.documents.store = DocumentStore::InMemory;
-    assert!(send(config.clone(), read()).await.body.contains("No such document store"));
+    assert!(send(config.clone(), read()).await.body.contains("store with id 'aws' does not exist"));
 
     (config.documents.store, config.rest.reads_embedded) = (DocumentStore::Auto, true);
-    assert!(send(config.clone(), read()).await.body.contains("No such document store"));
+    assert!(send(config.clone(), read()).await.body.contains("store with id 'aws' does not exist"));
     assert_eq!(send(config, request("GET /v2/backups")).await.status, 501);
     assert_eq!(cluster.count(), 4);
 }

@@ -65,13 +65,13 @@ def main() -> None:
     parser.add_argument("--java", required=True)
     parser.add_argument("--reference", required=True, type=Path, help="the build directory of reference/")
     parser.add_argument("--port", required=True, type=int, help="the gateway's REST port")
-    parser.add_argument("--release", default="", help="its broker.camunda_version")
+    parser.add_argument("--release", required=True, help="its broker.camunda_version")
     parser.add_argument("--all", action="store_true", help="run all cases, not a sample")
     parser.add_argument("kinds", nargs="*", default=["models", "expressions", "decisions"])
     options = parser.parse_args()
     broker, unexplained = Broker(options.port), 0
     announced = broker.request("GET", "topology")[1]["brokers"][0]["version"]
-    if announced != f"{options.release or '8.10'}.0":
+    if announced != f"{options.release}.0":
         sys.exit(f"the broker announces {announced}")
     for kind in options.kinds:
         generated = {"models": models, "expressions": expressions, "decisions": decisions}[kind].cases()
@@ -88,8 +88,7 @@ def main() -> None:
                 if reason is None:
                     print(f"not ok: {line[:400]}")
         rejected = sum("rejected" in it for it in expected)
-        title = options.release or "no version"
-        print(f"{title}: {len(cases)} {kind}, of which Camunda rejects {rejected}; {reasons.total()} differ")
+        print(f"{options.release}: {len(cases)} {kind}, of which Camunda rejects {rejected}; {reasons.total()} differ")
         for reason, count in reasons.most_common():
             print(f"  {count:4} {reason}")
         unexplained += reasons["unexplained"]

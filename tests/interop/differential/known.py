@@ -55,23 +55,6 @@ BY_RELEASE = {
             rf"^model ad-hoc.*{STRICTER}needs Camunda 8\.8",
         ),
     ],
-    "": [
-        ("our FEEL extensions: syntax", r"^expression .* => accepted only here: failed to parse expression"),
-        (
-            "our FEEL extensions: values where Camunda has null",
-            r'^expression .*(\bis\(|list replace\(|sort\(|-@|-duration|(time|duration|number)\((@|time|date|dur|[-\dn])'
-            r'|start position|\.\.).* => other result: expected \{"value": null\}',
-        ),
-        ("our FEEL extensions: other values", r"^expression (xs\[> 1\]|for i in xs, j in \[i\]|3 in \[\[).* => other"),
-        (
-            "our DMN extensions",
-            r"^decision (required |invoked )?(conditional|for|some|filter|function|nothing|service|name with a space"
-            r"|entry (1e0|not\(1\) or true|\[1\.\.2\] or .*)) => accepted only here",
-        ),
-        ("we find knowledge models without a requirement", r"^decision .* => accepted only here: no BKM found"),
-        ("as in 8.6.0, a boundary event needs a flow", rf"^model .*{STRICTER}at least one outgoing sequence flow or"),
-        ("flows need not be listed", r"^model .*remove outgoing => accepted only here: Event-based gateway must have"),
-    ],
 }
 
 

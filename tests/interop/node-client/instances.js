@@ -124,7 +124,7 @@ async function decisions(tour) {
     await tour.notEmbedded(unknown, 'evaluating a decision');
     return;
   }
-  await tour.refused('invalid', 'no decision found', unknown, 'an unknown decision is rejected');
+  await tour.refused('notFound', 'no decision found', unknown, 'an unknown decision is rejected');
   const byId = await evaluate({ id: tour.name('decision'), variables: { amount: 12 } });
   tour.equal(tour.name('decision'), byId.id, 'a decision is evaluated by id');
   tour.equal('"large"', byId.output, 'to its output');

@@ -27,7 +27,13 @@ _TOO_LARGE = (
 _LIMIT_NAMED = ("the response names the limit", {"status": 413})
 _IMPOSSIBLE_KEY = "a key that no partition can have is not found, as in patches of 8.6"
 _NO_VERDICT = "an outage of Identity is no verdict on the caller"
+_NO_DECISION = "an unknown decision is not found, as in 8.8"
 INTENDED_DIFFERENCES: dict = {
+    "grpc/12-decision/neither": (_NO_DECISION, {"code": "NOT_FOUND"}),
+    "grpc/12-decision/unknown id": (_NO_DECISION, {"code": "NOT_FOUND"}),
+    "grpc/12-decision/unknown key": (_NO_DECISION, {"code": "NOT_FOUND"}),
+    "rest/07-decisions/unknown id": (_NO_DECISION, {"status": 404}),
+    "rest/07-decisions/unknown key": (_NO_DECISION, {"status": 404}),
     "rest/02-deployments/larger than 4 MB": _LIMIT_NAMED,
     "rest/03-process-instances/requestTimeout is ignored: the gateway default of 15 s applies": (
         "requestTimeout applies, as in gRPC", {"status": 504}

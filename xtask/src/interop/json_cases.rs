@@ -93,7 +93,7 @@ pub fn benchmark(binary: &Path) -> Result<()> {
 /// The time that Surefire reports for the class, so without the start of Maven, Java and the broker.
 fn library_seconds(binary: &Path) -> Result<f64> {
     let mut suite = prepare()?;
-    let settings = ["broker.partitions=1", "rest.keys=string", "broker.camunda_version=8.10"];
+    let settings = ["broker.partitions=1", "rest.keys=string"];
     let log = cache()?.join("json-cases.log");
     let gateway = Gateway::start(binary, Backend::Embedded, &settings, log)?;
     suite.env("CAMUNDA_PROCESSTEST_RUNTIMEMODE", "remote");

@@ -22,7 +22,7 @@ const RESERVED_TARGETS: &str =
 type Report<'r> = &'r mut dyn FnMut(String);
 
 /// Validates an extension element, or an element inside one.
-pub(super) fn check(node: Node<'_, '_>, release: Option<Release>, report: Report<'_>) {
+pub(super) fn check(node: Node<'_, '_>, release: Release, report: Report<'_>) {
     let name = node.tag_name().name();
     if !is_known(name, release) {
         return;
@@ -33,7 +33,7 @@ pub(super) fn check(node: Node<'_, '_>, release: Option<Release>, report: Report
     let (only_expressions, any_text) = expressions(name);
     for attribute in only_expressions.iter().chain(any_text) {
         let Some(text) = node.attribute(*attribute).filter(|it| !it.is_empty()) else { continue };
-        if let Err(error) = Expression::parse_as(text, release) {
+        if let Err(error) = Expression::parse_strict(text) {
             report(unparsable(text, &error));
         } else if let Some(problem) = space_before_equals(text) {
             report(problem);
@@ -56,7 +56,7 @@ pub(super) fn check(node: Node<'_, '_>, release: Option<Release>, report: Report
     }
 }
 
-fn required(extension: &str, release: Option<Release>) -> &'static [&'static str] {
+fn required(extension: &str, release: Release) -> &'static [&'static str] {
     match extension {
         "taskDefinition" => &["type"],
         "executionListener" | "taskListener" => &["eventType", "type"],
@@ -132,7 +132,7 @@ fn headers(node: Node<'_, '_>, report: Report<'_>) {
     }
 }
 
-fn listener(node: Node<'_, '_>, release: Option<Release>, report: Report<'_>) {
+fn listener(node: Node<'_, '_>, release: Release, report: Report<'_>) {
     let Some(event) = node.filled("eventType") else { return };
     if node.zeebe() == Some("executionListener") {
         if !Behaviour::BeforeAllAndCancel.applies(release)

@@ -7,7 +7,7 @@ use crate::error::Findings;
 use crate::xml::{NodeExt, is_flow_node};
 
 /// Validates the set of extensions of an element.
-pub(super) fn check(element: Node<'_, '_>, release: Option<Release>, findings: &mut Findings) {
+pub(super) fn check(element: Node<'_, '_>, release: Release, findings: &mut Findings) {
     let Some(tag) = element.bpmn().filter(|_| element.extensions().next().is_some()) else {
         return;
     };
@@ -31,7 +31,7 @@ pub(super) fn check(element: Node<'_, '_>, release: Option<Release>, findings: &
 }
 
 /// Whether the release reads an extension. Earlier ones ignore it.
-pub(super) fn is_known(extension: &str, release: Option<Release>) -> bool {
+pub(super) fn is_known(extension: &str, release: Release) -> bool {
     match extension {
         "linkedResources" | "linkedResource" => Behaviour::LinkedResources.applies(release),
         "adHoc" => Behaviour::AdHocSubProcesses.applies(release),

@@ -11,9 +11,9 @@ use crate::model::{Element, ElementIndex, ElementKind, Process, Throw, Trigger};
 type Place = (usize, ElementIndex);
 
 /// Reports the first loop of each process of a file.
-pub(super) fn check(processes: &[Process], chosen: Option<Release>, findings: &mut Findings) {
+pub(super) fn check(processes: &[Process], release: Release, findings: &mut Findings) {
     let by_id = processes.iter().enumerate().map(|(at, process)| (&*process.id, at)).collect();
-    let graph = Graph { processes, by_id, chosen };
+    let graph = Graph { processes, by_id, release };
     let mut finished = HashSet::new();
     for (at, process) in processes.iter().enumerate() {
         // A loop of gateways alone is allowed, so the search does not start at them.
@@ -36,21 +36,21 @@ pub(super) fn check(processes: &[Process], chosen: Option<Release>, findings: &m
 struct Graph<'a> {
     processes: &'a [Process],
     by_id: HashMap<&'a str, usize>,
-    chosen: Option<Release>,
+    release: Release,
 }
 
 impl Graph<'_> {
-    /// Whether it is an activity or an event that needs nothing from outside. Patches of Camunda
-    /// added some kinds, which count only if a release is chosen.
+    /// Whether it is an activity or an event that needs nothing from outside.
     fn is_pass_through(&self, element: &Element) -> bool {
         match &element.kind {
-            ElementKind::PassTask(_) | ElementKind::CallActivity(_) => true,
+            ElementKind::PassTask(_)
+            | ElementKind::CallActivity(_)
+            | ElementKind::ScriptTask(_) => true,
             ElementKind::IntermediateThrowEvent(throw) => !matches!(throw, Throw::Message(_)),
-            ElementKind::ScriptTask(_) => Behaviour::ScriptsDoNotWait.applies(self.chosen),
             ElementKind::IntermediateCatchEvent(Trigger::Link) => {
-                Behaviour::LinksDoNotWait.applies(self.chosen)
+                Behaviour::LinksDoNotWait.applies(self.release)
             }
-            ElementKind::DecisionTask(_) => Behaviour::DecisionsDoNotWait.applies(self.chosen),
+            ElementKind::DecisionTask(_) => Behaviour::DecisionsDoNotWait.applies(self.release),
             _ => false,
         }
     }

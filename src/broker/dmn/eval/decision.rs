@@ -8,7 +8,7 @@ use beegate_model::Millis;
 use super::knowledge;
 use super::scopes::{CachedScope, LocalScope, bind};
 use super::types;
-use crate::model::{Body, Decision, DecisionRequirements, Knowledge, Logic, Required};
+use crate::model::{Decision, DecisionRequirements, Knowledge, Logic};
 use crate::outcome::{Evaluated, Failure, Outcome, Trace};
 
 /// Maximum number of decisions per evaluation. A decision is evaluated once for each decision that
@@ -23,8 +23,6 @@ pub(super) struct Run<'a> {
     pub now: Millis,
     pub budget: &'a mut Budget,
     pub evaluated: Vec<Evaluated>,
-    /// The input decisions of a decision service. The caller supplies their results.
-    pub given: &'a [Arc<Decision>],
     /// The warnings of the decision that is being evaluated.
     warnings: Vec<String>,
     /// The budget of work that only serves traces, which must not make a decision fail.
@@ -58,7 +56,7 @@ impl DecisionRequirements {
         now: Millis,
         mut budget: Budget,
     ) -> Outcome {
-        let mut run = Run::new(now, &mut budget, &[]);
+        let mut run = Run::new(now, &mut budget);
         let result = run.decision(decision, &CachedScope::new(scope));
         let evaluated = run.evaluated;
         Outcome { result, evaluated, steps: budget.used() }
@@ -66,9 +64,8 @@ impl DecisionRequirements {
 }
 
 impl<'a> Run<'a> {
-    pub fn new(now: Millis, budget: &'a mut Budget, given: &'a [Arc<Decision>]) -> Self {
-        let (evaluated, warnings) = (Vec::new(), Vec::new());
-        Run { now, budget, evaluated, given, warnings, spare: Budget::default() }
+    pub fn new(now: Millis, budget: &'a mut Budget) -> Self {
+        Run { now, budget, evaluated: Vec::new(), warnings: Vec::new(), spare: Budget::default() }
     }
 
     /// Keeps the warnings of an evaluation, and returns its value.
@@ -101,16 +98,10 @@ impl<'a> Run<'a> {
     ) -> Result<Value, Failure> {
         let failed = |error: FeelError| failure(decision, error.to_string());
         let mut locals = Context::new();
-        for Required { import, target } in &decision.required {
-            self.budget
-                .step()
-                .and_then(|()| self.budget.visit(self.given.len()))
-                .map_err(failed)?;
-            if !self.given.iter().any(|given| Arc::ptr_eq(given, target)) {
-                let value = self.decision(target, scope)?;
-                bind(&mut locals, import.as_deref(), &target.result_name, value, self.budget)
-                    .map_err(failed)?;
-            }
+        for target in &decision.required {
+            self.budget.step().map_err(failed)?;
+            let value = self.decision(target, scope)?;
+            bind(&mut locals, &target.result_name, value, self.budget).map_err(failed)?;
         }
         knowledge::add_functions(&mut locals, &decision.knowledge, self.budget).map_err(failed)?;
         let names = LocalScope { locals: &locals, outer: scope };
@@ -191,17 +182,10 @@ impl<'a> Run<'a> {
                 charged(knowledge::add_functions(&mut locals, &knowledge.required, self.budget))?;
                 self.invocation(knowledge, &LocalScope { locals: &locals, outer: scope })
             }
-            Logic::Call { function, bindings } => self.call(function, bindings, scope),
-            Logic::If { condition, then, otherwise } => {
-                let holds = self.condition(condition, scope)?;
-                self.logic(if holds == Some(true) { then } else { otherwise }, scope)
-            }
-            Logic::Filter { list, condition } => self.filter(list, condition, scope),
-            Logic::For { name, list, result } => self.iterate(name, list, result, scope),
-            Logic::Quantified { every, name, list, condition } => {
-                self.quantified(*every, name, list, condition, scope)
-            }
             Logic::Function(definition) => Ok(knowledge::defined(definition)),
+            Logic::Unsupported(what) => Err(format!(
+                "Camunda does not support {what}. Deploy a corrected version of the decision."
+            )),
             Logic::Nothing => Ok(Value::Null),
         }
     }
@@ -226,7 +210,7 @@ impl<'a> Run<'a> {
         let mut locals = Context::new();
         for (name, logic) in entries {
             let value = self.logic(logic, &LocalScope { locals: &locals, outer: scope })?;
-            charged(bind(&mut locals, None, name, value, self.budget))?;
+            charged(bind(&mut locals, name, value, self.budget))?;
         }
         match result {
             Some(logic) => self.logic(logic, &LocalScope { locals: &locals, outer: scope }),
@@ -265,27 +249,9 @@ impl<'a> Run<'a> {
         let mut locals = Context::new();
         for (name, expression) in bindings {
             let value = self.expression(expression, scope)?;
-            charged(bind(&mut locals, None, name, value, self.budget))?;
+            charged(bind(&mut locals, name, value, self.budget))?;
         }
         Ok(locals)
-    }
-
-    /// Calls the function that an expression evaluates to.
-    fn call(
-        &mut self,
-        function: &Expression,
-        bindings: &[(String, Expression)],
-        scope: &dyn Scope,
-    ) -> Result<Value, String> {
-        let Value::Function(called) = self.expression(function, scope)? else {
-            return Err(format!("'{}' is not a function", function.text()));
-        };
-        let locals = self.bound(bindings, scope)?;
-        charged(self.budget.hold(&Value::Function(called.clone())))?;
-        let argument = |name: &String| locals.get(name).cloned().unwrap_or_default();
-        let arguments = called.parameters().iter().map(argument).collect();
-        let result = called.call(arguments, scope, self.now, self.budget);
-        result.map_err(|error| function.failure(&error))
     }
 
     fn invocation(
@@ -301,32 +267,7 @@ impl<'a> Run<'a> {
             };
             types::check(value, parameter.type_name.as_deref())?;
         }
-        match &knowledge.body {
-            Body::Logic(logic) => self.recorded(&knowledge.id, &knowledge.name, logic, names),
-            Body::Service { outputs, given } => self.service(outputs, given, names),
-        }
-    }
-
-    /// Evaluates a decision service. Several output decisions yield a context of their results.
-    pub fn service(
-        &mut self,
-        outputs: &[Arc<Decision>],
-        given: &[Arc<Decision>],
-        scope: &dyn Scope,
-    ) -> Result<Value, String> {
-        let mut results = Context::new();
-        let mut inner = Run::new(self.now, self.budget, given);
-        for decision in outputs {
-            let value = inner.decision(decision, scope).map_err(|failure| failure.message)?;
-            charged(bind(&mut results, None, &decision.result_name, value, inner.budget))?;
-        }
-        match (outputs, results.swap_remove_index(0)) {
-            ([_], Some((_, value))) => Ok(value),
-            (_, first) => {
-                results.extend(first);
-                self.built(Value::context(results))
-            }
-        }
+        self.recorded(&knowledge.id, &knowledge.name, &knowledge.body, names)
     }
 }
 

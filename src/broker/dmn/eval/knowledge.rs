@@ -1,5 +1,4 @@
-//! DMN functions that FEEL can call: business knowledge models, decision services and boxed
-//! function definitions.
+//! DMN functions that FEEL can call: business knowledge models and boxed function definitions.
 
 use std::sync::Arc;
 
@@ -9,9 +8,9 @@ use beegate_model::Millis;
 use super::decision::Run;
 use super::scopes::{LocalScope, bind};
 use super::types;
-use crate::model::{Body, Definition, Knowledge, Parameter, Required};
+use crate::model::{Definition, Knowledge, Parameter};
 
-/// A business knowledge model or decision service as a FEEL function.
+/// A business knowledge model as a FEEL function.
 #[derive(Debug)]
 struct KnowledgeFunction(Arc<Knowledge>);
 
@@ -22,12 +21,12 @@ struct DefinedFunction(Arc<Definition>);
 /// Adds the required functions to the local variables.
 pub(super) fn add_functions(
     locals: &mut Context,
-    required: &[Required<Knowledge>],
+    required: &[Arc<Knowledge>],
     budget: &mut Budget,
 ) -> Result<(), FeelError> {
-    for Required { import, target } in required {
+    for target in required {
         let function = Value::Function(Function::native(KnowledgeFunction(target.clone())));
-        bind(locals, import.as_deref(), &target.name, function, budget)?;
+        bind(locals, &target.name, function, budget)?;
     }
     Ok(())
 }
@@ -46,7 +45,7 @@ fn bind_arguments(
     let mut locals = Context::new();
     for (parameter, value) in parameters.iter().zip(arguments) {
         let value = types::check(value, parameter.type_name.as_deref());
-        bind(&mut locals, None, &parameter.name, value.map_err(FeelError::Failed)?, budget)?;
+        bind(&mut locals, &parameter.name, value.map_err(FeelError::Failed)?, budget)?;
     }
     Ok(locals)
 }
@@ -67,12 +66,7 @@ impl Callable for KnowledgeFunction {
         let mut locals = bind_arguments(parameters, arguments, budget)?;
         add_functions(&mut locals, required, budget)?;
         let names = LocalScope { locals: &locals, outer: scope };
-        let mut run = Run::new(now, budget, &[]);
-        match body {
-            Body::Logic(logic) => run.logic(logic, &names),
-            Body::Service { outputs, given } => run.service(outputs, given, &names),
-        }
-        .map_err(FeelError::Failed)
+        Run::new(now, budget).logic(body, &names).map_err(FeelError::Failed)
     }
 }
 
@@ -89,7 +83,7 @@ impl Callable for DefinedFunction {
         budget: &mut Budget,
     ) -> Result<Value, FeelError> {
         let locals = bind_arguments(&self.0.parameters, arguments, budget)?;
-        let mut run = Run::new(now, budget, &[]);
+        let mut run = Run::new(now, budget);
         run.logic(&self.0.body, &LocalScope { locals: &locals, outer: scope })
             .map_err(FeelError::Failed)
     }

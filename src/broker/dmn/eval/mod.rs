@@ -1,7 +1,6 @@
 //! Evaluation of decisions.
 
 mod decision;
-mod iteration;
 mod knowledge;
 mod scopes;
 mod table;

@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use beegate_feel::{Budget, Context, FeelError, Function, Scope, Value};
 use beegate_model::Release;
@@ -37,7 +36,7 @@ impl Scope for CachedScope<'_> {
         self.outer.random()
     }
 
-    fn release(&self) -> Option<Release> {
+    fn release(&self) -> Release {
         self.outer.release()
     }
 }
@@ -67,29 +66,20 @@ impl Scope for LocalScope<'_> {
         self.outer.random()
     }
 
-    fn release(&self) -> Option<Release> {
+    fn release(&self) -> Release {
         self.outer.release()
     }
 }
 
-/// Adds a local variable, and charges for it. An imported value goes into a context named after its
-/// import.
+/// Adds a local variable, and charges for it.
 pub(super) fn bind(
     locals: &mut Context,
-    import: Option<&str>,
     name: &str,
     value: Value,
     budget: &mut Budget,
 ) -> Result<(), FeelError> {
     budget.step()?;
-    budget.read(name.len() + import.map_or(0, str::len))?;
-    let Some(import) = import else {
-        locals.insert(name.to_owned(), value);
-        return Ok(());
-    };
-    match locals.entry(import.to_owned()).or_default() {
-        Value::Context(entries) => drop(Arc::make_mut(entries).insert(name.to_owned(), value)),
-        other => *other = Value::context(Context::from_iter([(name.to_owned(), value)])),
-    }
+    budget.read(name.len())?;
+    locals.insert(name.to_owned(), value);
     Ok(())
 }

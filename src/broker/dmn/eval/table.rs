@@ -118,7 +118,7 @@ impl Run<'_> {
         for output in outputs {
             if let Some(default) = &output.default {
                 let value = self.expression(default, scope)?;
-                charged(bind(&mut values, None, &output.name, value, self.budget))?;
+                charged(bind(&mut values, &output.name, value, self.budget))?;
             }
         }
         self.built(match values.len() {

@@ -6,17 +6,16 @@ use beegate_model::{Behaviour, Release};
 use beegate_xml::excess_length;
 use roxmltree::Node;
 
-use super::logic::logic_of;
-use super::xml::{attribute, child, children, text};
+use super::unsupported::Unsupported;
+use super::xml::{child, children, is_imported, target};
 
 /// The FEEL namespace of DMN 1.5.
 const FEEL_1_5: &str = "https://www.omg.org/spec/DMN/20230324/FEEL/";
 
-/// Returns the problems of a file, each with its place. With a release, they include the use of our
-/// extensions.
+/// Returns the problems of a file, each with its place.
 pub(super) fn problems<'a, 'input>(
     root: Node<'a, 'input>,
-    release: Option<Release>,
+    release: Release,
 ) -> Vec<(Node<'a, 'input>, String)> {
     let namespace = root.tag_name().namespace();
     let all = || root.descendants().filter(move |node| node.tag_name().namespace() == namespace);
@@ -25,32 +24,11 @@ pub(super) fn problems<'a, 'input>(
     if Behaviour::LimitedNames.applies(release) {
         found.extend(all().filter_map(|node| Some((node, too_long(node)?))));
     }
-    if let Some(release) = release {
-        let required = all().filter(|node| node.tag_name().name() == "requiredKnowledge");
-        let required: HashSet<&str> = required.filter_map(target).collect();
-        let is_required = |node: &Node<'_, '_>| required.contains(&*attribute(*node, "id"));
-        let models = children(root, "businessKnowledgeModel").filter(is_required);
-        let models: HashSet<&str> = models.filter_map(|node| node.attribute("name")).collect();
-        let services = children(root, "decisionService").filter(is_required);
-        let unsupported = all().filter_map(|node| Some((node, extension(node, &models, release)?)));
-        let services = services.map(|node| (node, "a decision service".to_owned()));
-        for (node, what) in unsupported.chain(services) {
-            found.push((node, format!("Camunda {release} does not support {what}")));
-        }
+    let missing = all().filter_map(|node| Some((node, missing_in(release, node)?)));
+    for (node, what) in Unsupported::of(root).within(root).chain(missing) {
+        found.push((node, format!("Camunda {release} does not support {what}")));
     }
     found
-}
-
-/// The id that an `href` points to.
-fn target<'a>(reference: Node<'a, '_>) -> Option<&'a str> {
-    reference.attribute("href")?.rsplit('#').next()
-}
-
-/// Whether an `href` points into another file.
-fn is_imported(reference: Node<'_, '_>) -> bool {
-    let own = reference.document().root_element().attribute("namespace");
-    let namespace = reference.attribute("href").and_then(|href| href.rsplit_once('#'));
-    namespace.is_some_and(|(namespace, _)| !namespace.is_empty() && Some(namespace) != own)
 }
 
 fn too_long(node: Node<'_, '_>) -> Option<String> {
@@ -84,38 +62,13 @@ fn invalid(node: Node<'_, '_>, ids: &HashSet<&str>) -> Option<String> {
     }
 }
 
-/// Describes the extension that an element uses, if any. `models` has the names of the business
-/// knowledge models that some element requires.
-fn extension(node: Node<'_, '_>, models: &HashSet<&str>, release: Release) -> Option<String> {
-    let parent = node.parent_element()?.tag_name().name();
-    let logic = logic_of(node).map(|logic| logic.tag_name().name());
-    let language = node.attribute("expressionLanguage");
-    Some(match node.tag_name().name() {
-        "decision" if node.attribute("id").is_none() => "a decision without an id".to_owned(),
-        name @ ("conditional" | "filter" | "for" | "some" | "every") => {
-            format!("the boxed expression '{name}'")
-        }
-        name @ ("functionDefinition" | "invocation") if parent == "encapsulatedLogic" => {
-            format!("'{name}' as the logic of a business knowledge model")
-        }
-        "functionDefinition" if parent == "decision" => {
-            "'functionDefinition' as the logic of a decision".to_owned()
-        }
-        "functionDefinition" if logic != Some("literalExpression") => {
-            "a function definition whose body is no literal expression".to_owned()
-        }
-        "encapsulatedLogic" if logic.is_none() => "a function without logic".to_owned(),
-        "invocation" => {
-            let name = child(node, "literalExpression").and_then(text).unwrap_or_default();
-            if models.contains(name.trim()) {
-                return None;
-            }
-            format!("invoking '{name}', which is no required business knowledge model")
-        }
-        "requiredDecision" | "requiredKnowledge" if is_imported(node) => "imports".to_owned(),
-        _ if !Behaviour::Feel15.applies(Some(release)) && language == Some(FEEL_1_5) => {
-            format!("the expression language '{FEEL_1_5}'")
-        }
-        _ => return None,
-    })
+/// Describes what an element needs and the release lacks, although a stored decision may have it.
+fn missing_in(release: Release, node: Node<'_, '_>) -> Option<String> {
+    if node.tag_name().name() == "decision" && node.attribute("id").is_none() {
+        return Some("a decision without an id".to_owned());
+    }
+    let is_newer = node.attribute("expressionLanguage") == Some(FEEL_1_5)
+        && !Behaviour::Feel15.applies(release);
+    (is_newer && node.parent_element().is_some())
+        .then(|| format!("the expression language '{FEEL_1_5}'"))
 }

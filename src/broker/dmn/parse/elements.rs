@@ -1,18 +1,20 @@
-//! Parsing of decisions, business knowledge models and decision services.
+//! Parsing of decisions and business knowledge models.
 
 use std::sync::Arc;
 
-use super::files::{DependencyKind, Element};
-use super::logic::{logic_of, parameters};
+use roxmltree::Node;
+
+use super::graph::{DependencyKind, Element};
+use super::logic::parameters;
 use super::reader::Reader;
-use super::xml::{attribute, child, children};
-use crate::model::{Body, Decision, Knowledge, Logic, Parameter, Parsed, Required};
+use super::xml::{attribute, child, logic_of};
+use crate::model::{Decision, Knowledge, Logic, Parsed};
 
 /// The namespace of Zeebe's extensions.
 const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 
 impl<'a, 'input: 'a> Reader<'a, 'input> {
-    /// Parses all elements and returns the decisions of the first file.
+    /// Parses all elements and returns the decisions.
     pub fn decisions(&mut self) -> Vec<Arc<Decision>> {
         let count = self.elements.all.len();
         let order = self.elements.ordered(|_| true);
@@ -21,15 +23,10 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         } else if order.len() < count {
             self.error("Invalid DMN model: Cyclic dependencies between BKMs detected.");
         }
-        for href in &self.elements.missing {
-            self.error(format!("'{href}' is in none of the deployed DMN files"));
-        }
         for index in order {
             let Some(element) = self.elements.all.get(index) else { continue };
-            self.file = element.file;
             let parsed = match element.node.tag_name().name() {
                 "decision" => Parsed::Decision(Arc::new(self.decision(element))),
-                "decisionService" => Parsed::Knowledge(Arc::new(self.service(element))),
                 _ => Parsed::Knowledge(Arc::new(self.model(element))),
             };
             self.drop_order.push_front(parsed.clone());
@@ -37,44 +34,55 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
                 *slot = Some(parsed);
             }
         }
-        let local =
-            self.elements.all.iter().zip(&self.parsed).filter(|(element, _)| element.file == 0);
-        local
-            .filter_map(|(_, parsed)| match parsed {
-                Some(Parsed::Decision(decision)) => Some(decision.clone()),
-                _ => None,
-            })
-            .collect()
+        self.parsed.iter().flatten().filter_map(Parsed::decision).collect()
     }
 
+    /// The parsed targets of an element's links of one kind.
     fn linked(
         &self,
         element: &Element<'a, 'input>,
         kind: DependencyKind,
-    ) -> Vec<Required<Decision>> {
-        let links = element.required.iter().filter(|link| link.kind == kind);
-        links
-            .filter_map(|link| match self.parsed.get(link.to) {
-                Some(Some(Parsed::Decision(decision))) => {
-                    let import = link.import.map(str::to_owned);
-                    Some(Required { import, target: decision.clone() })
-                }
-                _ => None,
-            })
-            .collect()
+    ) -> impl Iterator<Item = &Parsed> {
+        let links = element.required.iter().filter(move |link| link.kind == kind);
+        links.filter_map(|link| self.parsed.get(link.to)?.as_ref())
     }
 
-    fn knowledge(&self, element: &Element<'a, 'input>) -> Vec<Required<Knowledge>> {
-        let links = element.required.iter().filter(|link| link.kind == DependencyKind::Knowledge);
-        links
-            .filter_map(|link| match self.parsed.get(link.to) {
-                Some(Some(Parsed::Knowledge(knowledge))) => {
-                    let import = link.import.map(str::to_owned);
-                    Some(Required { import, target: knowledge.clone() })
-                }
-                _ => None,
-            })
-            .collect()
+    fn required_decisions(&self, element: &Element<'a, 'input>) -> Vec<Arc<Decision>> {
+        self.linked(element, DependencyKind::Decision).filter_map(Parsed::decision).collect()
+    }
+
+    fn knowledge(&self, element: &Element<'a, 'input>) -> Vec<Arc<Knowledge>> {
+        self.linked(element, DependencyKind::Knowledge).filter_map(Parsed::knowledge).collect()
+    }
+
+    /// Parses the logic of an element. In a stored file, logic that needs something which Camunda
+    /// does not support becomes [`Logic::Unsupported`].
+    fn supported_logic(
+        &mut self,
+        element: &Element<'a, 'input>,
+        logic: Option<Node<'a, 'input>>,
+    ) -> Logic {
+        if !self.is_new()
+            && let Some(what) = self.unsupported_construct(element)
+        {
+            return Logic::Unsupported(what);
+        }
+        let logic = logic.map_or(Logic::Nothing, |logic| self.logic(logic));
+        self.unquoted.take().map_or(logic, Logic::Unsupported)
+    }
+
+    /// The first such construct in an element or in a function that it may call. It is found
+    /// beforehand, because FEEL turns the failure of a function into null.
+    fn unsupported_construct(&self, element: &Element<'a, 'input>) -> Option<String> {
+        if let Some((_, what)) = self.unsupported.within(element.node).next() {
+            return Some(what);
+        }
+        let required = self.linked(element, DependencyKind::Knowledge);
+        let called = self.linked(element, DependencyKind::Called);
+        required.chain(called).find_map(|function| match &function.knowledge()?.body {
+            Logic::Unsupported(what) => Some(what.clone()),
+            _ => None,
+        })
     }
 
     fn decision(&mut self, element: &Element<'a, 'input>) -> Decision {
@@ -89,7 +97,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             tag?.attribute("value").map(str::to_owned)
         });
         let logic = match logic_of(node) {
-            Some(logic) => self.logic(logic),
+            Some(logic) => self.supported_logic(element, Some(logic)),
             None => {
                 self.error_at(node, format!("The decision '{id}' has no logic."));
                 Logic::Nothing
@@ -101,7 +109,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             logic,
             result_name: named.map_or_else(|| id.clone(), str::to_owned),
             result_type: variable.and_then(|v| v.attribute("typeRef")).map(str::to_owned),
-            required: self.linked(element, DependencyKind::Decision),
+            required: self.required_decisions(element),
             knowledge: self.knowledge(element),
             id,
         }
@@ -109,40 +117,8 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
 
     fn model(&mut self, element: &Element<'a, 'input>) -> Knowledge {
         let definition = child(element.node, "encapsulatedLogic");
-        let logic = definition.and_then(logic_of).map_or(Logic::Nothing, |logic| self.logic(logic));
+        let body = self.supported_logic(element, definition.and_then(logic_of));
         let parameters = definition.map(parameters).unwrap_or_default();
-        self.function(element, parameters, Body::Logic(logic))
-    }
-
-    /// The parameters of a service are its input data, followed by its input decisions.
-    fn service(&mut self, element: &Element<'a, 'input>) -> Knowledge {
-        let decisions = |kind| self.linked(element, kind).into_iter().map(|link| link.target);
-        let outputs = decisions(DependencyKind::Output).collect();
-        let given: Vec<Arc<Decision>> = decisions(DependencyKind::Input).collect();
-        let data = |href: &str| {
-            let id = href.rsplit_once('#').map_or(href, |(_, id)| id);
-            self.files.get(element.file)?.input_data.get(id).copied()
-        };
-        let data = children(element.node, "inputData").filter_map(|node| {
-            let data = data(node.attribute("href")?)?;
-            let variable = child(data, "variable").unwrap_or(data);
-            let type_name = variable.attribute("typeRef").map(str::to_owned);
-            Some(Parameter { name: attribute(variable, "name"), type_name })
-        });
-        let decisions = given.iter().map(|decision| Parameter {
-            name: decision.result_name.clone(),
-            type_name: decision.result_type.clone(),
-        });
-        let parameters = data.chain(decisions).collect();
-        self.function(element, parameters, Body::Service { outputs, given })
-    }
-
-    fn function(
-        &self,
-        element: &Element<'a, 'input>,
-        parameters: Vec<Parameter>,
-        body: Body,
-    ) -> Knowledge {
         Knowledge {
             id: element.id.to_owned(),
             name: attribute(element.node, "name"),

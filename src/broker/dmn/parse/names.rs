@@ -1,5 +1,5 @@
-//! Names that contain spaces or dashes. DMN allows them unquoted in expressions, but our FEEL
-//! parser needs backticks.
+//! Names that contain spaces or dashes. DMN allows them unquoted in expressions, but Camunda
+//! needs backticks.
 
 use std::collections::BTreeSet;
 
@@ -18,10 +18,9 @@ const NAMED: [&str; 9] = [
     "import",
 ];
 
-/// The names in a model.
+/// The names in a model that need backticks.
 pub(super) struct Names<'a> {
-    all: BTreeSet<&'a str>,
-    /// Those that need backticks, sorted.
+    /// Sorted.
     quoted: Vec<&'a str>,
 }
 
@@ -38,41 +37,30 @@ impl<'a> Names<'a> {
         let names: BTreeSet<&str> = named.filter_map(|node| node.attribute("name")).collect();
         let needs_backticks =
             |name: &&str| name.starts_with(continues) && name.contains(['-', ' ']);
-        Names { quoted: names.iter().copied().filter(needs_backticks).collect(), all: names }
+        Names { quoted: names.iter().copied().filter(needs_backticks).collect() }
     }
 
-    /// Whether the model defines `name`, or the part of it before the first dot.
-    pub fn contains(&self, name: &str) -> bool {
-        let first = name.split('.').next().unwrap_or(name);
-        self.all.contains(name) || self.all.contains(first)
-    }
-
-    /// Puts backticks around the names in `text`. Also returns whether one has a dash, in which
-    /// case the unquoted text is invalid or means something else. Returns `None` if no name needs
-    /// quoting.
-    pub fn quote(&self, text: &str) -> Option<(String, bool)> {
-        let mut out = String::with_capacity(text.len() + 16);
-        let (mut found, mut dashes) = (false, false);
-        let (mut rest, mut before) = (text, ' ');
+    /// The names that `text` has outside of backticks and strings.
+    pub fn unquoted(&self, text: &str) -> Vec<&'a str> {
+        let mut found = Vec::new();
+        let mut rest = text;
+        let mut before = ' ';
         while let Some(c) = rest.chars().next() {
             let name = if continues(before) { None } else { self.at(rest) };
             let length = match (c, name) {
-                // String literals are left unchanged.
                 ('"', _) => string_length(rest),
-                (_, Some(name)) => name.len(),
+                ('`', _) => rest[1..].find('`').map_or(1, |end| end + 2),
+                (_, Some(name)) => {
+                    found.push(name);
+                    name.len()
+                }
                 (c, None) => c.len_utf8(),
             };
             let (part, tail) = rest.split_at(length);
-            match name {
-                Some(name) => out.extend(["`", name, "`"]),
-                None => out.push_str(part),
-            }
-            found |= name.is_some();
-            dashes |= name.is_some_and(|name| name.contains('-'));
             before = part.chars().next_back().unwrap_or(' ');
             rest = tail;
         }
-        found.then_some((out, dashes))
+        found
     }
 
     /// The longest name at the start of `text` that needs backticks.

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use beegate_feel::{FeelError, Scope, Value};
-use beegate_model::Millis;
+use beegate_model::{Millis, Release};
 
 use super::{ONE, decision, definitions, feel, literal, parse, result, run, table};
 use crate::DecisionRequirements;
@@ -35,8 +35,11 @@ fn model(number: usize, requirement: &str, logic: &str) -> String {
 fn exactly_32_levels_of_boxed_expressions_are_accepted() {
     let nested = |levels: usize| {
         let logic = "<list>".repeat(levels) + &literal("1") + &"</list>".repeat(levels);
-        DecisionRequirements::parse(definitions(&decision("d", &[], &logic)).as_bytes(), &[])
-            .map(drop)
+        DecisionRequirements::parse(
+            definitions(&decision("d", &[], &logic)).as_bytes(),
+            Release::SUPPORTED,
+        )
+        .map(drop)
     };
     nested(32).expect("accepted");
     let refusal = nested(33).expect_err("too deep").to_string();
@@ -86,7 +89,15 @@ fn a_long_chain_of_requirements_is_freed_on_a_small_stack() {
     on_small_stack(|| {
         let link = |number: usize| {
             let call = format!("<invocation>{}</invocation>", literal(&format!("f{}", number + 1)));
-            model(number, "", &format!("{}{call}{}", "<list>".repeat(8), "</list>".repeat(8)))
+            let requirement = format!(
+                "<knowledgeRequirement><requiredKnowledge href=\"#bkm{}\"/></knowledgeRequirement>",
+                number + 1
+            );
+            model(
+                number,
+                &requirement,
+                &format!("{}{call}{}", "<list>".repeat(8), "</list>".repeat(8)),
+            )
         };
         let models: String = (0..1_990).map(link).collect();
         let start = decision("d", &["bkm0"], &literal("f0()"));
@@ -112,19 +123,12 @@ fn a_variable_is_decoded_once_for_all_rules() {
 }
 
 #[test]
-fn the_longest_of_similar_names_is_chosen() {
-    let input = |name| format!("<inputData name=\"{name}\"/>");
-    let inputs = ["a b", "a b c", "a bc", "a b d", "a a"].map(input).concat();
-    let graph = parse(&(inputs + &decision("d", &[], &literal("[a b c, a b, a bc, a b + 1]"))));
-    assert_eq!(result(&graph, "{a b: 1, a b c: 2, a bc: 3}"), Ok(feel("[2, 1, 3, 2]")));
-}
-
-#[test]
 fn a_stored_file_may_exceed_the_limits_on_namespaces() {
     let namespaces: String = (0..70).map(|n| format!(" xmlns:n{n}=\"u\"")).collect();
     let file =
         definitions(&decision("d", &[], &literal("1")).replacen(" id", &(namespaces + " id"), 1));
-    let error = DecisionRequirements::parse(file.as_bytes(), &[]).expect_err("too many");
+    let error =
+        DecisionRequirements::parse(file.as_bytes(), Release::SUPPORTED).expect_err("too many");
     assert!(error.to_string().contains("64 namespace declarations"), "{error}");
     assert!(DecisionRequirements::load(file.as_bytes(), &[]).is_ok());
 }

@@ -62,9 +62,8 @@ pub struct EngineConfig {
     pub keep_records: bool,
     /// Whether the records include what only exporters use.
     pub keep_details: bool,
-    /// The Camunda release whose rules apply to deployments and expressions. `None` means the
-    /// newest, with our FEEL and DMN extensions.
-    pub release: Option<beegate_model::Release>,
+    /// The Camunda release whose rules apply to deployments and expressions.
+    pub release: beegate_model::Release,
     /// The rules that are configurable in Camunda too.
     pub options: options::ProcessOptions,
     /// Cluster variables and global task listeners.
@@ -102,7 +101,7 @@ impl EngineConfig {
             keep_history: false,
             keep_records: false,
             keep_details: false,
-            release: None,
+            release: beegate_model::Release::default(),
             options: options::ProcessOptions::default(),
             cluster_wide: Arc::default(),
             secrets: Secrets::default(),

@@ -99,23 +99,23 @@ fn keys(record: &DeploymentRecord) -> Vec<Key> {
 
 /// The release nearest to the chosen one whose rules accept a deployment, preferably a newer one.
 fn accepting_release(tx: &Transaction<'_>, record: &DeploymentRecord) -> Option<Release> {
-    let chosen = tx.config.release.unwrap_or(Release::NEWEST);
+    let chosen = tx.config.release;
     let newer = Release::ALL.iter().copied().filter(|release| *release > chosen);
     let older = Release::ALL.iter().copied().rev().filter(|release| *release < chosen);
-    newer.chain(older).find(|release| read(tx, record, Some(*release)).is_ok())
+    newer.chain(older).find(|release| read(tx, record, *release).is_ok())
 }
 
 /// Parses all resources by the rules of a release, and reports all their errors at once.
 fn read(
     tx: &Transaction<'_>,
     record: &DeploymentRecord,
-    release: Option<Release>,
+    release: Release,
 ) -> Result<(Vec<Candidate>, Vec<OtherCandidate>), String> {
     let mut problems = String::new();
     let mut candidates: Vec<Candidate> = Vec::new();
     let mut others: Vec<OtherCandidate> = Vec::new();
     for resource in &record.resources {
-        match resource_files::read(tx, &record.tenant_id, resource, &record.resources, release) {
+        match resource_files::read(tx, &record.tenant_id, resource, release) {
             Some(Ok(found)) => {
                 resource_files::check_unique(&others, &found, &mut problems);
                 others.push(found);
@@ -146,7 +146,7 @@ fn read(
 fn parse(
     tx: &Transaction<'_>,
     resource: &DeploymentResource,
-    release: Option<Release>,
+    release: Release,
 ) -> Result<Vec<Process>, String> {
     let name = &resource.resource_name;
     if !resource_files::is_bpmn(resource) {

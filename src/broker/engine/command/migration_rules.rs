@@ -21,7 +21,7 @@ pub struct Rules<'a> {
     /// The mapping from source to target elements.
     pub plan: &'a MigrationPlan,
     /// The chosen release.
-    pub release: Option<Release>,
+    pub release: Release,
 }
 
 impl Rules<'_> {

@@ -24,8 +24,6 @@ pub struct Candidate {
     checksum: [u8; 16],
     /// Ids of the decisions of a graph.
     decisions: Vec<String>,
-    /// The files that a graph imports.
-    library: Vec<Bytes>,
     /// The latest version, if it came from the same file with the same content.
     pub duplicate_of: Option<Arc<Resource>>,
 }
@@ -62,16 +60,15 @@ pub fn is_bpmn(file: &DeploymentResource) -> bool {
 }
 
 /// Reads a DMN file, a form, a script or, from 8.10 on, any other file, whose name is then its id.
-/// `None` for BPMN and for what the release does not accept. `all` are the deployment's files.
+/// `None` for BPMN and for what the release does not accept.
 pub fn read(
     tx: &Transaction<'_>,
     tenant: &str,
     file: &DeploymentResource,
-    all: &[DeploymentResource],
-    release: Option<Release>,
+    release: Release,
 ) -> Option<Result<Candidate, String>> {
     let found = if file.resource_name.ends_with(".dmn") {
-        read_decisions(file, library(tx, tenant, file, all), release)
+        read_decisions(file, release)
     } else if file.resource_name.ends_with(".form") {
         read_json(file, ResourceKind::Form)
     } else if file.resource_name.ends_with(".rpa") && Behaviour::LinkedResources.applies(release) {
@@ -90,7 +87,6 @@ pub fn read(
             latest.checksum == found.checksum
                 && (found.kind == ResourceKind::Generic
                     || latest.resource_name == file.resource_name)
-                && latest.library == found.library
                 // Another graph may have a newer version of one of its decisions.
                 && found.decisions.iter().all(|id| {
                     let newest = tx.state.resources.decisions(tenant, id).next();
@@ -110,60 +106,15 @@ fn candidate(kind: ResourceKind, file: &DeploymentResource, id: &str) -> Candida
         checksum: Md5::digest(&file.resource.0).into(),
         file: file.clone(),
         decisions: Vec::new(),
-        library: Vec::new(),
         duplicate_of: None,
     }
 }
 
-/// The transitive imports of a file, taken from the deployment or else from the latest deployed
-/// versions. The parser reports missing ones.
-fn library(
-    tx: &Transaction<'_>,
-    tenant: &str,
-    file: &DeploymentResource,
-    all: &[DeploymentResource],
-) -> Vec<Bytes> {
-    let namespaces = |content: &Bytes| DecisionRequirements::namespaces(content).ok();
-    let Some((own, mut requested)) = namespaces(&file.resource.0) else { return Vec::new() };
-    if requested.is_empty() {
-        return Vec::new();
-    }
-    let in_deployment = all.iter().filter(|other| other.resource_name.ends_with(".dmn"));
-    let in_deployment = in_deployment.map(|other| &other.resource.0);
-    let known = tx.state.resources.graphs(tenant).map(|graph| &graph.content);
-    let known: Vec<(&Bytes, String, Vec<String>)> = in_deployment
-        .chain(known)
-        .filter_map(|content| {
-            let (namespace, imports) = namespaces(content)?;
-            Some((content, namespace, imports))
-        })
-        .collect();
-    let (mut found, mut seen) = (Vec::new(), vec![own]);
-    while let Some(namespace) = requested.pop() {
-        if seen.contains(&namespace) {
-            continue;
-        }
-        if let Some((content, _, imports)) = known.iter().find(|(_, known, _)| *known == namespace)
-        {
-            // A copy: a view would keep the whole command alive.
-            found.push(Bytes::copy_from_slice(content));
-            requested.extend(imports.iter().cloned());
-        }
-        seen.push(namespace);
-    }
-    found
-}
-
-fn read_decisions(
-    file: &DeploymentResource,
-    library: Vec<Bytes>,
-    release: Option<Release>,
-) -> Result<Candidate, String> {
-    let files: Vec<&[u8]> = library.iter().map(|file| &file[..]).collect();
-    let graph = DecisionRequirements::parse_as(&file.resource.0, &files, release);
+fn read_decisions(file: &DeploymentResource, release: Release) -> Result<Candidate, String> {
+    let graph = DecisionRequirements::parse(&file.resource.0, release);
     let graph = graph.map_err(|error| format!("'{}': {error}", file.resource_name))?;
     let decisions = graph.decisions.iter().map(|decision| decision.id.clone()).collect();
-    Ok(Candidate { decisions, library, ..candidate(ResourceKind::Decisions, file, &graph.id) })
+    Ok(Candidate { decisions, ..candidate(ResourceKind::Decisions, file, &graph.id) })
 }
 
 /// The name of a kind in rejections.
@@ -236,7 +187,7 @@ pub fn add(
             // A copy: a view would keep the whole command alive.
             content: Bytes::copy_from_slice(&found.file.resource.0),
             decisions,
-            library: found.library,
+            library: Vec::new(),
         });
         tx.emit(Event::ResourceAdded { resource: resource.clone() });
         added.push(resource);

@@ -35,7 +35,7 @@ impl Scope for CommandScope<'_> {
         self.tx.random()
     }
 
-    fn release(&self) -> Option<beegate_model::Release> {
+    fn release(&self) -> beegate_model::Release {
         self.tx.config.release
     }
 }

@@ -6,7 +6,7 @@ use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Entries, IncidentKind, Phase};
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_feel::Expression;
-use beegate_model::{Behaviour, Key};
+use beegate_model::Key;
 
 /// A thrown error or escalation, with its code.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -63,10 +63,9 @@ fn searched<'a>(
     thrown: Thrown<'_>,
 ) -> impl Iterator<Item = &'a ElementInstance> {
     let elements = &tx.state.elements;
-    let interruption_ends_search = tx.config.has(Behaviour::InterruptionEndsSearch);
-    let skips_interrupted = interruption_ends_search && matches!(thrown, Thrown::Error(_));
+    let skips_interrupted = matches!(thrown, Thrown::Error(_));
     let around = std::iter::successors(elements.get(thrower), move |instance| {
-        if interruption_ends_search && instance.interrupted {
+        if instance.interrupted {
             elements.get(elements.get(instance.process_instance)?.caller?)
         } else {
             elements.get(instance.container()?)
@@ -81,25 +80,15 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
         let process = &instance.definition.process;
         let element = process.element(instance.element);
         let boundary = instance.part.boundary_events(element);
-        let mut inside = instance.part.event_sub_processes(element);
-        if instance.interrupted && !tx.config.has(Behaviour::InterruptionEndsSearch) {
-            inside = &[];
-        }
+        let inside = instance.part.event_sub_processes(element);
         let catches = |event: &&ElementIndex, by_code: bool| {
             let trigger = process.element(**event).trigger();
             trigger.is_some_and(|trigger| thrown.is_caught_by(trigger, by_code))
         };
         // An event with this code takes precedence over a catch-all.
-        let nearest = |events: &[ElementIndex]| {
-            let by_code = events.iter().find(|event| catches(event, true));
-            by_code.or_else(|| events.iter().find(|event| catches(event, false))).copied()
-        };
-        let found = if tx.config.has(Behaviour::CodesBeforeCatchAll) {
-            nearest(&[inside, boundary].concat())
-        } else {
-            nearest(inside).or_else(|| nearest(boundary))
-        };
-        if let Some(event) = found {
+        let events = || inside.iter().chain(boundary);
+        let by_code = events().find(|event| catches(event, true));
+        if let Some(&event) = by_code.or_else(|| events().find(|event| catches(event, false))) {
             let interrupts = process.element(event).interrupts();
             return Some(Catcher { watched: instance.key, event, interrupts });
         }

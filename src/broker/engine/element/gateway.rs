@@ -7,7 +7,6 @@ use crate::records::change::Change;
 use crate::records::explanation::FlowChoice;
 use crate::state::{ElementInstance, IncidentKind};
 use beegate_bpmn::{Branching, Element, ElementKind, FlowIndex};
-use beegate_model::Behaviour;
 
 /// Whether an element waits for a token on each of its incoming flows.
 pub fn is_join(element: &Element) -> bool {
@@ -22,7 +21,7 @@ pub fn tokens_present(container: &ElementInstance, consumed: &[FlowIndex]) -> bo
 
 /// Camunda's engine reads an element's flows from last to first, although its manual says otherwise.
 pub fn reads_last_to_first(tx: &Transaction<'_>) -> bool {
-    tx.config.has(Behaviour::ConditionsLastToFirst) && !tx.config.options.conditions_in_file_order
+    !tx.config.options.conditions_in_file_order
 }
 
 /// The flows a completing element takes.

@@ -36,22 +36,17 @@ pub struct Resource {
     pub content: Bytes,
     /// Keys and versions of the decisions of a graph, in its order.
     pub decisions: Vec<(Key, i32)>,
-    /// The files that a graph imports, as they were when it was deployed.
+    /// The files that a stored graph imports. A new deployment has none.
     pub library: Vec<Bytes>,
 }
 
 impl Resource {
-    /// The imported files, for the parser.
-    #[must_use]
-    pub fn library(&self) -> Vec<&[u8]> {
-        self.library.iter().map(|file| &file[..]).collect()
-    }
-
     /// Parses the decision graph; `None` for another kind or an unparsable file.
     #[must_use]
     pub fn graph(&self) -> Option<DecisionRequirements> {
+        let library = Vec::from_iter(self.library.iter().map(|file| &file[..]));
         let graph = (self.kind == ResourceKind::Decisions)
-            .then(|| DecisionRequirements::load(&self.content, &self.library()));
+            .then(|| DecisionRequirements::load(&self.content, &library));
         graph?.ok()
     }
 }
@@ -157,12 +152,6 @@ impl Resources {
     pub fn latest(&self, kind: ResourceKind, tenant: &str, id: &str) -> Option<&Arc<Resource>> {
         let (_, key) = latest(self.versions(kind), tenant, id)?;
         self.by_key.get(&key)
-    }
-
-    /// The newest versions of all graphs of a tenant.
-    pub fn graphs(&self, tenant: &str) -> impl Iterator<Item = &Arc<Resource>> {
-        let graphs = self.graphs.iter().filter(move |((owner, _), _)| **owner == *tenant);
-        graphs.filter_map(|(_, versions)| self.by_key.get(versions.last_key_value()?.1))
     }
 
     /// The next version number. As in Zeebe, a graph reuses that of a deleted version. Forms and

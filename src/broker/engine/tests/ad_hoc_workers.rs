@@ -6,7 +6,7 @@ use super::harness::{Cluster, creation, document, json as to_json, rejected};
 use super::models::{
     element, end, event_sub_process, flows, on_signal, process, signal, start, task,
 };
-use beegate_model::{CommandKind, Key, RejectionType};
+use beegate_model::{CommandKind, Key, RejectionType, Release};
 use beegate_wire::record::{
     ActivateElement, AdHocInstructionRecord, JobResult, ProcessInstanceCreationRecord,
     SignalRecord, StartInstruction,
@@ -112,7 +112,7 @@ fn running_elements_are_awaited_or_terminated() {
 fn event_sub_processes_renew_the_job_or_interrupt() {
     for interrupting in [false, true] {
         // Only a definition that was stored with 8.7 has both a worker and an interrupting one.
-        let release = interrupting.then_some(beegate_model::Release::V8_7);
+        let release = if interrupting { Release::V8_7 } else { Release::SUPPORTED };
         let mut cluster = Cluster::configured(1, |config| config.release = release);
         let body = [end("over"), flows("esp-start>over")].concat();
         let watcher = event_sub_process("esp", interrupting, &on_signal("news"), &body);

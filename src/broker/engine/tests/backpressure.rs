@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, Network};
 use super::models::{
-    boundary, choice, element, end, flows, message, on_message, on_signal, one_task, process_with,
-    signal, start, sub_process, throw, when,
+    boundary, choice, end, flows, loop_step, message, on_message, on_signal, one_task,
+    process_with, signal, start, sub_process, throw, when,
 };
 use crate::partitions::backpressure::CHANNEL_COMMANDS;
 use crate::{Input, PartitionMessage};
@@ -16,8 +16,7 @@ const ROUNDS: usize = CHANNEL_COMMANDS + 200;
 
 /// Two partitions that do not reach each other, and a process that repeats the element `a`.
 fn looping(body: &str, beside: &str) -> Cluster {
-    let count =
-        element("scriptTask", "n", r#"<zeebe:script expression="=i + 1" resultVariable="i"/>"#);
+    let count = loop_step("n", "i + 1", "i");
     let body = [
         &start("s"),
         body,

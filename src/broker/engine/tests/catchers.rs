@@ -1,6 +1,6 @@
-//! Which event catches an error or an escalation, with a release and without one.
+//! Which event catches an error or an escalation.
 //!
-//! The rules of a release are those of Camunda's `CatchEventAnalyzer`. The incident was also recorded
+//! The rules are those of Camunda's `CatchEventAnalyzer`. The incident was also recorded
 //! on 8.10.7: S2 in `spikes/` of <https://github.com/NoThisIsVIN/WFA-FINAL-PROJECT>, at 903f0c3e.
 
 use serde_json::json;
@@ -35,7 +35,7 @@ fn rethrowing(event: &str) -> String {
 
 /// `call` starts a process with the sub-process `outer`, which contains `inner`. There, a job beside
 /// `handlers` throws the error A. Returns the jobs and incidents that follow.
-fn outcome(release: Option<Release>, handlers: &str, boundaries: &[(&str, &str)]) -> String {
+fn outcome(release: Release, handlers: &str, boundaries: &[(&str, &str)]) -> String {
     let level = |id: &str, element: String| {
         let mut body = start(&format!("to-{id}")) + &element + &flows(&format!("to-{id}>{id}"));
         body.extend(boundaries.iter().filter(|it| it.0 == id).map(|it| catching(id, it.1)));
@@ -61,27 +61,27 @@ fn outcome(release: Option<Release>, handlers: &str, boundaries: &[(&str, &str)]
 }
 
 #[test]
-fn a_release_searches_as_camunda_does() {
+fn every_release_searches_as_camunda_does() {
     let (a, b, e) = (&*on_error("A"), &*on_error("B"), &*on_escalation("E"));
     let any = "<bpmn:errorEventDefinition/>";
     let uncaught = "Expected to throw an error event with the code 'B', but it was not caught.";
     let none_available = &*format!("{uncaught} No error events are available in the scope.");
     let a_available = &*format!("{uncaught} Available error events are [A]");
-    for (handlers, boundaries, with_release, without) in [
-        (rethrowing(b), vec![("inner", b)], none_available, "at-inner"),
-        (rethrowing(b), vec![("outer", b), ("call", a)], a_available, "at-outer"),
-        (rethrowing(b), vec![("inner", b), ("call", b)], "at-call", "at-inner"),
-        (rethrowing(e), vec![("inner", e), ("call", e)], "at-inner", "at-inner"),
-        (rethrowing(e), vec![("outer", e), ("call", e)], "at-call", "at-outer"),
-        (rethrowing(e), vec![("outer", e)], "", "at-outer"),
+    for (handlers, boundaries, expected) in [
+        (rethrowing(b), vec![("inner", b)], none_available),
+        (rethrowing(b), vec![("outer", b), ("call", a)], a_available),
+        (rethrowing(b), vec![("inner", b), ("call", b)], "at-call"),
+        (rethrowing(e), vec![("inner", e), ("call", e)], "at-inner"),
+        (rethrowing(e), vec![("outer", e), ("call", e)], "at-call"),
+        (rethrowing(e), vec![("outer", e)], ""),
         // `BpmnEventPublicationBehavior` neither triggers that event nor completes the thrower.
-        (rethrowing(e) + &handling(e), vec![("inner", e)], "stuck", "at-inner"),
-        (handling(any), vec![("inner", a)], "at-inner", "inside"),
-        (handling(any), vec![("inner", any), ("outer", a)], "inside", "inside"),
-        (handling(a), vec![("inner", a)], "inside", "inside"),
+        (rethrowing(e) + &handling(e), vec![("inner", e)], "stuck"),
+        (handling(any), vec![("inner", a)], "at-inner"),
+        (handling(any), vec![("inner", any), ("outer", a)], "inside"),
+        (handling(a), vec![("inner", a)], "inside"),
     ] {
-        let releases = [Some(Release::V8_6), Some(Release::SUPPORTED), None];
+        let releases = [Release::V8_6, Release::SUPPORTED];
         let found = releases.map(|release| outcome(release, &handlers, &boundaries));
-        assert_eq!(found, [with_release, with_release, without], "{handlers} {boundaries:?}");
+        assert_eq!(found, [expected; 2], "{handlers} {boundaries:?}");
     }
 }

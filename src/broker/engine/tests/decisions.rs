@@ -91,28 +91,20 @@ fn unchanged_decisions_and_forms_are_duplicates() {
 }
 
 #[test]
-fn a_decision_keeps_what_it_imported() {
-    let mut cluster = Cluster::new(2);
+fn a_decision_that_imports_another_is_refused() {
+    let mut cluster = Cluster::new(1);
     let main = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="main" name="M" namespace="m">
         <import name="base" namespace="n" importType="https://www.omg.org/spec/DMN/20191111/MODEL/"/>
         <decision id="call" name="Call">
         <informationRequirement><requiredDecision href="n#level"/></informationRequirement>
         <literalExpression><text>base.level</text></literalExpression>
         </decision></definitions>"#;
-    let evaluate = |cluster: &mut Cluster| {
-        let record = evaluation("call", 0, json!({"amount": 15}));
-        let response = cluster.call(2, CommandKind::EvaluateDecision, Key::NONE, &record);
-        value(&done::<DecisionEvaluationRecord>(&response).1.decision_output)
-    };
-    let alone = cluster.call(1, CommandKind::Deploy, Key::NONE, &deployment(&[("m.dmn", main)]));
-    assert!(rejected(&alone).1.contains("'n#level' is in none"), "{alone:?}");
-    deploy(&mut cluster, &[("m.dmn", main), ("l.dmn", &levels(10))]);
-    assert_eq!(evaluate(&mut cluster), "high");
-    deploy(&mut cluster, &[("l.dmn", &levels(10).replace("high", "top"))]);
-    assert_eq!(evaluate(&mut cluster), "high", "it was deployed with the older one");
-    let again = deploy(&mut cluster, &[("m.dmn", main)]);
-    assert!(!again.decisions_metadata[0].is_duplicate);
-    assert_eq!(evaluate(&mut cluster), "top");
+    let both = deployment(&[("m.dmn", main), ("l.dmn", &levels(10))]);
+    let response = cluster.call(1, CommandKind::Deploy, Key::NONE, &both);
+    assert!(
+        rejected(&response).1.contains("Camunda 8.10 does not support imports"),
+        "{response:?}"
+    );
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn not_found_rejections_match_the_recordings() {
 #[test]
 fn deployment_rejections_match_the_recordings() {
     let mut cluster =
-        Cluster::configured(1, |config| config.release = Some(beegate_model::Release::V8_6));
+        Cluster::configured(1, |config| config.release = beegate_model::Release::V8_6);
     let simple = process("p", &[start("s"), end("e"), flows("s>e")].concat());
     let mut check = |resources: &[(&str, &str)], reason: &str| {
         let response = deploy(&mut cluster, resources);
@@ -167,8 +167,9 @@ fn a_timer_start_event_that_cannot_be_evaluated_is_refused() {
 }
 
 #[test]
-fn a_version_can_be_deleted_when_no_partition_uses_it_and_its_number_is_not_used_again() {
-    let mut cluster = Cluster::new(2);
+fn before_8_8_only_an_unused_version_can_be_deleted_and_its_number_is_not_used_again() {
+    let mut cluster =
+        Cluster::configured(2, |config| config.release = beegate_model::Release::V8_7);
     cluster.deploy(&one_task("p", "one"));
     let second = cluster.deploy(&one_task("p", "two"));
     cluster.create(2, "p", json!({}));

@@ -81,9 +81,6 @@ fn an_event_sub_process_catches_an_error_before_a_boundary_event() {
     cluster.throw(job, "E1", json!({"v": 1}));
     let (job, record) = cluster.take(1, "caught");
     assert_eq!(to_json(&record.variables), json!({"v": 1}));
-    // It does not catch what it throws itself.
-    cluster.throw(job, "E1", json!({}));
-    let (job, _) = cluster.take(1, "outside");
     cluster.complete(job, json!({}));
     cluster.check_empty();
 }

@@ -33,15 +33,11 @@ fn an_exclusive_gateway_takes_the_flow_whose_condition_holds() {
 }
 
 #[test]
-fn a_release_evaluates_conditions_from_last_to_first() {
+fn conditions_are_evaluated_from_last_to_first() {
     let tasks = [start("s"), gateway("exclusive", "x"), task("a", "a"), task("b", "b")].concat();
     let body = [tasks, flows("s>x"), when("x", "a", "=a"), when("x", "b", "=b")];
-    let newest = Some(Release::V8_10);
-    for (release, in_file_order, first, second) in
-        [(newest, false, "b", "a"), (newest, true, "a", "b"), (None, false, "a", "b")]
-    {
+    for (in_file_order, first, second) in [(false, "b", "a"), (true, "a", "b")] {
         let mut cluster = Cluster::configured(1, |config| {
-            config.release = release;
             config.options.conditions_in_file_order = in_file_order;
         });
         cluster.deploy(&process("p", &body.concat()));
@@ -58,7 +54,7 @@ fn a_release_evaluates_conditions_from_last_to_first() {
 fn conditions_know_only_the_functions_of_the_chosen_release() {
     let model = branching().replace("amount &gt; 100", "from json(&quot;true&quot;)");
     for (release, incidents) in [(Release::V8_8, 1), (Release::V8_9, 0)] {
-        let mut cluster = Cluster::configured(1, |config| config.release = Some(release));
+        let mut cluster = Cluster::configured(1, |config| config.release = release);
         cluster.deploy(&model);
         cluster.create(1, "p", json!({}));
         assert_eq!(cluster.incidents(1).len(), incidents, "{release}");
@@ -269,7 +265,7 @@ fn the_branches_of_a_fork_start_from_last_to_first() {
         gateway("inclusive", "g") + &conditions,
         element("task", "g", "") + &flows("g>a, g>b"),
     ] {
-        let mut cluster = Cluster::configured(1, |config| config.release = Some(Release::V8_10));
+        let mut cluster = Cluster::new(1);
         let branches = script_task("a", "1", "r") + &script_task("b", "2", "r");
         cluster.deploy(&process("p", &(start("s") + &fork + &branches + &flows("s>g"))));
         let request = cluster.start(1, "p", json!({}));

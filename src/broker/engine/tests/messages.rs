@@ -8,7 +8,7 @@ use super::models::{
     start_message, sub_process, task, triggered_start,
 };
 use crate::{Response, partition_of_correlation_key};
-use beegate_model::{CommandKind, Key, PartitionId, RejectionType, Release};
+use beegate_model::{CommandKind, Key, PartitionId, RejectionType};
 use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, ProcessInstanceRecord};
 
 fn waiting() -> String {
@@ -308,7 +308,7 @@ fn boundary_messages_are_interrupting_or_not() {
 fn an_event_based_gateway_continues_with_the_first_event() {
     let body = [
         start("s"),
-        super::models::gateway("eventBased", "g"),
+        super::models::event_gateway("g", ["m", "t"]),
         catch("m", &on_message("paid")),
         catch("t", &super::models::on_timer("timeDuration", "PT10S")),
         task("by-message", "by-message"),
@@ -332,10 +332,10 @@ fn an_event_based_gateway_continues_with_the_first_event() {
 }
 
 #[test]
-fn with_a_release_the_last_flow_wins_among_buffered_messages() {
+fn the_last_flow_wins_among_buffered_messages() {
     let body = [
         start("s"),
-        super::models::gateway("eventBased", "g"),
+        super::models::event_gateway("g", ["m", "n"]),
         catch("m", &on_message("paid")),
         catch("n", &on_message("canceled")),
         task("first", "first"),
@@ -344,12 +344,11 @@ fn with_a_release_the_last_flow_wins_among_buffered_messages() {
     ]
     .concat();
     let process = executable("p", &body);
-    let outgoing = "><bpmn:outgoing>g-m</bpmn:outgoing><bpmn:outgoing>g-n</bpmn:outgoing>";
-    let process =
-        process.replace(r#"id="g"/>"#, &format!(r#"id="g"{outgoing}</bpmn:eventBasedGateway>"#));
     let messages = message("paid", "=order") + &message("canceled", "=order");
-    for (release, winner) in [(Some(Release::V8_10), "last"), (None, "first")] {
-        let mut cluster = Cluster::configured(1, |config| config.release = release);
+    for (in_file_order, winner) in [(false, "last"), (true, "first")] {
+        let mut cluster = Cluster::configured(1, |config| {
+            config.options.conditions_in_file_order = in_file_order
+        });
         cluster.deploy(&definitions(&(messages.clone() + &process)));
         cluster.publish(1, "paid", "a", 1000, json!({}));
         cluster.publish(1, "canceled", "a", 1000, json!({}));

@@ -9,9 +9,9 @@ use serde_json::json;
 
 use super::harness::{Cluster, Network, creation, document, partition_of};
 use super::models::{
-    boundary, catch, choice, definitions, element, end, error, escalation, event_sub_process,
-    executable, flows, gateway, message, on_error, on_escalation, on_message, on_signal, on_timer,
-    signal, start, sub_process, task, throwing_end, when,
+    boundary, catch, choice, definitions, element, end, error, escalation, event_gateway,
+    event_sub_process, executable, flows, gateway, message, on_error, on_escalation, on_message,
+    on_signal, on_timer, signal, start, sub_process, task, throwing_end, when,
 };
 use crate::{Access, CommandInput, Input, RequestId};
 use beegate_model::{CommandKind, Key, ValueType};
@@ -45,7 +45,7 @@ fn everything() -> String {
         boundary("stop", "sub", true, &on_message("stop")),
         choice("x", "join2"),
         gateway("exclusive", "join2"),
-        gateway("eventBased", "g"),
+        event_gateway("g", ["g-message", "g-timer"]),
         catch("g-message", &on_message("paid")),
         catch("g-timer", &on_timer("timeDuration", "PT5S")),
         gateway("parallel", "join"),

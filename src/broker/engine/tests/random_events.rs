@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, json as shown};
 use super::models::{
-    ad_hoc, associations_last, boundary, catch, element, end, error, escalation, event_sub_process,
-    flows, for_each, gateway, message, on_error, on_escalation, on_message, on_signal, on_timer,
-    process_with, signal, start, sub_process, task, throw, throwing_end, when,
+    ad_hoc, associations_last, boundary, catch, element, end, error, escalation, event_gateway,
+    event_sub_process, flows, for_each, gateway, message, on_error, on_escalation, on_message,
+    on_signal, on_timer, process_with, signal, start, sub_process, task, throw, throwing_end, when,
 };
 use crate::state::{ElementInstance, State};
 use beegate_model::{CommandKind, Key};
@@ -225,7 +225,7 @@ impl Writer {
             .replace("</bpmn:inter", &format!("{}</bpmn:inter", on_message("paid"))),
             Leaf::Race => {
                 let (timer, letter, merge) = (self.id(), self.id(), self.id());
-                out.push_str(&gateway("eventBased", &id));
+                out.push_str(&event_gateway(&id, [&timer, &letter]));
                 out.push_str(&catch(&timer, &on_timer("timeDuration", "PT2S")));
                 out.push_str(&catch(&letter, &on_message("paid")));
                 let paths = format!("{id}>{timer}>{merge}, {id}>{letter}>{merge}");

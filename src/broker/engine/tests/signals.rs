@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, json as to_json};
 use super::models::{
-    boundary, catch, end, event_sub_process, flows, gateway, io, on_signal, on_timer, process_with,
-    signal, start, task, throw, triggered_start,
+    boundary, catch, end, event_gateway, event_sub_process, flows, io, on_signal, on_timer,
+    process_with, signal, start, task, throw, triggered_start,
 };
 use beegate_model::{CommandKind, Key};
 use beegate_wire::record::SignalRecord;
@@ -85,7 +85,7 @@ fn a_process_throws_it_with_its_local_variables() {
     let on_go = [task("h", "handle"), flows("esp-start>h")].concat();
     let waits = [
         start("s"),
-        gateway("eventBased", "g"),
+        event_gateway("g", ["c", "late"]),
         catch("c", &on_signal("go")),
         catch("late", &on_timer("timeDuration", "PT1H")),
         task("t", "work"),

@@ -100,7 +100,7 @@ fn a_push_that_fails_after_the_timeout_leaves_the_job_with_its_next_worker() {
 #[test]
 fn before_8_8_a_job_that_times_out_is_pushed_again() {
     let mut cluster = streaming(vec![stream(1, "w1")]);
-    cluster.engines[0].config.release = Some(Release::V8_7);
+    cluster.engines[0].config.release = Release::V8_7;
     cluster.create(1, "p", json!({}));
     cluster.advance(10_000);
     assert_eq!(cluster.pushed.len(), 2);

@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, deployment, rejected};
 use super::models::{
-    catch, element, end, error, flows, gateway, io, mapped_task, message, on_condition, on_error,
-    on_message, on_timer, process, process_with, start, task, triggered_start,
+    catch, element, end, error, event_gateway, flows, io, mapped_task, message, on_condition,
+    on_error, on_message, on_timer, process, process_with, start, task, triggered_start,
 };
 use crate::Response;
 use beegate_model::{CommandKind, Key, Release};
@@ -71,7 +71,7 @@ fn invalid_events_are_rejected() {
     let throwing = throwing.replace("</bpmn:endEvent>", &(on_error("E") + "</bpmn:endEvent>"));
     assert_only_loads(&[start("s"), throwing, flows("s>e")].concat(), "[error] end events");
     let same = [catch("a", &on_condition("=x")), catch("b", &on_condition("=x"))].concat();
-    let body = [start("s"), gateway("eventBased", "g"), same, flows("s>g>a, g>b")];
+    let body = [start("s"), event_gateway("g", ["a", "b"]), same, flows("s>g>a, g>b")];
     assert_only_loads(&body.concat(), "the same condition expression");
 }
 
@@ -79,7 +79,7 @@ fn invalid_events_are_rejected() {
 fn a_condition_can_follow_an_event_based_gateway() {
     let body = [
         start("s"),
-        gateway("eventBased", "g"),
+        event_gateway("g", ["ready", "late"]),
         catch("ready", &on_condition("=x = 1")),
         catch("late", &on_timer("timeDuration", "PT1H")),
         task("t", "work"),
@@ -126,7 +126,7 @@ fn ids_and_names_have_at_most_32768_characters_from_8_9_on() {
             let long = "x".repeat(length);
             let name = name.replace("LONG", &long[".form".len()..]);
             let record = deployment(&[(&name, &content.replace("LONG", &long))]);
-            let mut cluster = Cluster::configured(1, |config| config.release = Some(release));
+            let mut cluster = Cluster::configured(1, |config| config.release = release);
             cluster.call(1, CommandKind::Deploy, Key::NONE, &record)
         };
         for (release, length) in [(Release::V8_8, 32_769), (Release::V8_9, 32_768)] {

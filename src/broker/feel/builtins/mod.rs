@@ -41,13 +41,8 @@ impl Builtin {
         Builtin { part_of: Some(behaviour), ..self }
     }
 
-    /// Marks a function that no Camunda release has.
-    const fn extension(self) -> Builtin {
-        self.part_of(Behaviour::Extensions)
-    }
-
-    /// Whether a release has this function. Without a release, all functions exist.
-    pub fn exists_in(&self, release: Option<Release>) -> bool {
+    /// Whether a release has this function.
+    pub fn exists_in(&self, release: Release) -> bool {
         self.part_of.is_none_or(|behaviour| behaviour.applies(release))
     }
 }

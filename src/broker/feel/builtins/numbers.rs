@@ -15,13 +15,6 @@ pub(super) const TABLE: &[Builtin] = &[
             _ => Value::Null,
         }))
     }),
-    builtin("is", &[&["value1", "value2"]], |this, args| {
-        let [a, b] = args else { return Ok(None) };
-        this.budget.weigh(a)?;
-        // Compares representations: the same instant in two time zones is not the same value.
-        Ok(Some(Value::Bool(a == b)))
-    })
-    .extension(),
     builtin("is defined", &[&["value"]], |_, args| {
         Ok(args.first().map(|value| Value::Bool(!value.is_null())))
     }),

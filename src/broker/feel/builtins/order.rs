@@ -20,11 +20,6 @@ pub(super) const TABLE: &[Builtin] = &[
         [Value::List(items), Value::Function(precedes)] => sort(this, items, precedes),
         _ => Ok(None),
     }),
-    builtin("sort", &[&["list"]], |this, args| {
-        let [Value::List(items)] = args else { return Ok(None) };
-        sort_by_keys(this, items, items, BinaryOp::Less)
-    })
-    .extension(),
     variadic("union", &[&["lists"]], |this, args| match concatenate(this, args)? {
         Some(Value::List(items)) => Ok(Some(distinct(this, &items, 1)?)),
         _ => Ok(None),

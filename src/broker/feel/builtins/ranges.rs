@@ -2,12 +2,8 @@
 
 use std::cmp::Ordering;
 
-use super::{Builtin, Builtins, Outcome, builtin, text};
-use crate::error::FeelError;
-use crate::eval::evaluator::Evaluator;
-use crate::model::ast::{Expr, Range};
+use super::{Builtin, Outcome, builtin};
 use crate::model::value::{RangeValue, Value};
-use crate::parse::parser;
 
 const POINTS: &[&str] = &["point1", "point2"];
 const POINT_RANGE: &[&str] = &["point", "range"];
@@ -37,38 +33,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("coincides", &[POINTS, RANGES], |_, args| {
         compare(args, |a, b| a.start == b.start && a.end == b.end)
     }),
-    builtin("range", &[&["from"]], |this, args| {
-        let Some(text) = text(args) else { return Ok(None) };
-        this.budget.steps(text.len())?;
-        match parse_range(this, text)? {
-            Some(range) => Ok(Some(Value::Range(range.into()))),
-            None => this.reject(format!("Failed to parse a range from '{text}'")),
-        }
-    })
-    .extension(),
 ];
-
-/// Parses a range whose endpoints are literals in ascending order.
-fn parse_range(this: &mut Evaluator<'_>, text: &str) -> Result<Option<RangeValue>, FeelError> {
-    const TEMPORAL: [&str; 4] = ["date", "time", "date and time", "duration"];
-    let constant = |end: &Expr| match end {
-        Expr::Literal(_) => true,
-        Expr::Negate(number) => matches!(**number, Expr::Literal(_)),
-        Expr::Call(call) => {
-            TEMPORAL.contains(&call.name.as_str())
-                && matches!(call.arguments.as_slice(), [Expr::Literal(_)])
-        }
-        _ => false,
-    };
-    let Ok(Expr::Range(range)) = parser::parse(text, &Builtins) else { return Ok(None) };
-    let Range { low, low_closed, high, high_closed } = *range;
-    if !constant(&low) || !constant(&high) {
-        return Ok(None);
-    }
-    let (low, high) = (this.eval(&low)?, this.eval(&high)?);
-    let in_order = low.order(&high).is_some_and(Ordering::is_le);
-    Ok(in_order.then_some(RangeValue { low, low_closed, high, high_closed }))
-}
 
 /// An endpoint of a range. `side` places an excluded endpoint just before or after its value.
 struct Endpoint<'a> {

@@ -13,11 +13,7 @@ use crate::model::zone::{Zone, with_full_offset};
 use beegate_model::{Behaviour, UtcTime};
 
 pub(super) const TABLE: &[Builtin] = &[
-    builtin("now", &[&[]], |this, _| {
-        let has_id = Behaviour::NowHasZoneId.applies(this.scope.release());
-        let zone = if has_id { Zone::GMT } else { Zone::UTC };
-        Ok(now(this).map(|at| Value::DateTime(at, Some(zone))))
-    }),
+    builtin("now", &[&[]], |this, _| Ok(now(this).map(|at| Value::DateTime(at, Some(Zone::GMT))))),
     builtin("today", &[&[]], |this, _| Ok(now(this).map(|at| Value::Date(at.date())))),
     builtin("date", &[&["from"], &["year", "month", "day"]], date),
     builtin(
@@ -26,14 +22,7 @@ pub(super) const TABLE: &[Builtin] = &[
         time,
     ),
     builtin("date and time", &[&["from"], &["date", "time"], &["date", "timezone"]], date_and_time),
-    builtin("duration", &[&["from"]], |this, args| {
-        Ok(match args {
-            [value @ (Value::Duration(_) | Value::Months(_))] if this.is_extended() => {
-                Some(value.clone())
-            }
-            args => text(args).and_then(parse_duration),
-        })
-    }),
+    builtin("duration", &[&["from"]], |_, args| Ok(text(args).and_then(parse_duration))),
     // A Zeebe extension for timers.
     builtin("cycle", &[&["interval"], &["repetitions", "interval"]], |_, args| {
         let (repetitions, interval) = match args {
@@ -145,12 +134,11 @@ fn date(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     })
 }
 
-fn time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
+fn time(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(match args {
         [Value::String(text)] => {
             Some(Value::from(parse_time(text).map(|(time, zone)| Value::Time(time, zone))))
         }
-        [Value::Time(time, zone)] if this.is_extended() => Some(Value::Time(*time, zone.clone())),
         [Value::DateTime(at, zone)] => Some(Value::Time(at.time(), zone.clone())),
         [Value::Date(_)] => Some(Value::Time(civil::Time::midnight(), Some(Zone::UTC))),
         [hour, minute, second] => clock(hour, minute, second).map(|time| Value::Time(time, None)),
@@ -183,9 +171,6 @@ fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
                 return this.reject("A zone id in brackets needs Camunda 8.9");
             }
             Some(Value::from(parse_date_time(text).map(|(at, zone)| Value::DateTime(at, zone))))
-        }
-        [Value::DateTime(at, zone)] if this.is_extended() => {
-            Some(Value::DateTime(*at, zone.clone()))
         }
         [date, Value::Time(time, zone)] => day(date).and_then(|date| {
             let at = date.to_datetime(*time);

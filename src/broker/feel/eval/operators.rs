@@ -36,16 +36,6 @@ pub(crate) fn apply(op: BinaryOp, left: &Value, right: &Value) -> Option<Value> 
     }
 }
 
-/// `-value`.
-pub(crate) fn negate(value: &Value) -> Option<Value> {
-    match value {
-        Value::Number(number) => Some(number.negate().into()),
-        Value::Duration(duration) => duration.checked_neg().map(Value::Duration),
-        Value::Months(months) => months.checked_neg().map(Value::Months),
-        _ => None,
-    }
-}
-
 fn add(left: &Value, right: &Value) -> Option<Value> {
     match (left, right) {
         (Value::Number(a), Value::Number(b)) => a.checked_add(*b).map(Value::from),
@@ -196,23 +186,12 @@ pub(crate) fn items(value: &Value) -> Option<Box<dyn Iterator<Item = Value>>> {
 }
 
 fn range_items(range: &RangeValue) -> Option<Box<dyn Iterator<Item = Value>>> {
-    match (&range.low, &range.high) {
-        (Value::Number(low), Value::Number(high)) => {
-            let (high, step) = (*high, if low <= high { 1_i64 } else { -1 });
-            let numbers = std::iter::successors(Some(*low), move |n| n.checked_add(step.into()));
-            let within = move |n: &Number| if step > 0 { *n <= high } else { *n >= high };
-            Some(Box::new(numbers.take_while(within).map(Value::from)))
-        }
-        (Value::Date(low), Value::Date(high)) => {
-            let (high, step) = (*high, if low <= high { 1 } else { -1 });
-            let days = low.series(Span::new().days(step));
-            Some(Box::new(
-                days.take_while(move |day| if step > 0 { *day <= high } else { *day >= high })
-                    .map(Value::Date),
-            ))
-        }
-        _ => None,
-    }
+    let low = range.low.as_number()?;
+    let high = range.high.as_number()?;
+    let step = if low <= high { 1_i64 } else { -1 };
+    let numbers = std::iter::successors(Some(low), move |n| n.checked_add(step.into()));
+    let within = move |n: &Number| if step > 0 { *n <= high } else { *n >= high };
+    Some(Box::new(numbers.take_while(within).map(Value::from)))
 }
 
 /// A property of a temporal value or a range.
@@ -274,12 +253,4 @@ fn time_property(time: civil::Time, zone: Option<&Zone>, name: &str) -> Option<V
         _ => return None,
     };
     Some(Value::from(number))
-}
-
-impl Value {
-    /// The items of a list, or of a range of integers or dates.
-    #[must_use]
-    pub fn items(&self) -> Option<Box<dyn Iterator<Item = Value>>> {
-        items(self)
-    }
 }

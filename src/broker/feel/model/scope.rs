@@ -25,10 +25,9 @@ pub trait Scope {
         0
     }
 
-    /// The Camunda release whose functions are available. `None` means the newest, with our
-    /// extensions.
-    fn release(&self) -> Option<Release> {
-        None
+    /// The Camunda release whose functions are available.
+    fn release(&self) -> Release {
+        Release::default()
     }
 }
 

@@ -43,7 +43,7 @@ impl Index {
 
     pub fn write(&self, records: &[Record]) {
         let records = Vec::from_iter(records.iter().map(|it| (PartitionId(1), it)));
-        records::write(&self.0, &records, None).unwrap();
+        records::write(&self.0, &records, beegate_model::Release::default()).unwrap();
     }
 
     /// The items of a collection that match an SQL condition, as the API returns them.

@@ -88,10 +88,10 @@ fn jobs(count: usize) -> Vec<Vec<Record>> {
     run(&repeated(&task("a", "a"), &each))
 }
 
-/// A loop through a script task and a gateway.
+/// A loop through an event and a gateway.
 fn turns(count: usize) -> Vec<Vec<Record>> {
     let body = [
-        script_task("a", "if i = null then 1 else i + 1", "i"),
+        loop_step("a", "if i = null then 1 else i + 1", "i"),
         choice("split", "end"),
         end("end"),
         flows("a>split>end"),
@@ -123,9 +123,10 @@ fn the_history_of_a_long_output_collection_does_not_depend_on_the_batches() {
     let records = Vec::from_iter(records.iter().map(|record| (ONE, record)));
     let history = |size: usize| {
         let database = empty();
-        records
-            .chunks(size)
-            .for_each(|some| crate::search::records::write(&database, some, None).unwrap());
+        records.chunks(size).for_each(|some| {
+            crate::search::records::write(&database, some, beegate_model::Release::default())
+                .unwrap()
+        });
         let count = "SELECT count(*) FROM \"earlier-values\"";
         database.query_row(count, [], |row| row.get::<_, i64>(0)).unwrap()
     };

@@ -30,7 +30,7 @@ use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, JobRecord,
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record as _,
 };
-use harness::models::{choice, flows, gateway, process, script_task, start, task, when};
+use harness::models::{choice, flows, gateway, loop_step, process, start, task, when};
 
 const ONE: PartitionId = PartitionId(1);
 
@@ -341,7 +341,7 @@ async fn an_endless_loop_retains_only_its_newest_elements() {
     let body = [
         start("start"),
         gateway("exclusive", "merge"),
-        script_task("count", "i + 1", "i"),
+        loop_step("count", "i + 1", "i"),
         choice("split", "last"),
         task("last", "last"),
         flows("start>merge>count>split>last"),

@@ -96,7 +96,7 @@ fn newer_releases_export_creations_and_completions_without_variables() {
         (Release::V8_9, json!({}), json!({"total": 7})),
         (Release::V8_10, json!({}), json!({})),
     ] {
-        let mut world = World::of_release(Some(release));
+        let mut world = World::of_release(release);
         world.deploy(&[(
             "p.bpmn",
             &process("p", &(start("s") + &task("a", "work") + &flows("s>a"))),
@@ -227,7 +227,7 @@ fn a_triggered_condition_is_deleted_only_if_it_does_not_interrupt() {
 
 #[test]
 fn a_deleted_process_drains_and_decisions_precede_their_file() {
-    let mut world = World::of_release(Some(Release::V8_10));
+    let mut world = World::new();
     let model = process("p", &(start("s") + &task("a", "work") + &flows("s>a")));
     world.deploy(&[("p.bpmn", &model), DECISIONS]);
     let instance = world.start("p");

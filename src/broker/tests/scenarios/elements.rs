@@ -1,8 +1,8 @@
 //! One element of each kind, in a form that waits.
 
 use super::models::{
-    catch, escalation, executable, flows, gateway, message, on_message, on_timer, signal, start,
-    task,
+    catch, escalation, event_gateway, executable, flows, message, on_message, on_timer, signal,
+    start, task,
 };
 
 /// A kind of element.
@@ -111,7 +111,7 @@ impl Kind {
         if tag == "eventBasedGateway" {
             let (arrived, never) = (format!("{name}-arrived"), format!("{name}-never"));
             let parts = [
-                gateway("eventBased", id),
+                event_gateway(id, [&arrived, &never]),
                 catch(&arrived, &on_message("go")),
                 catch(&never, &on_timer("timeDuration", "P1000D")),
                 flows(&format!("{id}>{arrived}, {id}>{never}")),

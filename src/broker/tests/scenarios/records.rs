@@ -162,7 +162,7 @@ fn a_migration_is_recorded_for_everything_that_it_moves() {
             boundary("message", "job", true, &on_message("late")),
             element("userTask", "task", "<zeebe:userTask/>"),
             end("e"),
-            flows("a>job, a>task, timer>e, message>e"),
+            flows("a>task, a>job, timer>e, message>e"),
         ];
         chain(id, &parts.concat())
     };

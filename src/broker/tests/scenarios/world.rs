@@ -30,10 +30,10 @@ pub struct World {
     log: Vec<EventBatch>,
     pub now: Millis,
     requests: u64,
-    release: Option<Release>,
+    release: Release,
 }
 
-fn new_engine(release: Option<Release>) -> Engine {
+fn new_engine(release: Release) -> Engine {
     let config = EngineConfig::new(PartitionId(1), 1);
     let secrets = [("A", "first-value"), ("AB", "second-value"), ("api-key", "camunda.secrets.A")];
     let secrets = secrets.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
@@ -62,10 +62,10 @@ fn record(mut properties: Json) -> Bytes {
 
 impl World {
     pub fn new() -> Self {
-        Self::of_release(None)
+        Self::of_release(Release::SUPPORTED)
     }
 
-    pub fn of_release(release: Option<Release>) -> Self {
+    pub fn of_release(release: Release) -> Self {
         Self {
             engine: new_engine(release),
             release,

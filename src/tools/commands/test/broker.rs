@@ -112,9 +112,9 @@ impl Broker {
     }
 
     /// The Camunda release that it announces.
-    pub(super) async fn release(&self) -> Result<Option<Release>, CallError> {
+    pub(super) async fn release(&self) -> Result<Release, CallError> {
         let topology: Value = self.client.get("topology").await?;
-        Ok(topology["brokers"][0]["version"].as_str().map(Release::of))
+        Ok(topology["brokers"][0]["version"].as_str().map(Release::of).unwrap_or_default())
     }
 
     /// Whether the broker asks for credentials. Other errors show in the calls that follow.

@@ -43,7 +43,6 @@ use crate::error::{CallError, execute, optional};
 use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
 use beegate_config::Loader;
-use beegate_model::Release;
 use beegate_runtime::os::NULL_DEVICE;
 use broker::Broker;
 use cases::Case;
@@ -182,7 +181,7 @@ async fn run_command(
     }
     let coverage = observer.hits.coverage();
     print(coverage.text());
-    print(format!("tested for Camunda {}", release(broker).await?));
+    print(format!("tested for Camunda {}", broker.release().await?));
     if project.models.is_empty() {
         warn(format!(
             "no coverage: no model is in {}; name their folder before `--`",
@@ -278,7 +277,7 @@ async fn run_cases(
     let failed = report::failed(&outcomes);
     let passed = outcomes.len() - failed;
     let count = warnings.len() + outcomes.iter().flat_map(|outcome| &outcome.warnings).count();
-    let release = release(broker).await?;
+    let release = broker.release().await?.to_string();
     if arguments.json {
         print_json(&json!({
             "passed": passed, "failed": failed, "warnings": count, "camundaVersion": release,
@@ -301,10 +300,6 @@ async fn run_cases(
     }
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;
     Ok(if failed == 0 && is_covered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-async fn release(broker: &Broker) -> Result<String, CallError> {
-    Ok(broker.release().await?.unwrap_or(Release::SUPPORTED).to_string())
 }
 
 impl TestArguments {

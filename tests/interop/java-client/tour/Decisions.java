@@ -1,6 +1,6 @@
 package beegate.tour;
 
-import static beegate.tour.Refusal.INVALID_ARGUMENT;
+import static beegate.tour.Refusal.NOT_FOUND;
 
 import java.util.Map;
 
@@ -14,7 +14,7 @@ final class Decisions {
       tour.notEmbedded(unknown, tour.rest, "evaluating a decision");
       return;
     }
-    tour.refused(INVALID_ARGUMENT, "no decision found", unknown, "an unknown decision is rejected");
+    tour.refused(NOT_FOUND, "no decision found", unknown, "an unknown decision is rejected");
     var byId =
         tour.client
             .newEvaluateDecisionCommand()

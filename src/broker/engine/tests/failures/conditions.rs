@@ -27,7 +27,7 @@ struct Run {
 impl Run {
     fn new(release: Release) -> Self {
         let cluster = Cluster::configured(1, |config| {
-            config.release = Some(release);
+            config.release = release;
             config.max_call_depth = 3;
             config.max_record_bytes = 8_000;
             config.secrets = [("KEY".to_owned(), "value".to_owned())].into_iter().collect();

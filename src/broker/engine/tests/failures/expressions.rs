@@ -97,7 +97,7 @@ fn message(accepts: &str, probe: Probe) -> Option<String> {
 /// Deploys a place. Its expression gives the probe's result until the variable `repaired` is true.
 fn deploy(place: &Place, (expression, _): Probe) -> Cluster {
     let mut cluster = Cluster::configured(1, |config| {
-        config.release = Some(Release::V8_10);
+        config.release = Release::V8_10;
         config.keep_records = true;
     });
     let expression = format!("=if repaired then {} else {expression}", place.valid);

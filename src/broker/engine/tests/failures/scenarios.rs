@@ -12,7 +12,7 @@ use crate::{Change, Response};
 
 fn cluster(partitions: u16, release: Release) -> Cluster {
     Cluster::configured(partitions, |config| {
-        config.release = Some(release);
+        config.release = release;
         config.keep_records = true;
     })
 }
