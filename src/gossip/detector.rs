@@ -3,15 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::io::{ReplyToken, RequestToken};
+use super::swim::Dispute;
 use beegate_model::{MemberId, Millis};
+use beegate_wire::swim::Address;
 
 /// The purpose of an outgoing request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// A direct probe of the round's target.
     Probe,
-    /// A probe of a contact point outside the rounds.
-    Search,
+    /// A probe of this contact point outside the rounds.
+    Search(Address),
+    /// A request for the member list of this stranger.
+    Check(Address),
+    /// A probe of a broker whose id a stranger's list has at another address.
+    Witness(Box<Dispute>),
+    /// A probe that introduces us to a stranger that was admitted.
+    Greeting,
     /// A request to another member to probe the round's target.
     Indirect,
     /// A request for the member list.
@@ -75,8 +83,8 @@ pub(super) struct Round {
     pub(super) target: MemberId,
     /// The target's incarnation when it was probed. A newer one clears the target of suspicion.
     pub(super) incarnation: i64,
-    /// Whether the target is a contact point of unknown id.
-    pub(super) contact: bool,
+    /// The target's address, if it is a contact point of unknown id.
+    pub(super) contact: Option<Address>,
     /// Indirect probes that have no response yet.
     pub(super) indirect_probes: BTreeSet<RequestToken>,
 }

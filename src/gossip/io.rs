@@ -50,7 +50,12 @@ pub enum Input {
         token: RequestToken,
     },
     /// A gossip datagram arrived.
-    Gossip(Vec<Member>),
+    Gossip {
+        /// The address that its sender advertises.
+        from: Address,
+        /// Its content.
+        updates: Vec<Member>,
+    },
     /// Sets one of our properties. `None` stops sending it, but peers retain the last value they
     /// received.
     SetProperty {
@@ -87,6 +92,11 @@ pub enum Output {
         token: ReplyToken,
         /// The response.
         response: Response,
+    },
+    /// Fail a request, because its sender belongs to another cluster.
+    Refuse {
+        /// Identifies the request.
+        token: ReplyToken,
     },
     /// Send a gossip datagram.
     Datagram {

@@ -30,4 +30,4 @@ pub use config::{Limits, SwimConfig};
 pub use groups::Groups;
 pub use io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 pub use members::{Counters, KnownMember};
-pub use swim::Swim;
+pub use swim::{Rival, Swim};

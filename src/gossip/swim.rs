@@ -1,5 +1,6 @@
 //! The SWIM state machine: request handling, probes and gossip.
 
+mod strangers;
 mod sync;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -16,6 +17,9 @@ use super::members::{Counters, KnownMember, Members, Source};
 use super::targets::Targets;
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
+pub(crate) use strangers::Dispute;
+pub use strangers::Rival;
+use strangers::Strangers;
 
 /// The target's incarnation in a probe that the target has asked for. Real ones are not negative.
 const INVITED: i64 = -1;
@@ -30,6 +34,7 @@ pub struct Swim {
     own_changed: bool,
     members: Members,
     targets: Targets,
+    strangers: Strangers,
     outstanding: Outstanding,
     round: Option<Round>,
     sync_order: Vec<MemberId>,
@@ -75,6 +80,7 @@ impl Swim {
         };
         Self {
             members: Members::new(config.limits.clone(), &own.id),
+            strangers: Strangers::new(&own.id, targets.contact_points()),
             rng,
             own,
             own_changed: false,
@@ -163,7 +169,12 @@ impl Swim {
             Input::Request { token, request } => self.handle_request(now, token, request),
             Input::Response { token, response } => self.succeeded(now, token, response),
             Input::RequestFailed { token } => self.failed(now, token),
-            Input::Gossip(updates) => self.apply_updates(now, updates),
+            Input::Gossip { from, updates } => {
+                let is_member = self.members().any(|known| known.member.address == from);
+                if self.believes(now, &from, is_member) {
+                    self.apply_updates(now, updates);
+                }
+            }
             Input::SetProperty { name, value } => self.set_property(name, value),
             Input::SyncWith(candidates) => self.sync_with(now, &candidates),
             Input::Leave => self.leave(),
@@ -187,8 +198,14 @@ impl Swim {
         if self.search_due().is_some_and(|due| now >= due)
             && let Some(contact) = self.targets.next_contact(now)
         {
-            self.next_search = None;
-            self.send_probe(now, contact, Purpose::Search);
+            if self.strangers.may_probe(&contact.address) {
+                self.next_search = None;
+                let purpose = Purpose::Search(contact.address.clone());
+                self.send_probe(now, contact, purpose);
+            } else {
+                self.next_search = Some(now + self.config.bootstrap_interval);
+                self.check(now, &contact.address);
+            }
         }
         // A change can make a synchronisation due.
         self.publish_events(now);
@@ -203,15 +220,25 @@ impl Swim {
         let response = match request {
             Request::Probe { prober, target } => {
                 self.refute_as_target(&target);
+                let from = prober.address.clone();
                 // A broker accepts an invitation without knowing us, so it still needs our probes.
                 let is_invited = target.incarnation == INVITED;
                 let source = if is_invited { Source::SecondHand } else { Source::Request };
-                self.apply_update(now, *prober, source);
+                // Without a response, another cluster soon drops us from its members.
+                if !self.heard_from(now, *prober, source) && self.strangers.is_refused(&from) {
+                    return self.outputs.push_back(Output::Refuse { token });
+                }
                 Response::Member(Box::new(self.own.clone()))
             }
             Request::Sync(member) => {
-                self.apply_update(now, *member, Source::Request);
-                Response::Members(self.sync_members())
+                let from = member.address.clone();
+                if self.heard_from(now, *member, Source::Request) {
+                    Response::Members(self.sync_members())
+                } else if self.strangers.is_refused(&from) {
+                    return self.outputs.push_back(Output::Refuse { token });
+                } else {
+                    Response::Members(vec![self.own.clone()])
+                }
             }
             Request::ProbeFor(target) => {
                 if self.outstanding.relays() < self.config.limits.relays_max {
@@ -321,10 +348,15 @@ impl Swim {
             self.end_round(now);
             return;
         };
+        let contact = target.state.is_none().then(|| target.address.clone());
+        if let Some(contact) = contact.as_ref().filter(|it| !self.strangers.may_probe(it)) {
+            self.check(now, contact);
+            return self.end_round(now);
+        }
         self.round = Some(Round {
             target: target.id.clone(),
             incarnation: target.incarnation,
-            contact: target.state.is_none(),
+            contact,
             indirect_probes: BTreeSet::new(),
         });
         self.send_probe(now, target, Purpose::Probe);
@@ -368,9 +400,14 @@ impl Swim {
         let Some(purpose) = self.outstanding.close(token) else { return };
         match (purpose, response) {
             (Purpose::Probe, Response::Member(member)) => self.probe_succeeded(now, *member),
-            (Purpose::Search, Response::Member(member)) => {
+            (Purpose::Search(contact), Response::Member(member)) => {
                 self.next_search = Some(now + self.config.probe_interval);
-                self.apply_update(now, *member, Source::Reply);
+                self.contact_responded(now, &contact, *member);
+            }
+            (Purpose::Check(stranger), Response::Members(list)) => self.judge(now, stranger, list),
+            (Purpose::Witness(dispute), response) => self.settle(now, *dispute, Some(response)),
+            (Purpose::Greeting, Response::Member(member)) => {
+                self.heard_from(now, *member, Source::Reply);
             }
             (Purpose::Indirect, Response::Reachable(true)) => self.end_round(now),
             (Purpose::Sync, Response::Members(members)) => {
@@ -397,8 +434,12 @@ impl Swim {
     /// Another member may respond at the address of a dead one, which does not count as a sign of
     /// life.
     fn probe_succeeded(&mut self, now: Millis, member: Member) {
-        let expected = self.round.as_ref().is_some_and(|r| r.contact || r.target == member.id);
-        self.apply_update(now, member, Source::Reply);
+        if let Some(contact) = self.round.as_ref().and_then(|round| round.contact.clone()) {
+            self.contact_responded(now, &contact, member);
+            return self.end_round(now);
+        }
+        let expected = self.round.as_ref().is_some_and(|round| round.target == member.id);
+        self.heard_from(now, member, Source::Reply);
         if expected {
             self.end_round(now);
         } else {
@@ -415,10 +456,11 @@ impl Swim {
     fn purpose_failed(&mut self, now: Millis, token: RequestToken, purpose: Purpose) {
         match purpose {
             Purpose::Probe => self.probe_failed(now),
-            Purpose::Search => self.next_search = Some(now + self.config.bootstrap_interval),
+            Purpose::Search(_) => self.next_search = Some(now + self.config.bootstrap_interval),
             Purpose::Indirect => self.indirect_failed(now, token),
             Purpose::Sync => self.end_sync(now),
-            Purpose::ExtraSync => {}
+            Purpose::Witness(dispute) => self.settle(now, *dispute, None),
+            Purpose::ExtraSync | Purpose::Check(_) | Purpose::Greeting => {}
             Purpose::Relay { reply, .. } => self.relayed(reply, false),
         }
     }
@@ -530,6 +572,7 @@ impl Swim {
             self.agreed = None;
             if let Event::MemberAdded(member) = &event {
                 self.targets.added(&member.id, &mut self.rng);
+                self.strangers.is_ours(&member.address);
                 if self.members.len() == 1 && !self.syncing {
                     // Fetch the member list from the first known member right away.
                     self.next_sync = now;

@@ -91,6 +91,10 @@ impl Targets {
         Self { contacts, round: VecDeque::new(), out_of_turn: false }
     }
 
+    pub(super) fn contact_points(&self) -> impl Iterator<Item = Address> {
+        self.contacts.iter().map(|contact| contact.address.clone())
+    }
+
     /// Adds a new member to the current round.
     pub(super) fn added(&mut self, id: &MemberId, rng: &mut StdRng) {
         let target = Target::Member(id.clone());

@@ -250,6 +250,7 @@ fn kinds(problems: &[Problem]) -> Vec<&str> {
 /// Each kind, a part of its text, and how to cause it.
 const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("no_broker", "every command fails", |stage| stage.lose_brokers()),
+    ("two_clusters", "id: 0.", |stage| stage.facts.rival_brokers = vec!["0".into()]),
     ("broker_unresponsive", "broker-0:26501 is silent", |stage| stage.freeze_broker()),
     ("no_leader", "partition 2, 3", |stage| stage.view().partitions_count = 3),
     ("brokers_missing", "Missing: broker 1, broker 2.", |stage| stage.view().cluster_size = 3),

@@ -40,6 +40,10 @@ fn other(id: &str, port: u16, incarnation: i64) -> Member {
     }
 }
 
+fn gossip(updates: Vec<Member>) -> Input {
+    Input::Gossip { from: address(2), updates }
+}
+
 fn in_state(member: &Member, state: MemberState) -> Member {
     Member { state: Some(state), ..member.clone() }
 }
@@ -65,7 +69,7 @@ impl Fixture {
         let swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
         let mut fixture = Self { swim, now: START };
         let members = ids.iter().zip(2..).map(|(id, port)| other(id, port, 10)).collect();
-        fixture.input(Input::Gossip(members));
+        fixture.input(gossip(members));
         fixture
     }
 
@@ -220,7 +224,7 @@ fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
     assert_eq!(probed_in(&mut fixture, 6, &[2, 4]), [0; 0]);
     assert_eq!(probed_in(&mut fixture, 1, &[2, 4]), [3]);
     assert_eq!(probed_in(&mut fixture, 14, &[2, 4]), [3, 3]);
-    fixture.input(Input::Gossip(vec![in_state(&other("4", 4, 10), MemberState::Suspect)]));
+    fixture.input(gossip(vec![in_state(&other("4", 4, 10), MemberState::Suspect)]));
     assert_eq!(probed_in(&mut fixture, 1, &[]), [4]);
 }
 
@@ -289,7 +293,7 @@ fn rumours_about_us_are_refuted_once() {
     let mut fixture = Fixture::with_members(&["0"]);
     let own = fixture.swim.own().clone();
     for state in [MemberState::Suspect, MemberState::Dead, MemberState::Suspect] {
-        fixture.input(Input::Gossip(vec![in_state(&own, state)]));
+        fixture.input(gossip(vec![in_state(&own, state)]));
     }
     let refutation = Member { incarnation: own.incarnation + 1, ..own };
     assert_eq!((fixture.swim.own(), fixture.swim.counters().refutations), (&refutation, 1));
@@ -310,11 +314,11 @@ fn second_process_with_our_id_is_reported_at_intervals_and_not_refuted() {
     let mut fixture = Fixture::with_members(&["0"]);
     let own = fixture.swim.own().clone();
     let twin = Member { address: address(77), incarnation: i64::MAX, ..own.clone() };
-    let first = fixture.events(Input::Gossip(vec![twin.clone()]));
+    let first = fixture.events(gossip(vec![twin.clone()]));
     assert_eq!(first, [Event::IdentityConflict(twin.clone())]);
-    assert_eq!(fixture.events(Input::Gossip(vec![twin.clone()])), []);
+    assert_eq!(fixture.events(gossip(vec![twin.clone()])), []);
     fixture.now = fixture.now + SwimConfig::default().sync_interval;
-    let later = fixture.events(Input::Gossip(vec![twin.clone()]));
+    let later = fixture.events(gossip(vec![twin.clone()]));
     assert!(later.contains(&Event::IdentityConflict(twin)));
     assert_eq!(fixture.swim.own(), &own);
 }
@@ -326,7 +330,7 @@ fn newer_updates_win_and_properties_are_merged() {
         properties: [(name.to_owned(), "v".to_owned())].into(),
         ..other("0", 2, incarnation)
     };
-    let events = fixture.events(Input::Gossip(vec![with(11, "a"), with(12, "b"), with(10, "c")]));
+    let events = fixture.events(gossip(vec![with(11, "a"), with(12, "b"), with(10, "c")]));
     assert!(matches!(&events[..], [Event::MetadataChanged(_), Event::MetadataChanged(_)]));
     let known = &fixture.swim.member(&MemberId::new("0")).unwrap().member;
     assert_eq!(known.properties.keys().collect::<Vec<_>>(), ["a", "b"]);
@@ -338,37 +342,37 @@ fn states_only_advance_at_the_same_incarnation() {
     let mut fixture = Fixture::with_members(&["0"]);
     let member = other("0", 2, 10);
     let suspected = in_state(&member, MemberState::Suspect);
-    let events = fixture.events(Input::Gossip(vec![suspected.clone(), member.clone()]));
+    let events = fixture.events(gossip(vec![suspected.clone(), member.clone()]));
     assert_eq!(events, [Event::ReachabilityChanged(suspected)]);
     assert_eq!(fixture.state("0"), Some(MemberState::Suspect));
-    let events = fixture.events(Input::Gossip(vec![other("0", 2, 11)]));
+    let events = fixture.events(gossip(vec![other("0", 2, 11)]));
     assert_eq!(events, [Event::ReachabilityChanged(other("0", 2, 11))]);
     let dead = in_state(&other("0", 2, 11), MemberState::Dead);
-    assert_eq!(fixture.events(Input::Gossip(vec![dead.clone()])), [Event::MemberRemoved(dead)]);
+    assert_eq!(fixture.events(gossip(vec![dead.clone()])), [Event::MemberRemoved(dead)]);
 }
 
 #[test]
 fn another_version_or_a_later_start_replaces_the_member() {
     let mut fixture = Fixture::with_members(&["0"]);
     let upgraded = Member { version: Some(Version::new(8, 7, 0)), ..other("0", 2, 11) };
-    let events = fixture.events(Input::Gossip(vec![upgraded.clone()]));
+    let events = fixture.events(gossip(vec![upgraded.clone()]));
     let expected = [Event::MemberRemoved(other("0", 2, 10)), Event::MemberAdded(upgraded.clone())];
     assert_eq!(events, expected);
-    assert_eq!(fixture.events(Input::Gossip(vec![other("0", 2, 11)])), [], "it is not newer");
+    assert_eq!(fixture.events(gossip(vec![other("0", 2, 11)])), [], "it is not newer");
 
     let later = Millis(START.0 + 1);
     let moved = Member { address: address(99), timestamp: later, ..upgraded };
-    let events = fixture.events(Input::Gossip(vec![moved.clone()]));
+    let events = fixture.events(gossip(vec![moved.clone()]));
     assert!(matches!(&events[..], [Event::MemberRemoved(_), Event::MemberAdded(m)] if *m == moved));
 
     // A JVM member that still has the old address cannot revert the replacement.
     let stale = Member { version: Some(Version::new(8, 7, 0)), ..other("0", 2, 13) };
-    fixture.input(Input::Gossip(vec![stale]));
+    fixture.input(gossip(vec![stale]));
     let known = &fixture.swim.member(&MemberId::new("0")).unwrap().member;
     assert_eq!((&known.address, known.incarnation), (&address(99), 13));
 
     let successor = Member { timestamp: later + Millis(1), incarnation: 14, ..moved };
-    fixture.input(Input::Gossip(vec![in_state(&successor, MemberState::Dead)]));
+    fixture.input(gossip(vec![in_state(&successor, MemberState::Dead)]));
     assert_eq!(fixture.state("0"), None, "a dead successor is not added");
 }
 
@@ -434,18 +438,18 @@ fn indirect_probes_report_whether_the_target_responded() {
 fn only_direct_contact_revives_a_dead_member() {
     let mut fixture = Fixture::with_members(&["gw-0", "gw-1"]);
     let dead = in_state(&other("gw-0", 2, 11), MemberState::Dead);
-    fixture.input(Input::Gossip(vec![dead]));
-    assert_eq!(fixture.events(Input::Gossip(vec![other("gw-0", 2, 11)])), []);
+    fixture.input(gossip(vec![dead]));
+    assert_eq!(fixture.events(gossip(vec![other("gw-0", 2, 11)])), []);
     assert_eq!(fixture.swim.counters().stale, 1);
 
     let own = fixture.swim.own().clone();
     fixture.receive(probe_of(other("gw-0", 2, 10), own));
-    fixture.input(Input::Gossip(vec![other("gw-0", 2, 11)]));
+    fixture.input(gossip(vec![other("gw-0", 2, 11)]));
     assert_eq!(fixture.state("gw-0"), Some(MemberState::Suspect), "until it refutes its death");
-    fixture.input(Input::Gossip(vec![other("gw-0", 2, 12)]));
+    fixture.input(gossip(vec![other("gw-0", 2, 12)]));
     assert_eq!(fixture.state("gw-0"), Some(MemberState::Alive));
 
-    fixture.input(Input::Gossip(vec![in_state(&other("gw-0", 2, 12), MemberState::Dead)]));
+    fixture.input(gossip(vec![in_state(&other("gw-0", 2, 12), MemberState::Dead)]));
     fixture.receive(Request::Sync(other("gw-0", 2, 12).into()));
     assert_eq!(fixture.state("gw-0"), Some(MemberState::Suspect), "also at the same incarnation");
 }
@@ -476,14 +480,14 @@ fn updates_over_the_limits_are_rejected_and_counted() {
     config.limits.property_bytes_max = 10;
     let mut swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
     let members = (2..6).map(|n| other(&n.to_string(), n, 10)).collect();
-    swim.handle(START, Input::Gossip(members));
+    swim.handle(START, gossip(members));
     assert_eq!((swim.members().count(), swim.counters().refused), (2, 2));
     for (bytes, refused) in [(6, 2), (7, 3)] {
         let properties = [("name".into(), "x".repeat(bytes))].into();
-        swim.handle(START, Input::Gossip(vec![Member { properties, ..other("2", 2, 11) }]));
+        swim.handle(START, gossip(vec![Member { properties, ..other("2", 2, 11) }]));
         assert_eq!(swim.counters().refused, refused);
     }
-    swim.handle(START, Input::Gossip((11..16).map(|newer| other("2", 2, newer)).collect()));
+    swim.handle(START, gossip((11..16).map(|newer| other("2", 2, newer)).collect()));
     let incarnation = swim.member(&MemberId::new("2")).unwrap().member.incarnation;
     assert_eq!((incarnation, swim.counters().refused), (14, 4));
 }
@@ -496,7 +500,7 @@ fn updates_are_split_into_datagrams() {
         properties: [("p".to_owned(), "x".repeat(5_000))].into(),
         ..other(&n.to_string(), n, 10)
     };
-    fixture.input(Input::Gossip((10..13).map(large).collect()));
+    fixture.input(gossip((10..13).map(large).collect()));
     let outputs = fixture.run_alone(Millis(250));
     let sizes: Vec<_> = outputs
         .iter()
@@ -533,7 +537,7 @@ fn an_update_of_a_known_member_is_passed_on() {
     let mut fixture = Fixture::with_members(&["0", "1"]);
     for update in [newer, restarted].into_iter().chain(worse) {
         fixture.now = fixture.now + Millis(250);
-        let outputs = fixture.input(Input::Gossip(vec![update.clone()]));
+        let outputs = fixture.input(gossip(vec![update.clone()]));
         assert!(recipients_of(&update, &outputs).contains(&3), "{update:?}");
     }
 }
@@ -545,7 +549,7 @@ fn a_version_can_be_learned_late_and_is_never_forgotten() {
     for (incarnation, version, expected) in
         [(10, None, None), (11, known(), known()), (12, None, known())]
     {
-        fixture.input(Input::Gossip(vec![Member { version, ..other("0", 2, incarnation) }]));
+        fixture.input(gossip(vec![Member { version, ..other("0", 2, incarnation) }]));
         assert_eq!(fixture.swim.member(&MemberId::new("0")).unwrap().member.version, expected);
     }
 }

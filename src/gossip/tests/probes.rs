@@ -38,7 +38,7 @@ fn a_new_member_joins_the_current_round_once_however_often_it_restarts() {
             timestamp: START + Millis(restart),
             ..other(&port.to_string(), port, 10)
         };
-        fixture.input(Input::Gossip((10..14).map(start).collect()));
+        fixture.input(gossip((10..14).map(start).collect()));
     }
     let (mut probed, _) = visits(&mut fixture, 12);
     probed.sort_unstable();
@@ -51,7 +51,7 @@ fn every_second_probe_goes_to_a_suspect() {
     // It has had its turn in this round.
     let port = visits(&mut fixture, 2).0[0];
     let suspect = in_state(&other(&port.to_string(), port, 10), MemberState::Suspect);
-    fixture.input(Input::Gossip(vec![suspect]));
+    fixture.input(gossip(vec![suspect]));
     let (probed, _) = visits(&mut fixture, 6);
     assert_eq!(probed.iter().filter(|target| **target == port).count(), 3, "{probed:?}");
 }

@@ -16,7 +16,9 @@ fn recipients(outputs: Vec<Output>) -> BTreeSet<u16> {
 #[test]
 fn the_address_of_a_removed_member_is_never_called_again() {
     let mut fixture = Fixture::new(vec![address(9)]);
-    fixture.input(Input::Gossip(vec![other("2", 2, 10), other("3", 3, 10), other("gw-4", 4, 10)]));
+    probed_in(&mut fixture, 1, &[]);
+    fixture.input(gossip(vec![other("2", 2, 10), other("3", 3, 10), other("gw-4", 4, 10)]));
+    assert_eq!(fixture.swim.members().count(), 3);
     fixture.run_alone(Millis(30_000));
     assert_eq!(fixture.swim.members().count(), 0);
     assert_eq!(recipients(fixture.run_alone(Millis(60_000))), [9].into());
@@ -36,7 +38,10 @@ fn contacts_probed(outputs: &[Output]) -> Vec<u16> {
 #[test]
 fn in_an_outage_each_contact_point_is_probed_often_however_many_members_are_gone() {
     let mut fixture = Fixture::new([2, 3, 4].map(address).into());
+    probed_in(&mut fixture, 1, &[]);
+    fixture.input(gossip((2..10).map(|port| other(&port.to_string(), port, 10)).collect()));
     let gateways = (10..40).map(|port| other(&format!("gw-{port}"), port, 10));
+    fixture.input(gossip(gateways.clone().collect()));
     for member in (2..10).map(|port| other(&port.to_string(), port, 10)).chain(gateways) {
         fixture.receive(probe_of(member, fixture.swim.own().clone()));
     }
@@ -118,7 +123,7 @@ fn relays_may_add_extra_fields_only_until_the_member_itself_is_heard() {
         (&extended, true, &plain),
     ] {
         if is_relayed {
-            fixture.input(Input::Gossip(vec![update.clone()]));
+            fixture.input(gossip(vec![update.clone()]));
         } else {
             fixture.receive(Request::Sync(update.clone().into()));
         }

@@ -35,7 +35,7 @@ fn one_helper_that_fails_is_not_enough() {
 #[test]
 fn a_response_of_another_member_at_its_address_is_no_sign_of_life() {
     let mut fixture = Fixture::with_members(&["0"]);
-    fixture.input(Input::Gossip(vec![other("0", 2, 11)]));
+    fixture.input(gossip(vec![other("0", 2, 11)]));
     let token = next_requests(&mut fixture, |it| matches!(it, Request::Probe { .. }))[0];
     fixture.input(Input::Response { token, response: Response::Member(other("1", 2, 10).into()) });
     fixture.run_alone(Millis(300));
@@ -46,7 +46,7 @@ fn a_response_of_another_member_at_its_address_is_no_sign_of_life() {
 fn a_broker_is_told_of_each_suspicion_and_has_the_whole_timeout_to_refute_it() {
     let mut fixture = Fixture::new(vec![]);
     for incarnation in [10, 11] {
-        fixture.input(Input::Gossip(vec![other("0", 2, incarnation)]));
+        fixture.input(gossip(vec![other("0", 2, incarnation)]));
         let suspect = in_state(&other("0", 2, incarnation), MemberState::Suspect);
         let outputs = fixture.run_alone(Millis(9_000));
         assert!(outputs.contains(&Output::Event(Event::ReachabilityChanged(suspect.clone()))));
@@ -60,7 +60,7 @@ fn a_second_rumour_starts_the_timeout_again_although_the_refutation_was_lost() {
     let mut fixture = Fixture::with_members(&["0"]);
     for incarnation in [11, 12] {
         let rumour = in_state(&other("0", 2, incarnation), MemberState::Suspect);
-        fixture.input(Input::Gossip(vec![rumour]));
+        fixture.input(gossip(vec![rumour]));
         assert_eq!(fixture.state("0"), Some(MemberState::Suspect));
         fixture.run_alone(Millis(9_000));
     }
@@ -88,7 +88,7 @@ fn the_settings_decide_who_is_notified_at_once_unless_the_suspect_is_a_broker() 
     ] {
         let config = SwimConfig { broadcast_updates, notify_suspect, ..SwimConfig::default() };
         let mut fixture = Fixture::configured(config, &[id]);
-        fixture.input(Input::Gossip(vec![other("gw-1", 3, 10)]));
+        fixture.input(gossip(vec![other("gw-1", 3, 10)]));
         let suspect = in_state(&other(id, 2, 10), MemberState::Suspect);
         assert_eq!(recipients_of(&suspect, &fixture.run_alone(Millis(100))), notified, "{id}");
     }
@@ -102,12 +102,12 @@ fn only_the_latest_deaths_are_remembered_and_not_for_ever() {
     let (mut fixture, ids) = (Fixture::configured(config, &[]), ["gw-0", "gw-1", "gw-2"]);
     let members = ids.map(|id| other(id, 2, 10));
     for member in &members {
-        fixture.input(Input::Gossip(vec![member.clone(), in_state(member, MemberState::Dead)]));
+        fixture.input(gossip(vec![member.clone(), in_state(member, MemberState::Dead)]));
         fixture.run_alone(Millis(1));
     }
-    fixture.input(Input::Gossip(members.to_vec()));
+    fixture.input(gossip(members.to_vec()));
     assert_eq!(ids.map(|id| fixture.state(id).is_some()), [true, false, false]);
     fixture.run_alone(memory + Millis(2_000));
-    fixture.input(Input::Gossip(members[2..].to_vec()));
+    fixture.input(gossip(members[2..].to_vec()));
     assert!(fixture.state("gw-2").is_some());
 }

@@ -74,7 +74,7 @@ fn syncs_are_not_skipped_after_a_failure_a_shorter_list_or_a_local_change() {
 fn a_response_lists_live_brokers_and_suspect_gateways() {
     let mut fixture = Fixture::with_members(&["0", "gw-1"]);
     let suspect = in_state(&other("gw-1", 3, 10), MemberState::Suspect);
-    fixture.input(Input::Gossip(vec![suspect.clone()]));
+    fixture.input(gossip(vec![suspect.clone()]));
     let (response, _) = fixture.receive(Request::Sync(other("0", 2, 10).into()));
     let all = vec![fixture.swim.own().clone(), other("0", 2, 10), suspect];
     assert_eq!(response, Some(Response::Members(all)));

@@ -1,6 +1,6 @@
 //! The membership snapshot.
 
-use beegate_gossip::{Counters, KnownMember};
+use beegate_gossip::{Counters, KnownMember, Rival};
 use beegate_model::MemberId;
 use beegate_wire::address::Address;
 use beegate_wire::swim::Member;
@@ -16,6 +16,8 @@ pub struct Members {
     pub counters: Counters,
     /// The configured contact points.
     pub contacts: Vec<Contact>,
+    /// The brokers of other clusters that a contact point leads to, or that call this member.
+    pub rivals: Vec<Rival>,
     /// How often a broker was asked to probe this member since a member last called it.
     pub unanswered_invitations: u32,
 }

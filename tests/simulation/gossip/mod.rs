@@ -1,6 +1,7 @@
 //! Simulates clusters of gossip cores. They must converge after any network fault and never lose a
 //! live member permanently.
 
+mod two_clusters;
 pub mod world;
 
 use beegate::gossip::Event;

@@ -57,6 +57,7 @@ impl Packet {
 pub struct Node {
     pub id: MemberId,
     pub address: Address,
+    pub contact_points: Vec<Address>,
     pub swim: Option<Swim>,
     /// Whether it never reads datagrams.
     pub deaf: bool,
@@ -88,7 +89,6 @@ pub struct World {
     /// The bytes sent, if somebody counts them.
     pub bytes: Option<usize>,
     seed: u64,
-    contact_points: Vec<Address>,
     packets: BTreeMap<(Millis, u64), Packet>,
     /// When each running member needs its next tick.
     timers: BTreeSet<(Millis, usize)>,
@@ -117,6 +117,7 @@ impl World {
         let node = |n: usize| Node {
             id: MemberId::new(n.to_string()),
             address: address(n),
+            contact_points: (0..size.min(3)).map(address).collect(),
             swim: None,
             deaf: false,
             side: 0,
@@ -137,7 +138,6 @@ impl World {
             is_checked: true,
             bytes: None,
             seed,
-            contact_points: (0..size.min(3)).map(address).collect(),
             packets: BTreeMap::new(),
             timers: BTreeSet::new(),
             next_number: 0,
@@ -174,12 +174,12 @@ impl World {
     }
 
     pub fn is_contact_point(&self, n: usize) -> bool {
-        self.contact_points.contains(&self.nodes[n].address)
+        self.nodes.iter().any(|node| node.contact_points.contains(&self.nodes[n].address))
     }
 
     pub fn start(&mut self, n: usize) {
         let (seed, now) = (self.rng.random(), self.now);
-        let contact_points = self.contact_points.clone();
+        let contact_points = self.nodes[n].contact_points.clone();
         let node = &mut self.nodes[n];
         assert!(node.swim.is_none(), "already running");
         node.generation += 1;
@@ -285,7 +285,8 @@ impl World {
             }
             Packet::Gossip { from, to, updates } => {
                 if let Some(receiver) = self.route(from, &to).filter(|n| !self.nodes[*n].deaf) {
-                    self.handle(receiver, Input::Gossip(updates));
+                    let from = self.nodes[from].address.clone();
+                    self.handle(receiver, Input::Gossip { from, updates });
                 }
             }
         }
@@ -330,6 +331,13 @@ impl World {
                 if reachable && !self.lost() {
                     self.post(Packet::Response { to, generation, token: request, response });
                 }
+            }
+            Output::Refuse { token } => {
+                let Some((to, generation, token, _)) = self.nodes[from].pending.remove(&token)
+                else {
+                    self.fail(&format!("{from} refuses {token:?}, which is not pending"));
+                };
+                self.post(Packet::Refused { to, generation, token });
             }
             Output::Datagram { to, updates } => {
                 assert!(!updates.is_empty(), "an empty datagram");

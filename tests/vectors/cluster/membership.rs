@@ -274,7 +274,8 @@ fn relayed(payloads: &[&[u8]]) -> Vec<Vec<u8>> {
     let identity = SwimIdentity { id, address, version, properties };
     let mut swim = Swim::new(SwimConfig::default(), identity, Vec::new(), 1, now);
     for payload in payloads {
-        swim.handle(now, Input::Gossip(decode_gossip(payload).unwrap()));
+        let from = swim.own().address.clone();
+        swim.handle(now, Input::Gossip { from, updates: decode_gossip(payload).unwrap() });
     }
     swim.handle(now + SwimConfig::default().gossip_interval, Input::Tick);
     let datagrams = std::iter::from_fn(|| swim.poll_output()).filter_map(|output| match output {

@@ -1,0 +1,303 @@
+//! Keeps a gateway in one cluster, although clusters of one name accept each other's messages.
+//!
+//! A gateway relays each member that it knows to the others, so one foreign member would merge two
+//! clusters. Its cluster is that of the first contact point that responds. From then on it believes
+//! only its members. Anybody else is a *stranger*, whose member list it first reads, under an alias:
+//!
+//! | the list has | the stranger |
+//! |---|---|
+//! | one of our brokers | is admitted |
+//! | a *rival*: one of our broker ids at another address, and ours responds | is refused |
+//! | a rival that started after ours was last heard, and ours is silent | is admitted: the broker has moved |
+//! | an earlier rival, or one that was refused before | waits: silence does not show that ours is gone |
+//! | no broker | waits, if it is a contact point or was refused before |
+//! | none of these | is admitted: it is starting, or its link to the others is cut |
+
+use std::collections::BTreeMap;
+
+use super::Swim;
+use crate::detector::Purpose;
+use crate::members::{KnownMember, Source};
+use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::swim::{Address, Member, Properties, Request, Response};
+
+/// How long a verdict holds before the stranger's list is read again.
+const VERDICT_TIME: Millis = Millis(5_000);
+/// After this time without another check, a stranger is forgotten and a rival is not reported.
+const MEMORY: Millis = Millis(30_000);
+/// How many strangers are checked within the time of a verdict. Gossip introduces the others.
+const CHECKS_MAX: usize = 8;
+
+/// A broker that has the id of one of ours, and was running at the same time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rival {
+    /// The id of both.
+    pub id: MemberId,
+    /// Its address.
+    pub address: Address,
+    /// The address of ours.
+    pub ours: Address,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Verdict {
+    #[default]
+    Open,
+    Admitted,
+    Refused,
+}
+
+#[derive(Debug, Default)]
+struct Stranger {
+    verdict: Verdict,
+    next_check: Millis,
+}
+
+/// A stranger whose list has rivals, while one of our brokers is asked whether it still runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Dispute {
+    stranger: Address,
+    list: Vec<Member>,
+    /// The broker that is asked comes first.
+    rivals: Vec<Rival>,
+    /// Whether each rival started after our broker was last heard.
+    are_successors: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Strangers {
+    /// The contact points, each with whether it has led to our cluster. Empty at a broker.
+    contacts: BTreeMap<Address, bool>,
+    alias: MemberId,
+    checked: BTreeMap<Address, Stranger>,
+    /// Each with when a contact point or the rival itself last showed it.
+    rivals: BTreeMap<Address, (Rival, Option<Millis>)>,
+}
+
+impl Strangers {
+    pub(super) fn new(own: &MemberId, contacts: impl Iterator<Item = Address>) -> Self {
+        let contacts = contacts.filter(|_| !own.is_of_broker());
+        Self {
+            contacts: contacts.map(|address| (address, false)).collect(),
+            alias: MemberId::new(format!("{own}-visitor")),
+            checked: BTreeMap::new(),
+            rivals: BTreeMap::new(),
+        }
+    }
+
+    fn has_joined(&self) -> bool {
+        self.contacts.values().any(|leads_home| *leads_home)
+    }
+
+    /// Whether a contact point may be probed, which makes us a member of its cluster.
+    pub(super) fn may_probe(&self, contact: &Address) -> bool {
+        let leads_home = self.contacts.get(contact) == Some(&true);
+        !self.has_joined() || (leads_home && !self.rivals.contains_key(contact))
+    }
+
+    pub(super) fn is_refused(&self, address: &Address) -> bool {
+        self.checked.get(address).is_some_and(|stranger| stranger.verdict == Verdict::Refused)
+    }
+
+    /// Records that an address belongs to our cluster.
+    pub(super) fn is_ours(&mut self, address: &Address) {
+        self.rivals.remove(address);
+        if self.is_refused(address) {
+            self.checked.remove(address);
+        }
+        if let Some(leads_home) = self.contacts.get_mut(address) {
+            *leads_home = true;
+        }
+    }
+
+    fn decide(&mut self, now: Millis, address: &Address, verdict: Verdict) {
+        self.checked.insert(address.clone(), Stranger { verdict, next_check: now + VERDICT_TIME });
+    }
+}
+
+fn brokers(list: &[Member]) -> impl Iterator<Item = &Member> {
+    list.iter().filter(|member| member.id.is_of_broker())
+}
+
+impl Swim {
+    /// The brokers of another cluster that a contact point leads to, or that call this gateway.
+    pub fn rivals(&self, now: Millis) -> impl Iterator<Item = &Rival> {
+        let rivals = self.strangers.rivals.values();
+        rivals.filter(move |(_, seen)| seen.is_some_and(|at| now < at + MEMORY)).map(|(it, _)| it)
+    }
+
+    /// Whether the sender at this address is believed. If not, it is checked.
+    pub(super) fn believes(&mut self, now: Millis, address: &Address, is_member: bool) -> bool {
+        let is_admitted = (self.strangers.checked.get(address))
+            .is_some_and(|it| it.verdict == Verdict::Admitted && now < it.next_check);
+        if is_member || is_admitted || self.strangers.contacts.is_empty() {
+            return true;
+        }
+        // Until then, a caller may be of the cluster that our predecessor at this address was in.
+        if self.strangers.has_joined() {
+            self.check(now, address);
+        }
+        false
+    }
+
+    /// Applies what a member says about itself. Returns false if it is a stranger.
+    pub(super) fn heard_from(&mut self, now: Millis, member: Member, source: Source) -> bool {
+        // Only a visitor calls in this state, and that is ignored anyway.
+        let is_visitor = member.state == Some(MemberState::Dead) && member.incarnation == 0;
+        let is_member = self.members.address(&member.id) == Some(&member.address);
+        let is_believed = is_visitor || self.believes(now, &member.address, is_member);
+        if is_believed {
+            self.apply_update(now, member, source);
+        }
+        is_believed
+    }
+
+    /// Applies a contact point's response to a probe. Without a broker, there is no other evidence.
+    pub(super) fn contact_responded(&mut self, now: Millis, contact: &Address, member: Member) {
+        if self.members.ids().any(MemberId::is_of_broker) {
+            self.heard_from(now, member, Source::Reply);
+        } else {
+            self.strangers.is_ours(contact);
+            self.apply_update(now, member, Source::Reply);
+        }
+    }
+
+    /// Asks a stranger for its member list, unless that was just done. Members ignore an unknown
+    /// caller that is dead, so its cluster does not learn of us.
+    pub(super) fn check(&mut self, now: Millis, address: &Address) {
+        let timeout = self.check_timeout();
+        let Strangers { contacts, checked, alias, .. } = &mut self.strangers;
+        checked.retain(|_, stranger| now < stranger.next_check + MEMORY);
+        let recent = checked.values().filter(|stranger| now < stranger.next_check).count();
+        if recent >= CHECKS_MAX && !contacts.contains_key(address) {
+            return;
+        }
+        let stranger = checked.entry(address.clone()).or_default();
+        if now < stranger.next_check {
+            return;
+        }
+        stranger.next_check = now + timeout;
+        if stranger.verdict == Verdict::Admitted {
+            stranger.verdict = Verdict::Open;
+        }
+        let visitor = Member {
+            id: alias.clone(),
+            state: Some(MemberState::Dead),
+            incarnation: 0,
+            properties: Properties::new(),
+            ..self.own.clone()
+        };
+        let request = Request::Sync(Box::new(visitor));
+        self.send(now, address.clone(), request, Purpose::Check(address.clone()), timeout);
+    }
+
+    /// Longer than a probe's, because a broker that is only slow must not be replaced.
+    fn check_timeout(&self) -> Millis {
+        self.config.probe_timeout.max(self.config.probe_interval)
+    }
+
+    /// Decides on a stranger by its member list.
+    pub(super) fn judge(&mut self, now: Millis, stranger: Address, mut list: Vec<Member>) {
+        // Before our own first list, we do not know which broker ids are taken.
+        if self.members.counters.syncs == 0 && self.members.len() > 0 {
+            return;
+        }
+        list.truncate(self.config.limits.updates_max);
+        // A gateway whose brokers are down shows nothing. One that calls may have us as its contact.
+        let is_contact = self.strangers.contacts.contains_key(&stranger);
+        if brokers(&list).next().is_none() && (is_contact || self.strangers.is_refused(&stranger)) {
+            return;
+        }
+        let mut is_shared = false;
+        let mut pairs: Vec<(&Member, &KnownMember)> = Vec::new();
+        for theirs in brokers(&list) {
+            let Some(ours) = self.members.get(&theirs.id) else { continue };
+            if ours.member.address != theirs.address {
+                pairs.push((theirs, ours));
+            } else if ours.member.timestamp == theirs.timestamp {
+                is_shared = true;
+            }
+        }
+        // A list of our own cluster may be outdated, except for the stranger's own entry.
+        pairs.retain(|(theirs, _)| !is_shared || theirs.address == stranger);
+        pairs.sort_by_key(|(_, ours)| std::cmp::Reverse(ours.last_heard));
+        let are_successors = pairs.iter().all(|(theirs, ours)| {
+            theirs.timestamp > ours.last_heard.unwrap_or(ours.member.timestamp)
+        });
+        let witness = pairs.first().map(|(_, ours)| ours.member.clone());
+        let rival = |(theirs, ours): (&Member, &KnownMember)| Rival {
+            id: theirs.id.clone(),
+            address: theirs.address.clone(),
+            ours: ours.member.address.clone(),
+        };
+        let rivals = pairs.into_iter().map(rival).collect();
+        if is_shared {
+            self.admit(now, &stranger, list.clone());
+        }
+        if let Some(witness) = witness {
+            let to = witness.address.clone();
+            let prober = Box::new(self.own.clone());
+            let request = Request::Probe { prober, target: Box::new(witness) };
+            let dispute = Box::new(Dispute { stranger, list, rivals, are_successors });
+            self.send(now, to, request, Purpose::Witness(dispute), self.check_timeout());
+        } else if !is_shared {
+            self.admit_unless_known_rival(now, &stranger, list);
+        }
+    }
+
+    /// Decides a dispute by our broker's response, or by its silence.
+    pub(super) fn settle(&mut self, now: Millis, dispute: Dispute, response: Option<Response>) {
+        let Dispute { stranger, list, rivals, are_successors } = dispute;
+        let still_runs = match (response, rivals.first()) {
+            (Some(Response::Member(member)), Some(rival)) => {
+                member.id == rival.id && member.address == rival.ours
+            }
+            _ => false,
+        };
+        if still_runs {
+            self.refuse(now, &stranger, rivals);
+        } else if are_successors {
+            self.admit_unless_known_rival(now, &stranger, list);
+        }
+    }
+
+    fn admit_unless_known_rival(&mut self, now: Millis, stranger: &Address, list: Vec<Member>) {
+        let known = brokers(&list).filter_map(|theirs| {
+            let (rival, _) = self.strangers.rivals.get(&theirs.address)?;
+            (rival.id == theirs.id).then(|| rival.clone())
+        });
+        let known: Vec<Rival> = known.collect();
+        if known.is_empty() {
+            self.admit(now, stranger, list);
+        } else {
+            self.refuse(now, stranger, known);
+        }
+    }
+
+    fn admit(&mut self, now: Millis, stranger: &Address, list: Vec<Member>) {
+        self.strangers.is_ours(stranger);
+        self.strangers.decide(now, stranger, Verdict::Admitted);
+        self.apply_updates(now, list);
+        let target = Member::placeholder(self.strangers.alias.clone(), stranger.clone());
+        self.send_probe(now, target, Purpose::Greeting);
+    }
+
+    fn refuse(&mut self, now: Millis, stranger: &Address, rivals: Vec<Rival>) {
+        let is_contact = self.strangers.contacts.contains_key(stranger);
+        for rival in rivals {
+            // Meanwhile, our own members may have introduced it as the successor.
+            if self.members.address(&rival.id) == Some(&rival.address) {
+                return;
+            }
+            let known = &mut self.strangers.rivals;
+            if known.len() >= self.config.limits.members_max {
+                known.pop_first();
+            }
+            let is_first_hand = is_contact || rival.address == *stranger;
+            let earlier = known.get(&rival.address).and_then(|(_, seen)| *seen);
+            let seen = if is_first_hand { Some(now) } else { earlier };
+            known.insert(rival.address.clone(), (rival, seen));
+        }
+        self.strangers.decide(now, stranger, Verdict::Refused);
+    }
+}
