@@ -13,7 +13,7 @@ use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::management::{is_dry_run, refuse_other_tenant};
+use super::management::{is_dry_run, names_default};
 use super::responses::{ACTUATOR, wrong_method};
 use beegate_api::proxies::Proxies;
 use beegate_model::Millis;
@@ -128,7 +128,7 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpRes
     if request.method() != Method::POST {
         return wrong_method(request, Method::POST);
     }
-    if let Err(refused) = refuse_other_tenant(request.query_string()) {
+    if let Err(refused) = names_default(request.query_string(), &[]) {
         return refused.response(request);
     }
     match is_dry_run(request.query_string()) {

@@ -372,6 +372,8 @@ pub enum BackupState {
     Completed,
     /// It failed on some partition.
     Failed,
+    /// Its files are being removed.
+    Deleted,
 }
 
 /// A backup over all partitions.

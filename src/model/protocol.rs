@@ -185,6 +185,7 @@ wire_enum! {
         InProgress = 1 => "IN_PROGRESS",
         Completed = 2 => "COMPLETED",
         Failed = 3 => "FAILED",
+        Deleted = 4 => "DELETED",
     }
 }
 

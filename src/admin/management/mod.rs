@@ -10,6 +10,7 @@ mod exporters;
 mod flow_control;
 mod integer;
 mod patch;
+mod physical_tenant;
 mod request;
 mod response;
 
@@ -20,8 +21,9 @@ use actix_web::web::{Bytes, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::StreamExt;
 
-use request::{Endpoint, Parsed, is_change_per_tenant};
-pub(super) use request::{is_dry_run, refuse_other_tenant};
+pub(super) use physical_tenant::names_default;
+pub(super) use request::is_dry_run;
+use request::{Endpoint, Parsed};
 use response::BODY_MAX;
 pub(super) use response::Refused;
 
@@ -85,10 +87,11 @@ async fn respond(
         note.name("parameters", &format!("{operation:?}"));
     });
     // Camunda has the parameter `physicalTenant` from 8.10 on.
-    let has_physical_tenants =
+    let has_parameter =
         gateway.view().release() >= Some(Release::V8_10) && !gateway.config().compatibility.exact;
-    if has_physical_tenants && is_change_per_tenant(&operation) {
-        refuse_other_tenant(request.query_string())?;
+    let has_others = gateway.physical_tenants().len() > 1;
+    if has_parameter || has_others {
+        physical_tenant::check(&operation, request.query_string(), &body, has_others)?;
     }
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
     let result = gateway.manage(operation.clone(), peer).await;

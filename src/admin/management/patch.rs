@@ -17,6 +17,7 @@ pub(super) struct Patch {
 #[derive(Debug, Default, Deserialize)]
 struct Brokers {
     count: Option<Integer<u32>>,
+    zone: Option<String>,
     #[serde(default)]
     add: Option<Vec<Integer<i32>>>,
     #[serde(default)]
@@ -45,6 +46,12 @@ impl Patch {
         let Self { brokers, partitions } = self;
         let given = brokers.is_some();
         let brokers = brokers.unwrap_or_default();
+        // Without the zone, the count would be taken for that of the whole cluster.
+        if brokers.zone.is_some_and(|zone| !zone.is_empty()) {
+            return Err(Refused::NotSupported(
+                "Scaling a zone is not supported. Use this path on a broker's management port",
+            ));
+        }
         let add = members(&brokers.add.unwrap_or_default());
         let remove = members(&brokers.remove.unwrap_or_default());
         let partitions = partitions.unwrap_or_default();

@@ -14,7 +14,7 @@ use crate::pattern::decoded;
 use crate::responses::ACTUATOR;
 use beegate_api::http::Miss;
 use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
-use beegate_model::{DEFAULT_GROUP, Key, MemberId};
+use beegate_model::{Key, MemberId};
 
 /// A parsed request.
 #[derive(Debug)]
@@ -347,37 +347,6 @@ pub(crate) fn is_dry_run(query: &str) -> Result<bool, Refused> {
     match parameters(query).find(|(name, _)| *name == "dryRun") {
         Some((name, value)) => boolean(name, value),
         None => Ok(false),
-    }
-}
-
-/// Refuses a query that names a physical tenant other than the default one. Ignoring the name
-/// would change a tenant that the operator did not mean.
-pub(crate) fn refuse_other_tenant(query: &str) -> Result<(), Refused> {
-    for (name, value) in parameters(query) {
-        if name == "physicalTenant" && !value.is_empty() && value != DEFAULT_GROUP {
-            return Err(Refused::NotSupported(
-                "Selecting a physical tenant is not supported. Use this path on a broker's \
-                 management port",
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Whether the operation is a change that Camunda 8.10 limits to the physical tenant in its query.
-pub(super) fn is_change_per_tenant(operation: &ManagementOperation) -> bool {
-    match operation {
-        ManagementOperation::Configuration(request) => matches!(
-            request,
-            ConfigurationRequest::JoinPartition { .. }
-                | ConfigurationRequest::LeavePartition { .. }
-                | ConfigurationRequest::ScaleCluster { .. }
-                | ConfigurationRequest::PatchCluster { .. }
-                | ConfigurationRequest::DisableExporter { .. }
-                | ConfigurationRequest::EnableExporter { .. }
-        ),
-        ManagementOperation::Rebalance => false,
-        _ => operation.changes(),
     }
 }
 

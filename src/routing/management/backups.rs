@@ -93,9 +93,10 @@ fn rank(state: BackupStatusCode) -> u8 {
     match state {
         BackupStatusCode::Unknown(_) => 0,
         BackupStatusCode::DoesNotExist => 1,
-        BackupStatusCode::Failed => 2,
-        BackupStatusCode::InProgress => 3,
-        BackupStatusCode::Completed => 4,
+        BackupStatusCode::Deleted => 2,
+        BackupStatusCode::Failed => 3,
+        BackupStatusCode::InProgress => 4,
+        BackupStatusCode::Completed => 5,
     }
 }
 
@@ -112,6 +113,8 @@ fn aggregate(id: i64, mut details: Vec<PartitionBackup>) -> Backup {
         BackupState::InProgress
     } else if has(missing) {
         BackupState::DoesNotExist
+    } else if has(BackupStatusCode::Deleted) {
+        BackupState::Deleted
     } else if details.iter().all(|detail| detail.state == BackupStatusCode::Completed) {
         BackupState::Completed
     } else {

@@ -249,7 +249,7 @@ fn on(partition: u16, state: BackupStatusCode) -> PartitionBackup {
 
 #[test]
 fn the_state_of_a_backup_is_that_of_its_worst_partition() {
-    use BackupStatusCode::{Completed, DoesNotExist, Failed, InProgress, Unknown};
+    use BackupStatusCode::{Completed, Deleted, DoesNotExist, Failed, InProgress, Unknown};
     let state = |states: &[BackupStatusCode]| {
         let response = |(n, state): (usize, &BackupStatusCode)| {
             let partition = n as u16 + 1;
@@ -266,6 +266,8 @@ fn the_state_of_a_backup_is_that_of_its_worst_partition() {
     assert_eq!(state(&[Completed, InProgress]), Ok((BackupState::InProgress, None)));
     assert_eq!(state(&[Completed, DoesNotExist]), Ok((BackupState::Incomplete, None)));
     assert_eq!(state(&[InProgress, DoesNotExist]), Ok((BackupState::Incomplete, None)));
+    assert_eq!(state(&[Completed, Deleted]), Ok((BackupState::Deleted, None)));
+    assert_eq!(state(&[Deleted, BackupStatusCode::from_wire(4)]), Ok((BackupState::Deleted, None)));
     assert_eq!(state(&[Completed, Unknown(9)]), Ok((BackupState::Incomplete, None)));
     let reason = Some("Backup on partition 2 failed due to disk full.".to_owned());
     assert_eq!(state(&[DoesNotExist, Failed]), Ok((BackupState::Failed, reason)));

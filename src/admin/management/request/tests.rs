@@ -6,6 +6,7 @@ use beegate_model::management::ManagementOperation as Operation;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::management::physical_tenant;
 
 /// Parses a method and a target below `/actuator`. As in the manuals, a request has a media type
 /// only if it has a body.
@@ -139,27 +140,53 @@ fn backups_exporting_and_queries_are_parsed() {
     }
 }
 
-/// Camunda 8.10 has no parameter `physicalTenant` for operations on brokers, or for rebalancing.
+/// By Camunda's pull requests 58612, 60145 and 60412, and its issue 57014. It has no parameter
+/// `physicalTenant` for operations on brokers, or for rebalancing.
 #[test]
-fn only_changes_of_partitions_are_per_physical_tenant() {
-    for (line, body, expected) in [
-        ("PATCH cluster", r#"{"partitions": {"count": 6}}"#, true),
-        ("POST cluster/brokers/1/partitions/2", r#"{"priority": 1}"#, true),
-        ("POST exporters/a/disable", "", true),
-        ("POST exporting/pause", "", true),
-        ("POST flowControl", "{}", true),
-        ("POST banning/42", "", true),
-        ("DELETE backups/42", "", true),
-        ("GET cluster", "", false),
-        ("GET exporters", "", false),
-        ("GET flowControl", "", false),
-        ("POST cluster/brokers", "[0, 1]", false),
-        ("DELETE cluster/changes/1", "", false),
-        ("POST rebalance", "", false),
+fn an_operation_is_refused_unless_it_reaches_the_physical_tenants_that_it_means() {
+    // Whether it is served without a name, for `default` and for `billing`.
+    for (line, body, served) in [
+        ("POST backups", r#"{"backupId": 7}"#, [false, true, false]),
+        ("GET backups", "", [false, true, false]),
+        ("GET backups/42", "", [false, true, false]),
+        ("DELETE backups/42", "", [false, true, false]),
+        ("POST flowControl", "{}", [false, true, false]),
+        ("POST exporters/a/disable", "", [true, false, false]),
+        ("POST exporters/a/enable", "", [true, false, false]),
+        ("POST exporting/pause", "", [true, false, false]),
+        ("POST exporting/resume", "", [true, false, false]),
+        ("PATCH cluster", r#"{"partitions": {"count": 6}}"#, [true, true, false]),
+        ("POST cluster/brokers/1/partitions/2", r#"{"priority": 1}"#, [true, true, false]),
+        ("POST banning/42", "", [true, true, false]),
+        ("GET exporters", "", [true, true, false]),
+        ("GET flowControl", "", [true, true, false]),
+        ("POST cluster/brokers", "[0, 1]", [true; 3]),
+        ("DELETE cluster/changes/1", "", [true; 3]),
+        ("POST rebalance", "", [true; 3]),
     ] {
         let operation = parse(line, body).expect(line);
-        assert_eq!(is_change_per_tenant(&operation), expected, "{line}");
+        let is_served = |query: &str, body: &str, has_others| {
+            physical_tenant::check(&operation, query, body.as_bytes(), has_others).is_ok()
+        };
+        for (name, served) in ["", "default", "billing"].into_iter().zip(served) {
+            let query = format!("physical%54enant={name}");
+            assert_eq!(is_served(&query, body, true), served, "{line} {name}");
+            let named = json!({ "physicalTenant": name }).to_string();
+            assert_eq!(is_served("", &named, true), served, "{line} {named}");
+            assert_eq!(
+                is_served(&query, body, false),
+                served || name != "billing",
+                "{line} {name}"
+            );
+        }
     }
+}
+
+#[test]
+fn a_count_of_brokers_in_a_zone_is_refused() {
+    let zoned = parse("PATCH cluster", r#"{"brokers": {"count": 5, "zone": "eu"}}"#);
+    assert!(matches!(zoned, Err(Refused::NotSupported(_))), "{zoned:?}");
+    assert!(parse("PATCH cluster", r#"{"brokers": {"count": 5, "zone": null}}"#).is_ok());
 }
 
 #[test]
