@@ -18,6 +18,12 @@ pub enum ConnectCause {
     /// No partition has one.
     #[error("no remote address found: no partition has a known leader")]
     NoLeaders,
+    /// An operator has stopped this partition, or all of them.
+    #[error(
+        "{0} in recovery mode, so the command was not executed. Try again when the cluster has \
+         returned to processing"
+    )]
+    Recovering(String),
     /// The leader may belong to a cluster with other partitions.
     #[error("the leader of partition {0} has not confirmed the cluster configuration")]
     Unconfirmed(PartitionId),

@@ -45,6 +45,42 @@ pub(super) async fn reaches(gateway: &Gateway, metric: &str, partition: &str, va
 }
 
 #[tokio::test]
+async fn no_command_waits_for_a_partition_in_recovery_mode() {
+    use beegate_model::{PartitionHealth, PartitionRole, ReplicaTransition, ReplicaView};
+    let broker = FakeBroker::start(&[1]).await;
+    let stopped = |version, transition| {
+        let mut view = view(version, &[Some(&broker.address)]);
+        view.partitions[0].leader = None;
+        view.partitions[0].inactive.push(view.brokers[0].id);
+        let partition = PartitionId(1);
+        let role = PartitionRole::Inactive;
+        let health = PartitionHealth::Healthy;
+        view.brokers[0].replicas = vec![ReplicaView { partition, role, health, transition }];
+        view
+    };
+    let (gateway, shutdown) = gateway(patient(), stopped(1, None));
+    let session = session(&gateway);
+    let held = [completion(), creation()].map(|command| call(&session, command));
+    reaches(&gateway, "beegate_held_commands", "1", 1).await;
+    reaches(&gateway, "beegate_held_commands", "any", 1).await;
+
+    gateway.publish(stopped(2, Some(ReplicaTransition::Recovering)));
+    let later = [completion(), creation()].map(|command| call(&session, command));
+    for calls in [held, later] {
+        for (call, subject) in calls.into_iter().zip(["Partition 1 is", "All partitions are"]) {
+            let error = call.await.unwrap().unwrap_err();
+            let expected = format!(
+                "{subject} in recovery mode, so the command was not executed. Try again when the \
+                 cluster has returned to processing"
+            );
+            assert_eq!((error.http_status(), error.http_detail()), (503, expected));
+        }
+    }
+    reaches(&gateway, "beegate_held_commands", "any", 0).await;
+    shutdown.stop(Duration::ZERO).await;
+}
+
+#[tokio::test]
 async fn every_kind_of_command_waits_for_a_leader_but_a_job_activation() {
     let broker = FakeBroker::start(&[1]).await;
     let mut inactive = view(1, &[None]);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt;
 
-use beegate_model::{Class, ClusterView, Millis, PartitionId};
+use beegate_model::{Class, ClusterView, Millis, PartitionId, PartitionRole, ReplicaTransition};
 
 /// The partition whose leader a command waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +24,21 @@ impl Awaited {
                 .filter_map(|turn| view.nth_active_partition(turn))
                 .any(|id| view.has_leader(id)),
         }
+    }
+
+    /// Whether an operator has stopped it for a restore, so that no election will end the wait.
+    #[must_use]
+    pub fn is_recovering(self, view: &ClusterView) -> bool {
+        let mut is_recovering = false;
+        for replica in view.brokers.iter().flat_map(|broker| &broker.replicas) {
+            if self == Self::Any || self == Self::Partition(replica.partition) {
+                if replica.role != PartitionRole::Inactive {
+                    return false;
+                }
+                is_recovering |= replica.transition == Some(ReplicaTransition::Recovering);
+            }
+        }
+        is_recovering
     }
 }
 
