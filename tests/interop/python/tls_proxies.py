@@ -91,6 +91,7 @@ class Proxies:
         changes = {
             "bind :26500": f"bind 127.0.0.1:{proxy.grpc} {tls}",
             "bind :8080": f"bind 127.0.0.1:{proxy.rest} {tls}\n    mode {mode}",
+            "\nbackend rest-joined": f"\nbackend rest-joined\n    mode {mode}",
             "port 9600": f"port {port_of(self.gateway.monitoring)}",
         }
         text = self.shipped("haproxy/haproxy.cfg", changes)
