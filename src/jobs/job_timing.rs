@@ -47,12 +47,15 @@ pub const FIRST_POLL_WAIT: Millis = Millis(2_000);
 pub const POLLER_MEMORY: Millis = Millis(60_000);
 /// How often the other gateways are reminded of a worker that polls.
 pub const POLLER_REMINDER: Millis = Millis(5_000);
+/// A worker that has neither polled nor held a polled job for this long may have stopped polling.
+pub const POLLER_SILENCE: Millis = Millis(15_000);
 /// How long a poll for a stream waits. Then the gateway decides again whether to poll.
 pub const STREAM_POLL_TIMEOUT: Millis = Millis(10_000);
 /// The minimum time between two such polls if the first ends without jobs, as after a rejection.
 pub const STREAM_POLL_PAUSE: Millis = Millis(5_000);
 const _: () = assert!(2 * COLLECT_AFTER.0 < FIRST_POLL_WAIT.0);
-const _: () = assert!(POLLER_REMINDER.0 < POLLER_MEMORY.0);
+const _: () =
+    assert!(2 * POLLER_REMINDER.0 < POLLER_SILENCE.0 && POLLER_SILENCE.0 < POLLER_MEMORY.0);
 const _: () = assert!(STREAM_POLL_PAUSE.0 <= STREAM_POLL_TIMEOUT.0);
 
 /// How often a gateway asks the others for tokens, and starts a round of claims on slots.
@@ -62,6 +65,9 @@ pub const ROUND_TIMEOUT: Millis = Millis(2_500);
 /// An allowance of slots that is not renewed within this time ends, because other gateways may have
 /// taken it over while this one was frozen.
 pub const SLOT_LEASE: Millis = Millis(2_000);
+/// How long a poll without a timeout waits for its gateway to get a slot: a round to ask, one for
+/// the holder to yield, one to take it, and the pause of the poll.
+pub const SLOT_WAIT: Millis = Millis(4 * ROUND_INTERVAL.0 + 100);
 /// The slots of a gateway that has died stay unused for its job timeout, but no longer than this.
 pub const SLOT_RESERVE_MAX: Millis = Millis(60_000);
 /// How long a stopping gateway still passes on the results of the jobs that it has handed over.

@@ -24,6 +24,7 @@ pub use crate::session::lifetime::ConnectionLimits;
 pub use crate::session::state::SessionStatus;
 pub use crate::topology::{GossipCounts, MemberOptions, StartError, TopologyStatus};
 pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
+pub use crate::workers::store::UnreadableRules;
 pub use beegate_jobs::breaker::Protection;
 pub use beegate_jobs::job_rules::{Effect, EffectFields, Rule, RuleKind, Scope};
 pub use beegate_jobs::workers::{JobTypeName, JobTypeReport, LIMITS as WORKER_LIMITS, Report};

@@ -19,4 +19,5 @@ mod peers;
 mod recent;
 pub(crate) mod recorder;
 pub(crate) mod rules;
+pub(crate) mod store;
 pub(crate) mod trace;

@@ -65,6 +65,18 @@ impl Write {
     }
 }
 
+/// The writes as a file keeps them, with their ends on the wall clock.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct StoredRules(pub(super) Vec<Write>);
+
+impl StoredRules {
+    /// Whether there is nothing to keep.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Book(BTreeMap<(Scope, RuleKind), Write>);
 

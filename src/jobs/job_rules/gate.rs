@@ -185,6 +185,16 @@ impl Gate {
         }
     }
 
+    /// Whether these jobs wait only for this gateway's share of a limit on jobs in progress.
+    #[must_use]
+    pub fn awaits_share(&self, job_type: &str, tenants: &[String], now: Millis) -> bool {
+        let mut restrictions = self.types.get(job_type).into_iter().flatten();
+        restrictions.any(|restriction| match &restriction.bound {
+            Bound::InProgress(pool) => restriction.applies_to(tenants) && pool.lacks_share(now),
+            Bound::Pause | Bound::Rate(_) => false,
+        })
+    }
+
     /// Checks a request for up to `wanted` jobs.
     #[must_use]
     pub fn admit(&self, job_type: &str, tenants: &[String], wanted: i32, now: Millis) -> Admission {

@@ -16,6 +16,9 @@ const DEMAND: Millis = Millis(15_000);
 /// How long a request that found no slot counts as demand for all of them.
 const SHORTAGE: Millis = Millis(1_000);
 
+/// What a gateway wants while a request finds no slot.
+pub(super) const ALL: u32 = u32::MAX;
+
 /// Shared by the actor that polls for the job type, the ledger, and the actor that talks to other
 /// gateways.
 #[derive(Debug, Default)]
@@ -82,11 +85,19 @@ impl Pool {
         self.lock().timeout
     }
 
-    /// How many slots this gateway could use.
-    pub(super) fn wanted(&self, now: Millis) -> u32 {
+    /// Whether only the lack of a share keeps this gateway from a job.
+    pub(super) fn lacks_share(&self, now: Millis) -> bool {
+        let state = self.lock();
+        state.used == 0 && state.free(now) == 0
+    }
+
+    /// How many slots this gateway could use. Without jobs, it keeps none from a peer that is short.
+    pub(super) fn wanted(&self, is_peer_short: bool, now: Millis) -> u32 {
         let state = self.lock();
         if now < state.shortage_until {
-            u32::MAX
+            ALL
+        } else if is_peer_short && state.used == 0 {
+            0
         } else {
             state.jobs + u32::from(now < state.demand_until)
         }

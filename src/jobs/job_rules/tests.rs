@@ -2,6 +2,7 @@
 
 mod in_progress;
 mod rounds;
+mod stored;
 
 use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
 

@@ -5,14 +5,14 @@
 //!
 //! A poll that is already waiting keeps its maximum when jobs are pushed, so a worker can exceed
 //! its limit: after 20 pushes, a poll for 32 brings it to 52. While a limit prevents polling,
-//! `/actors/job-streams` names it in `backlog_blocked_by`. The gateway does not take over when a
-//! worker stops polling, because that worker may now be polling another gateway.
+//! `/actors/job-streams` names it in `backlog_blocked_by`. If a worker stops polling, the gateway
+//! takes over with one job at a time, because the worker may now be polling outside the fleet.
 
 use uuid::Uuid;
 
 use super::state::{Client, Effect, JobStreams, Poll, PollLimits, Stream};
 use crate::job_rules::Coverage;
-use crate::job_timing::STREAM_POLL_PAUSE;
+use crate::job_timing::{POLLER_SILENCE, STREAM_POLL_PAUSE};
 use crate::workers::PollSize;
 use beegate_model::{Millis, StreamJobs};
 
@@ -28,7 +28,8 @@ impl<J> Stream<J> {
         let configured =
             if client.library_polls { limits.library.min(limits.any) } else { limits.any };
         match (self.coverage, self.own_polls) {
-            (Coverage::None, Some(_)) => 0,
+            (Coverage::None, Some(_)) if self.polls_until.is_some() => 0,
+            (Coverage::None, Some(_)) => configured.min(1),
             // It may still be working on the jobs that a poll would fetch again.
             (Coverage::None, None) if let Some(proven) = client.proven => {
                 configured.min(proven.most.max(1))
@@ -61,10 +62,14 @@ impl<J> JobStreams<J> {
         if !matches!(stream.poll, Poll::NotBefore(at) if at <= now) {
             return;
         }
-        // Never cleared, because a worker does not poll while its jobs run, however long.
         let latest = self.pollers.latest(stream.poller, stream.polls_count_since);
-        stream.own_polls = latest.or(stream.own_polls);
-        if stream.coverage == Coverage::None && stream.own_polls.is_some() {
+        stream.own_polls = latest.map(|(size, _)| size).or(stream.own_polls);
+        if stream.polls_until.is_none_or(|until| until <= now) {
+            let until = latest.map(|(_, seen)| seen + POLLER_SILENCE);
+            stream.polls_until = until.filter(|until| now < *until);
+            self.timers.extend(stream.polls_until.map(|until| (until, id)));
+        }
+        if stream.coverage == Coverage::None && stream.polls_until.is_some() {
             return;
         }
         let most = (POLL_BYTES / stream.job_bytes.max(1)).clamp(1, POLL_JOBS);

@@ -134,6 +134,8 @@ pub(super) struct Stream<J> {
     pub(super) polls_count_since: Millis,
     /// The size of the latest; `None` if the worker was not seen to poll.
     pub(super) own_polls: Option<PollSize>,
+    /// Until when the worker counts as polling, if it does now.
+    pub(super) polls_until: Option<Millis>,
     pub(super) poll: Poll,
     /// False after a poll that got fewer jobs than it asked for.
     pub(super) may_have_backlog: bool,

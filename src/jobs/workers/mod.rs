@@ -23,7 +23,7 @@ pub use beegate_rest_model::workers::{
 };
 pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
 pub use observations::{
-    ClientRef, JobResult, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
+    ClientRef, JobResult, NewJob, Observations, Outcome, Presence, TenantId, Urgency, WorkerRef,
 };
 pub use pollers::{PollSize, PollerId, Pollers};
 pub use watch::{Observer, Watch};

@@ -56,15 +56,16 @@ struct Poller {
 pub struct Pollers(Mutex<Table<Poller>>);
 
 impl Pollers {
-    /// The worker's latest poll, unless it began before `since`.
+    /// The worker's latest poll, and when it last polled or held a polled job. `None` if that was
+    /// before `since`.
     #[must_use]
-    pub fn latest(&self, poller: PollerId, since: Millis) -> Option<PollSize> {
+    pub fn latest(&self, poller: PollerId, since: Millis) -> Option<(PollSize, Millis)> {
         self.0
             .lock()
             .0
             .get(&poller.0)
             .filter(|row| row.last_seen >= since)
-            .map(|row| row.value.size)
+            .map(|row| (row.value.size, row.last_seen))
     }
 
     /// Records a poll. Returns whether the fleet is due to be reminded of this worker.

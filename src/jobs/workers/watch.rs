@@ -12,7 +12,7 @@ pub trait Observer: Debug + Send + Sync {
 }
 
 /// Accompanies a job while its worker is busy with it. Dropping it reports the end.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Watch {
     observer: Option<Arc<dyn Observer>>,
     pub(super) slots: Slots,
@@ -25,6 +25,10 @@ impl Watch {
     pub fn new(observer: Option<Arc<dyn Observer>>, slots: Slots) -> Option<Box<Self>> {
         (observer.is_some() || !slots.is_empty())
             .then(|| Box::new(Self { observer, slots, timed_out: false }))
+    }
+
+    pub(super) fn is_of_stream(&self) -> bool {
+        self.observer.is_some()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Pauses and limits on one gateway.
 
 use beegate::api::grpc::proto as pb;
-use harness::process::{Process, creation, poll, stream};
+use harness::process::{Process, creation, on_loopback, poll, run, stream, take};
 use harness::{Retry, eventually, web};
 use serde_json::{Value, json};
 
@@ -39,6 +39,55 @@ async fn a_pause_holds_back_polls_and_streams_without_errors_or_lost_retries() {
     create(&gateway, "mail", 3).await;
     until(&gateway, "/actors/job-streams", |it| it["observed"]["accepted"].as_u64() > Some(0))
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_limit_counts_the_jobs_that_are_running() {
+    let gateway = Process::embedded("").await;
+    gateway.deploy("mail").await;
+    create(&gateway, "mail", 20).await;
+    assert_eq!(take(&mut gateway.client().await, "mail", 3).await.len(), 3);
+    change(&gateway, "PUT", "mail/limit", json!({ "concurrent": 4 })).await;
+    let request = json!({ "type": "mail", "timeout": 600_000, "maxJobsToActivate": 9 });
+    let (_, body) = post(&gateway, "jobs/activation", request).await;
+    assert_eq!(body["jobs"].as_array().map(Vec::len), Some(1), "{body}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rules_from_commands_survive_a_crash_of_the_only_gateway() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = format!("broker.data={}", folder.path().display());
+    let port = harness::ports::next();
+    let grpc = format!("grpc.port={port}");
+    let mut gateway = Process::start(&[&data, &grpc]).await;
+    change(&gateway, "POST", "a/pause", json!({ "reason": "outage" })).await;
+    change(&gateway, "PUT", "b/limit", json!({ "concurrent": 4, "jobs_per_second": 2.5 })).await;
+    change(&gateway, "POST", "c/protect", json!({ "grace": "1h" })).await;
+    change(&gateway, "POST", "d/pause", json!({})).await;
+    change(&gateway, "POST", "d/resume", json!({})).await;
+    let before = gateway.admin_json("/job-types").await;
+    assert_eq!(before["rules"].as_array().map(Vec::len), Some(4));
+    gateway.signal("KILL");
+    gateway.ended().await;
+
+    let mut gateway = Process::with_broker(gateway.broker(), &[&data, &grpc]).await;
+    assert_eq!(gateway.admin_json("/job-types").await, before);
+    let file = folder.path().join(format!("job-rules-zeebe-cluster-{port}.json"));
+    std::fs::create_dir(file.with_extension("partial")).unwrap();
+    change(&gateway, "POST", "e/pause", json!({})).await;
+    let line = gateway.logged("event=job_rules_not_saved").await;
+    assert!(line.contains(&format!("path={}", file.display())), "{line}");
+    gateway.signal("KILL");
+    gateway.ended().await;
+
+    std::fs::write(&file, r#"{"version": 2, "rules": {}}"#).unwrap();
+    let (code, _, errors) =
+        run(on_loopback().env("STATE_DIRECTORY", folder.path()).args(["--set", &grpc]));
+    assert_eq!(code, 1, "{errors}");
+    assert!(
+        errors.contains("it has version 2, and this release reads 1. Delete the file"),
+        "{errors}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,11 +211,10 @@ async fn invalid_and_foreign_requests_change_nothing() {
     let body = change(&gateway, "POST", "io.camunda:a%2Fb%20%C3%A4/pause", default).await;
     assert_eq!(body["rules"][0]["job_type"], "io.camunda:a/b ä");
 
-    for (duration, is_warned) in [("3600", true), ("3600s", false)] {
-        let body = change(&gateway, "POST", "t/pause", json!({ "duration": duration })).await;
-        let warning = body["warning"].as_str().expect("the type is unknown");
-        let unit = "; the duration 3600 means 3600ms; write the unit that you mean";
-        assert_eq!(warning.ends_with(unit), is_warned, "{warning}");
+    for (duration, expected) in [("3600", 400), (" 86400000", 400), ("3600s", 200), ("PT1H", 200)] {
+        let (status, body) =
+            admin(&gateway, "POST /job-types/t/pause", json!({ "duration": duration })).await;
+        assert_eq!(status, expected, "{duration}: {body}");
     }
 
     let guarded = Process::start(&["admin.token=0123456789abcdef"]).await;

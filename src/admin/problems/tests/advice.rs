@@ -57,18 +57,6 @@ fn documents_have_their_own_size_limit() {
     assert!(problems[1].next_step.contains("documents.max_document_size"));
 }
 
-#[test]
-fn a_stalled_type_with_an_idle_stream_points_to_the_polls() {
-    let problems = Gateway::new().after(60, |stage| {
-        let client = json!({"mode": "streaming", "protocol": "grpc", "tenants": [],
-            "gateway": "a", "open_calls": 1, "last_seen_ms_ago": 0});
-        stage.worker().clients = vec![serde_json::from_value(client).unwrap()];
-        stage.facts.job_types[0].state = State::Stalled;
-        stage.facts.job_types[0].backlog.open = Some(9);
-    });
-    assert!(problems[0].evidence.contains("stopped polling beside its stream"));
-}
-
 impl Stage<'_> {
     /// The worker has so many streams at the gateways `g0`, `g1` and so on. Its jobs time out at `g0`.
     fn stream_and_time_out(&mut self, streams: &[usize]) {

@@ -45,9 +45,9 @@ fn the_worker_the_setting_and_the_rules_decide_how_much_of_a_backlog_is_polled()
 #[test]
 fn only_a_recent_poll_of_the_same_worker_counts_and_then_for_the_life_of_the_stream() {
     for (worker, job_timeout, age, expected) in [
-        ("w", 1_000, 60_000, 0),
+        ("w", 1_000, 60_000, 1),
         ("w", 1_000, 60_001, 32),
-        ("w", 90_000, 90_000, 0),
+        ("w", 90_000, 90_000, 1),
         ("other", 1_000, 0, 32),
     ] {
         let mut rig = Rig { timeout: Millis(job_timeout), ..Rig::new() };
@@ -59,6 +59,25 @@ fn only_a_recent_poll_of_the_same_worker_counts_and_then_for_the_life_of_the_str
         rig.serve_backlog();
         assert_eq!(rig.sent_to(client), expected, "{worker}, {age}");
     }
+}
+
+#[test]
+fn a_worker_that_has_stopped_polling_gets_one_job_at_a_time_until_it_polls_again() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    for _ in 0..3 {
+        rig.streams.pollers.record(poller("w"), PollSize::FreeCapacity(8), rig.now);
+        rig.wait(Millis(14_999));
+        assert_eq!(rig.requests(), []);
+    }
+    rig.wait(Millis(1));
+    rig.serve_backlog();
+    rig.finish(client, 1);
+    rig.serve_backlog();
+    assert_eq!(rig.requests(), [poll(1, 1), poll(1, 1)]);
+    rig.streams.pollers.record(poller("w"), PollSize::FreeCapacity(8), rig.now);
+    rig.finish(client, 1);
+    assert_eq!(rig.requests(), []);
 }
 
 #[test]

@@ -49,6 +49,30 @@ fn the_only_token_passes_at_once_from_an_empty_or_stuck_partition_to_the_next() 
     assert_eq!(only_request(&advance(&mut polls, 15_000)).1, 3);
 }
 
+#[test]
+fn a_poll_without_a_timeout_waits_for_a_first_slot_but_not_for_a_running_job() {
+    let scope =
+        Scope { physical_tenant: DEFAULT_GROUP.to_owned(), job_type: "t".to_owned(), tenant: None };
+    let mut rules = JobRules::new(false, Millis(0));
+    rules.set(Rule::new(scope, Effect::Concurrency(1), Source::Admin), Millis(0)).unwrap();
+    rules.refresh(Millis(0));
+    let mut polls = scheduler(1);
+    polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut Vec::new());
+
+    let (in_vain, sent) = arrive(&mut polls, 1, Wait::Never, 0);
+    assert_eq!((sent, advance(&mut polls, 1_099)), (vec![], vec![]));
+    assert_eq!(advance(&mut polls, 1_100), [Output::Complete { poll: in_vain }]);
+
+    let (served, _) = arrive(&mut polls, 1, Wait::Never, 2_000);
+    rules.requests(Millis(2_100));
+    let sent = advance(&mut polls, 2_250);
+    let _slot = polls.permit(only_request(&sent).0).unwrap().charge(DEFAULT_TENANT, Millis(2_250));
+    assert_eq!(respond(&mut polls, &sent, jobs(1), 2_250), [Output::Complete { poll: served }]);
+
+    let (refused, sent) = arrive(&mut polls, 1, Wait::Never, 2_600);
+    assert_eq!(sent, [Output::Complete { poll: refused }]);
+}
+
 /// Answers the only request with all the jobs that it asks for. A breaker holds all but `left`.
 fn respond_held(polls: &mut LongPolls, sent: &[Output], left: usize, now: i64) -> Vec<Output> {
     let held = requested(&sent[0]) as usize - left;

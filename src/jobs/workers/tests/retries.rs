@@ -26,10 +26,18 @@ impl Gateway {
     fn serve(&mut self, call: Call) {
         let (at, broker_deadline) = (Millis(call.at), Some(Millis(call.deadline)));
         if let Some(outcome) = call.outcome {
-            let result = JobResult { key: JOB, outcome, at, micros: 0, broker_deadline };
+            let result = JobResult {
+                key: JOB,
+                physical_tenant: None,
+                outcome,
+                at,
+                micros: 0,
+                broker_deadline,
+            };
             self.seen.finished(result, Some(worker("t", "w")));
         } else {
-            let job = NewJob { key: JOB, broker_deadline, traceparent: None, watch: None };
+            let job =
+                NewJob { key: JOB, tenant: None, broker_deadline, traceparent: None, watch: None };
             self.seen.activated(worker("t", "w"), [job].into_iter(), Millis(TIMEOUT), at);
         }
     }

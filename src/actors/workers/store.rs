@@ -1,0 +1,114 @@
+//! Keeps the job rules from commands in a file, so that they survive a restart of the only gateway.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::rules::Rules;
+use beegate_config::Config;
+use beegate_jobs::job_rules::{JobRules, StoredRules};
+use beegate_model::event;
+use beegate_runtime::os;
+
+const VERSION: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct Content<T> {
+    version: u32,
+    rules: T,
+}
+
+/// The file of the job rules cannot be used. Starting without it would release paused jobs.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read the job rules in {}: {cause}. Delete the file to start without them", path.display())]
+pub struct UnreadableRules {
+    path: PathBuf,
+    cause: String,
+}
+
+/// The file. Reading and saving block.
+#[derive(Debug)]
+pub(super) struct Store {
+    path: PathBuf,
+    /// Held while saving, so that an older state never replaces a newer one.
+    saving: Mutex<()>,
+    /// The revision of the rules at the last attempt to save them.
+    revision: AtomicI64,
+}
+
+impl Store {
+    /// Several gateways may share the folder, and a gateway may move to another cluster.
+    pub(super) fn new(folder: &Path, config: &Config) -> Self {
+        let cluster = config.cluster.name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        let path = folder.join(format!("job-rules-{cluster}-{}.json", config.grpc.port));
+        Self { path, saving: Mutex::default(), revision: AtomicI64::default() }
+    }
+
+    pub(super) fn read(&self) -> Result<StoredRules, UnreadableRules> {
+        let content = match fs::read(&self.path) {
+            Ok(bytes) => decode(&bytes),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(StoredRules::default()),
+            Err(error) => Err(error.to_string()),
+        };
+        content.map_err(|cause| UnreadableRules { path: self.path.clone(), cause })
+    }
+
+    pub(super) fn is_behind(&self, rules: &Rules) -> bool {
+        self.revision.load(Relaxed) != rules.read(JobRules::revision)
+    }
+
+    pub(super) fn save(&self, rules: &Rules) {
+        let _saving = self.saving.lock();
+        let (revision, stored) = rules.read(|rules| (rules.revision(), rules.to_store()));
+        let is_new = self.revision.swap(revision, Relaxed) != revision;
+        if !is_new || (stored.is_empty() && !self.path.exists()) {
+            return;
+        }
+        if let Err(error) = self.write(stored) {
+            event!(Error, "job_rules_not_saved", path = self.path.display(), cause = quoted(error));
+        }
+    }
+
+    fn write(&self, rules: StoredRules) -> io::Result<()> {
+        let partial = self.path.with_extension("partial");
+        let mut file = File::create(&partial)?;
+        file.write_all(&serde_json::to_vec(&Content { version: VERSION, rules })?)?;
+        file.sync_all()?;
+        drop(file);
+        fs::rename(&partial, &self.path)?;
+        self.path.parent().map_or(Ok(()), os::sync)
+    }
+}
+
+fn decode(bytes: &[u8]) -> Result<StoredRules, String> {
+    let Content::<serde_json::Value> { version, rules } =
+        serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    if version != VERSION {
+        return Err(format!("it has version {version}, and this release reads {VERSION}"));
+    }
+    serde_json::from_value(rules).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beegate_jobs::job_rules::Effect;
+    use beegate_model::Millis;
+
+    #[test]
+    fn version_1_is_read() {
+        let file = r#"{"version": 1, "rules": [{"at": 5, "removed": false, "rule": {
+            "physical_tenant": "default", "job_type": "pay", "tenant": null, "jobs_per_second": null,
+            "concurrent": 4, "breaker": null, "expires_at": 60000, "source": "admin",
+            "gateway": null, "set_by": "127.0.0.1", "reason": null}}]}"#;
+        let mut rules = JobRules::new(false, Millis(0));
+        rules.restore(decode(file.as_bytes()).unwrap());
+        rules.refresh(Millis(0));
+        let active = Vec::from_iter(rules.active().map(|rule| (rule.effect, rule.expires_at)));
+        assert_eq!(active, [(Effect::Concurrency(4), Some(Millis(60_000)))]);
+    }
+}
