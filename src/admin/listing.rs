@@ -128,6 +128,7 @@ pub(super) fn rule_report(rule: &Rule) -> RuleReport {
         gateway: rule.gateway.clone(),
         set_by: rule.set_by.clone(),
         reason: rule.reason.clone(),
+        stored: rule.is_stored,
     }
 }
 

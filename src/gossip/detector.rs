@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::io::{ReplyToken, RequestToken};
-use super::swim::Dispute;
+use super::verdicts::Dispute;
 use beegate_model::{MemberId, Millis};
 use beegate_wire::swim::Address;
 

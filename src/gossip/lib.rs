@@ -24,10 +24,12 @@ mod swim;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 
 pub use broker_directory::{BrokerDirectory, Change, Configuration, SyncReply};
 pub use config::{Limits, SwimConfig};
 pub use groups::Groups;
 pub use io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 pub use members::{Counters, KnownMember};
-pub use swim::{Rival, Swim};
+pub use swim::Swim;
+pub use verdicts::Rival;

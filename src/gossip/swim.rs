@@ -15,11 +15,9 @@ use super::detector::{Outstanding, Purpose, Round};
 use super::io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 use super::members::{Counters, KnownMember, Members, Source};
 use super::targets::Targets;
+use super::verdicts::Strangers;
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
-pub(crate) use strangers::Dispute;
-pub use strangers::Rival;
-use strangers::Strangers;
 
 /// The target's incarnation in a probe that the target has asked for. Real ones are not negative.
 const INVITED: i64 = -1;

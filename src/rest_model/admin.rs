@@ -119,6 +119,9 @@ pub struct RuleReport {
     pub gateway: Option<String>,
     pub set_by: Option<String>,
     pub reason: Option<String>,
+    /// Whether the gateway keeps this rule from a command in a file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stored: bool,
 }
 
 impl RuleReport {

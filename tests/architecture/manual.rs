@@ -162,7 +162,7 @@ fn the_architecture_names_only_source_files_that_exist() {
 #[test]
 fn each_intervention_names_tests_that_exist() {
     let mut sources = String::new();
-    for folder in ["src", "tests/api", "tests/operations", "tests/turmoil"] {
+    for folder in ["src", "tests/api", "tests/operations", "tests/simulation", "tests/turmoil"] {
         for file in files(Path::new(folder)) {
             if file.extension().is_some_and(|extension| extension == "rs") {
                 sources += &fs::read_to_string(file).expect("readable");

@@ -81,6 +81,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
         gateway: None,
         set_by: None,
         reason: None,
+        is_stored: false,
     }
 }
 

@@ -3,14 +3,13 @@
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::rules::Rules;
 use beegate_config::Config;
-use beegate_jobs::job_rules::{JobRules, StoredRules};
+use beegate_jobs::job_rules::StoredRules;
 use beegate_model::event;
 use beegate_runtime::os;
 
@@ -38,6 +37,7 @@ pub(super) struct Store {
     saving: Mutex<()>,
     /// The revision of the rules at the last attempt to save them.
     revision: AtomicI64,
+    has_failed: AtomicBool,
 }
 
 impl Store {
@@ -45,7 +45,12 @@ impl Store {
     pub(super) fn new(folder: &Path, config: &Config) -> Self {
         let cluster = config.cluster.name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
         let path = folder.join(format!("job-rules-{cluster}-{}.json", config.grpc.port));
-        Self { path, saving: Mutex::default(), revision: AtomicI64::default() }
+        Self {
+            path,
+            saving: Mutex::default(),
+            revision: AtomicI64::default(),
+            has_failed: AtomicBool::default(),
+        }
     }
 
     pub(super) fn read(&self) -> Result<StoredRules, UnreadableRules> {
@@ -57,18 +62,25 @@ impl Store {
         content.map_err(|cause| UnreadableRules { path: self.path.clone(), cause })
     }
 
-    pub(super) fn is_behind(&self, rules: &Rules) -> bool {
-        self.revision.load(Relaxed) != rules.read(JobRules::revision)
+    pub(super) fn is_behind(&self, revision: i64) -> bool {
+        self.revision.load(Relaxed) != revision
     }
 
-    pub(super) fn save(&self, rules: &Rules) {
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed.load(Relaxed)
+    }
+
+    /// Saves the `current` rules, which come with their revision.
+    pub(super) fn save(&self, current: impl FnOnce() -> (i64, StoredRules)) {
         let _saving = self.saving.lock();
-        let (revision, stored) = rules.read(|rules| (rules.revision(), rules.to_store()));
+        let (revision, stored) = current();
         let is_new = self.revision.swap(revision, Relaxed) != revision;
         if !is_new || (stored.is_empty() && !self.path.exists()) {
             return;
         }
-        if let Err(error) = self.write(stored) {
+        let written = self.write(stored);
+        self.has_failed.store(written.is_err(), Relaxed);
+        if let Err(error) = written {
             event!(Error, "job_rules_not_saved", path = self.path.display(), cause = quoted(error));
         }
     }
@@ -96,7 +108,7 @@ fn decode(bytes: &[u8]) -> Result<StoredRules, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_jobs::job_rules::Effect;
+    use beegate_jobs::job_rules::{Effect, JobRules};
     use beegate_model::Millis;
 
     #[test]

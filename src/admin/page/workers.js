@@ -170,7 +170,8 @@ function workerRow(type, worker) {
 
 function ruleRow(rule) {
   const fixed = rule.source === 'configuration';
-  const ends = [rule.expires_at && `in ${span(rule.expires_in_ms)}`, !fixed && 'when all gateways stop'];
+  const inMemory = !fixed && !rule.stored;
+  const ends = [rule.expires_at && `in ${span(rule.expires_in_ms)}`, inMemory && 'when all gateways stop'];
   return {
     key: JSON.stringify([keyOf(rule), rule.tenant, rule.kind]),
     cells: [

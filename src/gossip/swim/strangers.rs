@@ -13,107 +13,17 @@
 //! | no broker | waits, if it is a contact point or was refused before |
 //! | none of these | is admitted: it is starting, or its link to the others is cut |
 
-use std::collections::BTreeMap;
-
 use super::Swim;
 use crate::detector::Purpose;
 use crate::members::{KnownMember, Source};
+use crate::verdicts::{Dispute, Rival, Strangers, Verdict};
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Properties, Request, Response};
 
-/// How long a verdict holds before the stranger's list is read again.
-const VERDICT_TIME: Millis = Millis(5_000);
 /// After this time without another check, a stranger is forgotten and a rival is not reported.
 const MEMORY: Millis = Millis(30_000);
 /// How many strangers are checked within the time of a verdict. Gossip introduces the others.
 const CHECKS_MAX: usize = 8;
-
-/// A broker that has the id of one of ours, and was running at the same time.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rival {
-    /// The id of both.
-    pub id: MemberId,
-    /// Its address.
-    pub address: Address,
-    /// The address of ours.
-    pub ours: Address,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Verdict {
-    #[default]
-    Open,
-    Admitted,
-    Refused,
-}
-
-#[derive(Debug, Default)]
-struct Stranger {
-    verdict: Verdict,
-    next_check: Millis,
-}
-
-/// A stranger whose list has rivals, while one of our brokers is asked whether it still runs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Dispute {
-    stranger: Address,
-    list: Vec<Member>,
-    /// The broker that is asked comes first.
-    rivals: Vec<Rival>,
-    /// Whether each rival started after our broker was last heard.
-    are_successors: bool,
-}
-
-#[derive(Debug)]
-pub(super) struct Strangers {
-    /// The contact points, each with whether it has led to our cluster. Empty at a broker.
-    contacts: BTreeMap<Address, bool>,
-    alias: MemberId,
-    checked: BTreeMap<Address, Stranger>,
-    /// Each with when a contact point or the rival itself last showed it.
-    rivals: BTreeMap<Address, (Rival, Option<Millis>)>,
-}
-
-impl Strangers {
-    pub(super) fn new(own: &MemberId, contacts: impl Iterator<Item = Address>) -> Self {
-        let contacts = contacts.filter(|_| !own.is_of_broker());
-        Self {
-            contacts: contacts.map(|address| (address, false)).collect(),
-            alias: MemberId::new(format!("{own}-visitor")),
-            checked: BTreeMap::new(),
-            rivals: BTreeMap::new(),
-        }
-    }
-
-    fn has_joined(&self) -> bool {
-        self.contacts.values().any(|leads_home| *leads_home)
-    }
-
-    /// Whether a contact point may be probed, which makes us a member of its cluster.
-    pub(super) fn may_probe(&self, contact: &Address) -> bool {
-        let leads_home = self.contacts.get(contact) == Some(&true);
-        !self.has_joined() || (leads_home && !self.rivals.contains_key(contact))
-    }
-
-    pub(super) fn is_refused(&self, address: &Address) -> bool {
-        self.checked.get(address).is_some_and(|stranger| stranger.verdict == Verdict::Refused)
-    }
-
-    /// Records that an address belongs to our cluster.
-    pub(super) fn is_ours(&mut self, address: &Address) {
-        self.rivals.remove(address);
-        if self.is_refused(address) {
-            self.checked.remove(address);
-        }
-        if let Some(leads_home) = self.contacts.get_mut(address) {
-            *leads_home = true;
-        }
-    }
-
-    fn decide(&mut self, now: Millis, address: &Address, verdict: Verdict) {
-        self.checked.insert(address.clone(), Stranger { verdict, next_check: now + VERDICT_TIME });
-    }
-}
 
 fn brokers(list: &[Member]) -> impl Iterator<Item = &Member> {
     list.iter().filter(|member| member.id.is_of_broker())

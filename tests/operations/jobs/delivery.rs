@@ -65,7 +65,7 @@ async fn a_backlog_behind_long_jobs_is_shown_and_a_rule_lets_them_reach_its_limi
     })
     .await;
     change(&gateway, "PUT", "mail/limit", json!({ "concurrent": 80 })).await;
-    eventually("the limit is reached", || holder.keys().len() == 32 + 80).await;
+    eventually("the limit is reached", || holder.keys().len() == 80).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

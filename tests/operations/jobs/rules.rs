@@ -67,6 +67,7 @@ async fn rules_from_commands_survive_a_crash_of_the_only_gateway() {
     change(&gateway, "POST", "d/resume", json!({})).await;
     let before = gateway.admin_json("/job-types").await;
     assert_eq!(before["rules"].as_array().map(Vec::len), Some(4));
+    assert_eq!(before["rules"][0]["stored"], true);
     gateway.signal("KILL");
     gateway.ended().await;
 
@@ -74,7 +75,8 @@ async fn rules_from_commands_survive_a_crash_of_the_only_gateway() {
     assert_eq!(gateway.admin_json("/job-types").await, before);
     let file = folder.path().join(format!("job-rules-zeebe-cluster-{port}.json"));
     std::fs::create_dir(file.with_extension("partial")).unwrap();
-    change(&gateway, "POST", "e/pause", json!({})).await;
+    let unsaved = change(&gateway, "POST", "e/pause", json!({})).await;
+    assert_eq!(unsaved["rules"][0].get("stored"), None);
     let line = gateway.logged("event=job_rules_not_saved").await;
     assert!(line.contains(&format!("path={}", file.display())), "{line}");
     gateway.signal("KILL");

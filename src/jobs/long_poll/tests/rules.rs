@@ -16,6 +16,7 @@ fn restricted(partitions: u16, tenant: Option<&str>, jobs_per_second: Option<f64
         gateway: None,
         set_by: None,
         reason: None,
+        is_stored: false,
     };
     let mut rules = JobRules::new(false, Millis(0));
     rules.set(rule, Millis(0)).unwrap();
