@@ -137,6 +137,23 @@ spec:
   ports:
     - {name: tcp-internal, port: 26502, targetPort: internal}
 ---
+# Whoever reaches the cluster port can pose as a broker, so only this namespace may. Add the brokers
+# and gateways of other namespaces to `from`.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: beegate
+  labels: {app.kubernetes.io/name: beegate}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: beegate}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 26500}, {port: 8080}, {port: 9600}]
+    - ports: [{port: 26502}, {port: 26502, protocol: UDP}]
+      from:
+        - podSelector: {}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -22,7 +22,8 @@ data:
     max_body_size = "10MB"
 
     [proxies]
-    trusted = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]
+    # Replace this example with the addresses or networks of your ingress controller.
+    trusted = ["192.0.2.0/24"]
 
     [authentication]
     # These must match the chart's orchestration.security.authentication.oidc.

@@ -172,11 +172,7 @@ const GATEWAY: &[Row] = &[
         non_empty(&c.grpc.tls.private_key_file)
     }),
     ("security.authentication.mode", Some("authentication.mode"), |c| {
-        match c.authentication.mode {
-            // The JVM gateway's name for the default.
-            beegate_config::AuthenticationMode::Auto => json!("NONE"),
-            mode => upper_case(&json!(mode)),
-        }
+        upper_case(&json!(c.authentication.mode))
     }),
     ("security.authentication.identity.audience", Some("authentication.audience"), |c| {
         non_empty(&c.authentication.audience.join(","))

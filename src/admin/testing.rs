@@ -131,13 +131,20 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpRes
     if let Err(refused) = names_default(request.query_string(), &[]) {
         return refused.response(request);
     }
-    match is_dry_run(request.query_string()) {
-        Err(refused) => refused.response(request),
-        Ok(true) => accepted_change(0),
-        Ok(false) => match (broker.purge)().await {
-            Ok(id) => accepted_change(id),
-            Err(reason) => not_stored(&reason),
-        },
+    let dry_run = match is_dry_run(request.query_string()) {
+        Ok(dry_run) => dry_run,
+        Err(refused) => return refused.response(request),
+    };
+    beegate_request_log::note(|note| {
+        note.name("operation", "purge");
+        note.name("parameters", &format!("Purge {{ dry_run: {dry_run} }}"));
+    });
+    if dry_run {
+        return accepted_change(0);
+    }
+    match (broker.purge)().await {
+        Ok(id) => accepted_change(id),
+        Err(reason) => not_stored(&reason),
     }
 }
 

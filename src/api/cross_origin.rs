@@ -126,11 +126,6 @@ impl CrossOrigin {
         Self { is_for_development: config.has_own_brokers(), ..policy }
     }
 
-    /// The same policy for a port that requires credentials.
-    pub(crate) fn guarded(&self) -> Self {
-        Self { guarded: true, ..self.clone() }
-    }
-
     fn allows(&self, origin: &str) -> bool {
         self.allowed.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin))
     }

@@ -14,7 +14,6 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 use beegate_auth::Authenticator;
-use beegate_model::ClusterView;
 
 /// The phases of the lifecycle, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,8 +88,8 @@ impl Lifecycle {
     }
 
     /// Why the gateway has never been able to check credentials.
-    pub fn authentication_obstacle(&self, view: &ClusterView) -> Option<String> {
-        self.0.authenticator.as_ref()?.obstacle_with(view)
+    pub fn authentication_obstacle(&self) -> Option<String> {
+        self.0.authenticator.as_ref()?.obstacle()
     }
 
     /// Whether the gateway cannot check tokens yet.

@@ -19,9 +19,6 @@ pub enum StartError {
         /// Its value.
         value: beegate_config::SecretUrl,
     },
-    /// This setting shows a secured cluster, whose REST API is not configured.
-    #[error("{0} shows a secured cluster; set `rest.reads_from` to have it check credentials")]
-    Unverifiable(String),
     /// The certificate authorities for https cannot be loaded.
     #[error(transparent)]
     Trust(#[from] TlsError),

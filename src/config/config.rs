@@ -76,6 +76,7 @@ impl Config {
             toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
         // Deserialize from a table, as the merge does, so that only one deserializer is compiled.
         let mut config = Self::deserialize(table).expect("the compiled-in defaults.toml is tested");
+        config.imply_mode(false, false);
         config.resolve_broker_callers();
         config
     }
@@ -122,9 +123,9 @@ impl Config {
     /// Describes the callers to the embedded broker. If they are its stored users, it verifies their
     /// passwords as a cluster would, so the mode is `cluster`.
     pub(crate) fn resolve_broker_callers(&mut self) {
-        use AuthenticationMode::{Auto, Basic, Cluster};
-        let stored_users = self.enforces_authorizations()
-            && matches!(self.authentication.mode, Auto | Basic | Cluster);
+        use AuthenticationMode::{Basic, Cluster};
+        let stored_users =
+            self.enforces_authorizations() && matches!(self.authentication.mode, Basic | Cluster);
         let mut initial_users = Vec::new();
         if stored_users {
             self.authentication.mode = Cluster;

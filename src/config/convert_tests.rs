@@ -3,8 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 
-use crate::AuthenticationMode as Mode;
-use crate::{Layers, Loaded, convert_with};
+use crate::{Config, Layers, Loaded, convert_with};
 
 /// Each becomes a document of the file.
 const DOCUMENTS: &[&str] = &[
@@ -54,14 +53,6 @@ fn started(layers: &Layers) -> Option<Loaded> {
     layers.load().ok().filter(|loaded| loaded.config.validate().is_ok())
 }
 
-fn strictness(mode: Mode) -> u8 {
-    match mode {
-        Mode::None => 0,
-        Mode::Auto => 1,
-        _ => 2,
-    }
-}
-
 /// Returns whether the conversion is complete and both gateways start.
 fn compare(documents: &[&str], variables: &[(&str, &str)]) -> bool {
     let (text, api) = (documents.join("\n---\n"), owned(&[("rest.reads_from", "http://a:8080")]));
@@ -79,10 +70,8 @@ fn compare(documents: &[&str], variables: &[(&str, &str)]) -> bool {
         return false;
     };
     let context = format!("{variables:?}\n{text}");
-    assert!(
-        strictness(result.authentication.mode) >= strictness(original.authentication.mode),
-        "{context}"
-    );
+    let is_enforced = |config: &Config| config.authentication.mode.is_enforced();
+    assert!(is_enforced(&result) || !is_enforced(&original), "{context}");
     assert!(result.multi_tenancy.enabled || !original.multi_tenancy.enabled, "{context}");
     assert!(original.embedded_broker() || !result.embedded_broker(), "{context}");
     true

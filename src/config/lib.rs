@@ -12,6 +12,7 @@ mod encoding;
 mod error;
 mod host;
 mod id_pattern;
+mod implied_mode;
 mod jvm;
 mod live;
 mod outgoing;
@@ -40,8 +41,8 @@ pub use secret::{NamedSecret, SecretUrl};
 pub use sections::abuse::Abuse;
 pub use sections::admin::Admin;
 pub use sections::authentication::{
-    Authentication, AuthenticationMode, CertificateSource, IdentityProvider, PasswordHash,
-    TenantRule, User,
+    Authentication, AuthenticationMode, CertificateSource, IdentityProvider, ImpliedBy,
+    PasswordHash, TenantRule, User,
 };
 pub use sections::broker::{Broker, BrokerCallers, DevCluster, MappingMode};
 pub use sections::cluster::{Cluster, Compression, Membership};

@@ -15,7 +15,12 @@ impl Loaded {
     /// environment variable.
     #[must_use]
     pub fn to_commented_toml(&self) -> String {
-        let table = Table::try_from(&self.config).expect("a configuration is a table");
+        let mut table = Table::try_from(&self.config).expect("a configuration is a table");
+        let settings = &self.config.authentication;
+        // In a file, `none` would accept everybody without the conditions of an implied `none`.
+        if settings.implied().is_some() && !settings.mode.is_enforced() {
+            table["authentication"]["mode"] = "".into();
+        }
         let mut out = String::new();
         self.table(&table, "", &mut out);
         out

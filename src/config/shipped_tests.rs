@@ -69,9 +69,14 @@ fn the_starter_file_is_short_and_behaves_as_the_defaults() {
     assert_eq!(starter.config, defaults.config);
     assert_eq!(starter.warnings, defaults.warnings);
     // Setting one of these, even to its default, overrides a choice that beegate would make itself.
-    for key in
-        ["authentication.mode", "documents.store", "rest.tls.enabled", "monitoring.tls.enabled"]
-    {
+    for key in [
+        "authentication.mode",
+        "grpc.host",
+        "rest.host",
+        "documents.store",
+        "rest.tls.enabled",
+        "monitoring.tls.enabled",
+    ] {
         assert!(!starter.is_set(key), "{key}");
     }
 }

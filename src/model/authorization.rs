@@ -110,13 +110,15 @@ pub struct Authorization {
     is_own_tool: bool,
     /// The condition on which the call was admitted. It is not sent.
     requirement: Option<Requirement>,
+    /// Whether only brokers before 8.8 may get it. It is not sent.
+    is_for_old_brokers: bool,
 }
 
 impl Authorization {
     /// Combines the encodings for brokers before 8.8 and from 8.8 on.
     #[must_use]
     pub fn new(legacy: Bytes, claims: Bytes) -> Self {
-        Self { legacy, claims, is_own_tool: false, requirement: None }
+        Self { legacy, claims, is_own_tool: false, requirement: None, is_for_old_brokers: false }
     }
 
     /// Replaces the encoding for brokers before 8.8.
@@ -147,6 +149,17 @@ impl Authorization {
     #[must_use]
     pub fn requirement(&self) -> Option<Requirement> {
         self.requirement
+    }
+
+    /// Keeps an anonymous call from the brokers that have users, and would skip all checks for it.
+    pub fn limit_to_old_brokers(&mut self) {
+        self.is_for_old_brokers = true;
+    }
+
+    /// Whether the call is kept from brokers of this release.
+    #[must_use]
+    pub fn is_too_old_for(&self, release: Release) -> bool {
+        self.is_for_old_brokers && release >= Release::V8_8
     }
 
     /// The encoding for a broker of this release.

@@ -26,6 +26,9 @@ pub fn subject(group: &str, name: &str, release: Release) -> String {
 /// # Errors
 /// The kind of error with which a frontend refuses a new call in front of these brokers.
 pub fn check(authorization: &Authorization, release: Option<Release>) -> Result<(), GatewayError> {
+    if release.is_some_and(|it| authorization.is_too_old_for(it)) {
+        return Err(GatewayError::NoAuthenticationMode);
+    }
     match authorization.requirement() {
         None => Ok(()),
         Some(requirement) if release.is_none_or(|it| it >= requirement.since()) => Ok(()),
@@ -51,14 +54,20 @@ pub fn adapt(
     view: &ClusterView,
 ) -> Result<(), GatewayError> {
     check(&command.authorization, view.release())?;
+    let leader = || {
+        let id = view.partition(partition.0.into())?.leader?;
+        Some((partition, view.broker(id)?))
+    };
+    // In a rolling upgrade, this leader may be newer than the cluster's release.
+    if command.authorization.is_too_old_for(Release::NEWEST) {
+        check(&command.authorization, leader().map(|(_, leader)| leader.release()))?;
+    }
     let Some(since) = command.kind.since() else { return Ok(()) };
     if command.authorization.is_own_tool() {
         return Ok(());
     }
-    let leader = view.partition(partition.0.into()).and_then(|seen| seen.leader);
-    let leader = leader.and_then(|id| Some((partition, view.broker(id)?)));
     // Newer commands are distributed to other partitions, so all leaders must support them.
-    let leader = if since > Release::V8_6 { view.oldest_leader() } else { leader };
+    let leader = if since > Release::V8_6 { view.oldest_leader() } else { leader() };
     let Some((partition, leader)) = leader.filter(|(_, leader)| leader.release() < since) else {
         return Ok(());
     };
@@ -171,6 +180,21 @@ mod tests {
         command.kind = CommandKind::CorrelateMessage;
         mixed.brokers[1].version = "8.5.8".to_owned();
         assert_eq!(adapt(&mut command, PartitionId(1), &mixed), Ok(()), "those of 8.6 do not");
+    }
+
+    #[test]
+    fn the_caller_of_an_old_gateway_reaches_only_leaders_before_8_8() {
+        let mut command = command(CommandKind::CompleteJob, Bytes::from_static(b"\x80"));
+        let mut mixed = led_by(&[Some(0), Some(1)]);
+        mixed.brokers[0].version = "8.7.3".to_owned();
+        mixed.brokers[1].version = "8.8.0".to_owned();
+        assert_eq!(adapt(&mut command, PartitionId(2), &mixed), Ok(()));
+        command.authorization.limit_to_old_brokers();
+        assert_eq!(adapt(&mut command, PartitionId(1), &mixed), Ok(()));
+        let refused = Err(GatewayError::NoAuthenticationMode);
+        assert_eq!(adapt(&mut command, PartitionId(2), &mixed), refused);
+        assert_eq!(adapt(&mut command, PartitionId(1), &view("development")), refused);
+        assert_eq!(check(&command.authorization, None), Ok(()), "it waits for the first broker");
     }
 
     #[test]

@@ -57,8 +57,6 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
         let cluster = Cluster::start(version, |config| {
             // No official field may count as unknown.
             config.rest.reject_unknown_fields = true;
-            // The probe of mode `auto` would be taken for a forwarded request for the topology.
-            config.authentication.mode = beegate::config::AuthenticationMode::None;
         })
         .await;
         let report = walk::rest(&cluster).await;

@@ -1,7 +1,6 @@
 //! Requests with an unusual encoding or host name.
 
 use beegate::config::AuthenticationMode;
-use harness::Retry;
 use harness::mock::{self, Response as Reply};
 use harness::raw::{self, Raw};
 use serde_json::json;
@@ -62,22 +61,18 @@ async fn a_byte_order_mark_is_dropped_from_metadata_and_kept_in_content() {
 }
 
 #[tokio::test]
-async fn mode_auto_serves_a_public_host_name_only_before_a_secured_cluster() {
-    for (is_secured, expected) in [(true, 200), (false, 421)] {
+async fn a_public_host_name_is_served_only_if_callers_need_credentials() {
+    for (mode, expected) in [(AuthenticationMode::Cluster, 200), (AuthenticationMode::None, 421)] {
         let mut config = config();
-        config.authentication.mode = AuthenticationMode::Auto;
+        config.authentication.mode = mode;
         config.rest.reads_from = vec![mock::serve(move |request| {
-            if is_secured && !request.headers.contains_key("authorization") {
+            if !request.headers.contains_key("authorization") {
                 return Reply::new(401);
             }
             Reply::new(200).set_body_json(json!({"username": "demo", "tenants": [], "brokers": []}))
         })];
         let fixture = Fixture::without_brokers(config);
         let request = Request::new("GET", "/v2/topology").header("Authorization", DEMO);
-        let mut retry = Retry::default();
-        while request.send(fixture.rest).await.status != 200 {
-            retry.pause("the mode is decided").await;
-        }
         let text = String::from_utf8(request.bytes()).expect("text");
         let public = text.replace("Host: localhost", "Host: zeebe.example.com");
         assert_eq!(exchange(fixture.rest, public.as_bytes()).await.status, expected);

@@ -129,11 +129,6 @@ async fn pages_of_other_sites_are_refused_unless_allowed() {
     // DNS rebinding: a public name that points to loopback.
     let rebound = b"GET /v2/topology HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
     assert_eq!(crate::http::exchange(to, rebound).await.status, 421);
-    // Mode `auto` may turn out to be open.
-    let mut config = fixture.config.clone();
-    config.rest.reads_from = vec![format!("http://{}", harness::ports::address())];
-    let undecided = Fixture::without_brokers(config);
-    assert_eq!(crate::http::exchange(undecided.rest, rebound).await.status, 421);
 }
 
 #[tokio::test]

@@ -25,11 +25,12 @@ async fn changes_are_audited_on_both_ports_even_if_they_fail_and_reads_are_not()
         ("monitoring", "POST /actuator/exporting/resume", Value::Null, 200),
         ("monitoring", "POST /actuator/clock/add", json!({"offsetMilli": 1}), 200),
         ("monitoring", "POST /actuator/cluster/purge", Value::Null, 202),
+        ("monitoring", "POST /actuator/cluster/purge?dryRun=true", Value::Null, 202),
     ];
     let mut expected = Vec::new();
     for (port, line, body, status) in changes {
         assert_eq!(response(dev.request(port, line, body)).await.0, status, "{line}");
-        expected.push(format!("{line} {status}"));
+        expected.push(format!("{} {status}", line.trim_end_matches("?dryRun=true")));
     }
     let foreign = dev.request("monitoring", "POST /actuator/cluster/purge", Value::Null);
     assert_eq!(response(foreign.header("x-forwarded-for", "203.0.113.9")).await.0, 403);
@@ -49,4 +50,6 @@ async fn changes_are_audited_on_both_ports_even_if_they_fail_and_reads_are_not()
     assert_eq!(found, expected);
     assert_eq!(entries[1]["operation"], "remove_brokers");
     assert!(entries[1]["parameters"].to_string().contains('7'), "{}", entries[1]);
+    assert_eq!(entries[5]["parameters"], "Purge { dry_run: false }");
+    assert_eq!(entries[6]["parameters"], "Purge { dry_run: true }");
 }

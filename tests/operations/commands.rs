@@ -85,7 +85,7 @@ fn check_reports_errors_and_has_exit_codes() {
     let odd = "ZEEBE_GATEWAY_THREADS_MANAGEMENTTHREADS";
     let (code, out, err) = run(beegate().arg("check").env(odd, "4"));
     let valid = format!(
-        "configuration is valid, with 1 warning\n{EMBEDDED}\nauthentication mode: auto, the default\n"
+        "configuration is valid, with 1 warning\n{EMBEDDED}\nauthentication mode: none, because gRPC and REST listen only on loopback\n"
     );
     assert_eq!((code, out), (0, valid));
     assert!(err.contains("has no effect: beegate has no JVM threads"), "{err}");

@@ -231,11 +231,13 @@ async fn doctor_gives_no_all_clear_before_a_gateway_has_known_a_broker() {
 #[test]
 fn the_hints_say_what_a_container_needs() {
     let publish = "publish its ports only on 127.0.0.1";
-    let plain = Running::start(on_loopback().args(["--set", "grpc.host=0.0.0.0"]));
-    let log = plain.err.until("event=open_to_the_network");
+    let plain = Running::start(&mut on_loopback());
+    let log = plain.err.until("event=embedded_broker");
+    assert_has(&log, "data=\"in memory, and lost on exit");
     assert_has(&log, &format!("In a container, add --ip 0.0.0.0 and {publish}"));
-    assert_has(&log, "others in the network can use this broker without a password");
-    assert_has(&log, &format!("In a container, keep 0.0.0.0 and {publish}"));
+    // As in the image.
+    let (code, _, error) = run(beegate().env("BEEGATE_BROKER_ENABLED", "false"));
+    assert!(code == 78 && error.contains("`dev --ip 0.0.0.0`"), "{code}: {error}");
     let dev = Running::start(on_loopback().arg("dev"));
     assert_has(&dev.out.until("Press Ctrl-C"), &format!("add --ip 0.0.0.0 and {publish}"));
 }

@@ -23,14 +23,15 @@ fn check(folder: &Folder, variables: &[&str], expected: i32, parts: &[&str]) {
 }
 
 #[test]
-fn a_stray_file_beats_neither_the_probe_nor_a_variable() {
+fn a_stray_file_beats_neither_the_rule_nor_a_variable() {
     let folder = Folder::new();
     folder.write("application.yaml", "camunda.security.authentication.unprotected-api: true");
     folder.write("other.yaml", "server.port: 1");
     let other = "SPRING_CONFIG_ADDITIONALLOCATION=other.yaml";
-    check(&folder, &[], 0, &["is valid\n", "mode: auto"]);
-    check(&folder, &[BROKERS, API], 0, &["mode: auto", "unprotected-api) has no effect"]);
-    check(&folder, &[BROKERS, API, other], 0, &["mode: auto"]);
+    check(&folder, &[], 0, &["is valid\n", "mode: none, because"]);
+    check(&folder, &[BROKERS, API], 0, &["mode: cluster", "unprotected-api) has no effect"]);
+    check(&folder, &[BROKERS], 78, &["no `authentication.mode` is set"]);
+    check(&folder, &[BROKERS, API, other], 0, &["mode: cluster"]);
     check(&folder, &[BROKERS, API, METHOD], 78, &["application.yaml", "_METHOD", WAY_OUT]);
     check(
         &folder,
@@ -87,8 +88,8 @@ async fn client_commands_do_not_get_a_gateways_refusals() {
     let [grpc, monitoring] = ports.map(|(name, url)| {
         format!("BEEGATE_{name}_PORT={}", url.rsplit(':').next().expect("a port"))
     });
-    for refused in [METHOD, "BEEGATE_AUTHENTICATION_MODE=cluster", "DOCUMENT_DEFAULT_STORE_ID=aws"]
-    {
+    let mode = "BEEGATE_AUTHENTICATION_MODE=cluster";
+    for refused in [METHOD, mode, "DOCUMENT_DEFAULT_STORE_ID=aws", "BEEGATE_GRPC_HOST=0.0.0.0"] {
         let variables = [BROKERS, refused, &grpc, &monitoring];
         check(&folder, &variables, 78, &["`rest.reads_from`"]);
         for arguments in ["health --timeout=90s", "status --timeout=90s --set=log.level=warn"] {

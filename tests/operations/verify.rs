@@ -215,7 +215,9 @@ async fn two_gateways_are_compared() {
     let port = &own.admin_json("/config").await["keys"]["broker.internal_port"]["value"];
     let settings = format!("cluster.initial_contact_points=127.0.0.1:{port}");
     let reads = format!("rest.reads_from={}", own.rest);
-    let gateway = Process::start(&[&settings, &reads, "cluster.member_id=other"]).await;
+    let gateway =
+        Process::start(&[&settings, &reads, "authentication.mode=none", "cluster.member_id=other"])
+            .await;
     let compare = |other: &Process, more| {
         let Process { grpc, rest, .. } = other;
         verify(&format!("{} --compare {grpc} --compare-rest {rest}{more}", target(&gateway)), "")
@@ -238,7 +240,9 @@ async fn two_gateways_are_compared() {
     assert_eq!(first["response"]["body"]["deploymentKey"], "KEY");
     assert!(first["compared"]["body"]["deploymentKey"].is_number());
 
-    let twin = Process::start(&[&settings, &reads, "cluster.member_id=twin"]).await;
+    let twin =
+        Process::start(&[&settings, &reads, "authentication.mode=none", "cluster.member_id=twin"])
+            .await;
     compare(&twin, "").exits(0).has("user-tasks", "pass", "the same at both gateways", "");
     assert_nothing_is_left(&own).await;
     for gateway in [&gateway, &twin, &own] {
@@ -377,7 +381,9 @@ async fn a_broken_cluster_api_fails_reads_and_documents() {
 #[tokio::test(flavor = "multi_thread")]
 async fn addresses_of_another_cluster_are_noticed() {
     let other = Process::embedded("").await;
-    let gateway = Process::start(&[&format!("rest.reads_from={}", other.rest)]).await;
+    let gateway =
+        Process::start(&[&format!("rest.reads_from={}", other.rest), "authentication.mode=none"])
+            .await;
     verify(&format!("--address {} --rest-address {}", address(&gateway.grpc), other.rest), "")
         .exits(1)
         .has("rest", "fail", "different clusters", "--rest-address");

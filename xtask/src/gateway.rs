@@ -136,6 +136,7 @@ impl Gateway {
             ]),
             Backend::Cluster(_) | Backend::Nothing => set.extend([
                 "broker.enabled=false".to_owned(),
+                "authentication.mode=none".to_owned(),
                 "cluster.host=127.0.0.1".to_owned(),
                 format!("cluster.port={internal}"),
                 format!("cluster.initial_contact_points={}", behind.contact_points().join(",")),

@@ -120,7 +120,12 @@ impl Mux {
             }
             let queue = &mut *self.queue.borrow_mut();
             let (kind, waited) = (request.ticket.command().kind, request.ticket.waited(at));
-            if let Err(error) = self.partition.shared.leave_queue(queue, kind, waited, now) {
+            let mut admitted = self.partition.shared.leave_queue(queue, kind, waited, now);
+            // It may have been queued for an older leader.
+            if request.ticket.command().authorization.is_too_old_for(self.target.release) {
+                admitted = Err(GatewayError::NoAuthenticationMode);
+            }
+            if let Err(error) = admitted {
                 let late = table.cancel(id);
                 drop(table);
                 if let Some(request) = late {

@@ -323,10 +323,9 @@ struct Query {
 
 impl Query {
     fn read(input: &str) -> Result<Self, Refused> {
-        let mut query = Self::default();
+        let mut query = Self { dry_run: is_dry_run(input)?, ..Self::default() };
         for (name, value) in parameters(input) {
             match name {
-                "dryRun" => query.dry_run = boolean(name, value)?,
                 "force" => query.force = boolean(name, value)?,
                 "soft" => query.soft = boolean(name, value)?,
                 "replicationFactor" => query.replication_factor = Some(number(name, value)?),
@@ -342,12 +341,13 @@ fn parameters(query: &str) -> impl Iterator<Item = (&str, &str)> {
     query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")))
 }
 
-/// Whether a query asks only for the plan of a change.
+/// Whether a query asks only for the plan of a change. If it says both, nothing changes.
 pub(crate) fn is_dry_run(query: &str) -> Result<bool, Refused> {
-    match parameters(query).find(|(name, _)| *name == "dryRun") {
-        Some((name, value)) => boolean(name, value),
-        None => Ok(false),
+    let mut dry_run = false;
+    for (name, value) in parameters(query).filter(|(name, _)| *name == "dryRun") {
+        dry_run |= boolean(name, value)?;
     }
+    Ok(dry_run)
 }
 
 /// Parses a boolean as Spring does.

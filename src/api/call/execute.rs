@@ -10,8 +10,8 @@ use beegate_actors::gateway::{
 use beegate_auth::Lease;
 use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::{
-    ActivateJobs, Authorization, Command, CommandKind, DispatchInfo, ErrorCode, RejectionType,
-    Reply, Requirement, StreamJobs, ValueType,
+    ActivateJobs, Authorization, BrokerView, Command, CommandKind, DispatchInfo, ErrorCode,
+    RejectionType, Reply, Requirement, StreamJobs, ValueType,
 };
 use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
@@ -62,6 +62,11 @@ pub(crate) async fn execute(
     let (result, dispatch) = match call.idempotency_key {
         // Boxed, so that the future of a call without a key stays small.
         Some(key) if kind.value_type() == ValueType::ProcessInstanceCreation => {
+            // It may be relayed to a gateway that would send it to a broker of any release.
+            let is_too_new = |it: &BrokerView| command.authorization.is_too_old_for(it.release());
+            if call.gateway.view().brokers.iter().any(is_too_new) {
+                return Err(GatewayError::NoAuthenticationMode);
+            }
             Box::pin(execute_once(key, command, tenant, call)).await
         }
         _ => session.execute_traced(command, tenant).await,

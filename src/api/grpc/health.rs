@@ -11,7 +11,6 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server::Health;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
-use beegate_actors::gateway::Gateway;
 use beegate_auth::Authenticator;
 use beegate_model::text::shortened;
 
@@ -23,7 +22,7 @@ const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
 pub struct HealthService {
     serving: watch::Receiver<bool>,
     cut_off: watch::Receiver<bool>,
-    authentication: Option<(Authenticator, Gateway)>,
+    authenticator: Option<Authenticator>,
 }
 
 impl HealthService {
@@ -33,14 +32,13 @@ impl HealthService {
     pub fn new(
         serving: watch::Receiver<bool>,
         cut_off: watch::Receiver<bool>,
-        authentication: Option<(Authenticator, Gateway)>,
+        authenticator: Option<Authenticator>,
     ) -> Self {
-        Self { serving, cut_off, authentication }
+        Self { serving, cut_off, authenticator }
     }
 
     fn refuses_everybody(&self) -> bool {
-        let Some((authenticator, gateway)) = &self.authentication else { return false };
-        authenticator.obstacle_with(&gateway.view()).is_some()
+        self.authenticator.as_ref().is_some_and(|it| it.obstacle().is_some())
     }
 
     fn response(&self) -> HealthCheckResponse {

@@ -140,7 +140,7 @@ impl Frontend {
         let reads = gateway.budget(Limit::Reads).clone();
         let forwarder = Forwarder::new(config, reads, authenticator.as_ref(), lifecycle.clone())?;
         let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
-        let needs_credentials = guard.is_some() && config.authentication.mode.is_enforced();
+        let needs_credentials = guard.is_some();
         Ok(Self {
             fleet: Fleet::new(config, &gateway),
             gateway,
@@ -151,7 +151,7 @@ impl Frontend {
             base: config.rest.base_path.clone(),
             openapi: openapi::document::at(config.rest.base_path.clone()),
             cross_origin: CrossOrigin::of(config, needs_credentials),
-            anonymous: Arc::new(Caller::unauthenticated(Rest, &config.multi_tenancy)),
+            anonymous: Arc::new(Caller::unauthenticated(Rest, config)),
             guard,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             body_max: config.rest.max_body_size,

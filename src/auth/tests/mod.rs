@@ -96,10 +96,8 @@ fn start(config: &Config) -> Authenticator {
 }
 
 fn identity(access: Access) -> Identity {
-    match access {
-        Access::Local(identity) | Access::Cluster(identity, _) => identity,
-        anonymous => panic!("{anonymous:?}"),
-    }
+    let (Access::Local(identity) | Access::Cluster(identity, _)) = access;
+    identity
 }
 
 fn name(access: Access) -> String {

@@ -116,16 +116,18 @@ impl Rule {
             Self::Endpoints => {
                 "set `monitoring.management` to false, and use the admin port".into()
             }
-            Self::Permissions => "set `rest.reads_from` with `documents.store` auto, or \
-                                  `documents.store` to none; for the embedded broker, set \
-                                  `broker.authorizations`"
+            Self::Permissions => "set `rest.reads_from`, which implies the mode `cluster`, with \
+                                  `documents.store` auto, or set `documents.store` to none; for the \
+                                  embedded broker, set `broker.authorizations`"
                 .into(),
-            Self::Providers => "set `rest.reads_from`, or choose an `authentication.mode`".into(),
+            Self::Providers => "set `rest.reads_from`, which implies the mode `cluster`, or choose \
+                                an `authentication.mode`"
+                .into(),
             Self::Callers => {
                 "set `rest.reads_from` with `authentication.mode` cluster, or remove it".into()
             }
-            Self::Documents => "set `rest.reads_from` to use the cluster's, or `documents.store` \
-                                to in-memory, file or none"
+            Self::Documents => "set `rest.reads_from` to use the cluster's, which implies the mode \
+                                `cluster`, or set `documents.store` to in-memory, file or none"
                 .into(),
             Self::Rest => "set `rest.enabled` to say whether it serves REST".into(),
             Self::Extension => "they may implement access control, so replace them as in \

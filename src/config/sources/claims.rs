@@ -5,6 +5,7 @@ use crate::jvm::restrictions::Rule;
 use crate::jvm::spelling::canonical;
 
 pub(super) const MODE: &str = "authentication.mode";
+pub(super) const POINTS: &str = "cluster.initial_contact_points";
 
 /// The kinds of names, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +23,7 @@ pub(super) enum Rank {
 impl Rank {
     pub(super) fn of(name: &str) -> Self {
         let name = canonical(name);
-        let unified = ["camundasecurity", "camundaapi", "camundaclusternetwork"];
+        let unified = ["camundasecurity", "camundaapi", "camundacluster"];
         if unified.iter().any(|start| name.starts_with(start)) {
             Self::Unified
         } else if name.starts_with("zeebebroker") && !name.contains("identity") {

@@ -125,7 +125,7 @@ fn the_message_size_of_the_cluster_only_raises_the_limit() {
         (vec![(CLUSTER, "10MB")], "", 10, false),
         (vec![(BROKER, "10MB")], "", 10, false),
         (vec![(CLUSTER, "64MB"), (BROKER, "64MB")], "limits.frame_size = '8MB'", 64, false),
-        (vec![(CLUSTER, "10MB"), (GATEWAY, "6MB")], "", 10, false),
+        (vec![(CLUSTER, "10MB"), (GATEWAY, "6MB")], "", 10, true),
         (vec![(CLUSTER, "10MB"), ("CAMUNDA_API_GRPC_MAXMESSAGESIZE", "6MB")], "", 10, false),
         (vec![(CLUSTER, "10MB"), (GATEWAY, "16MB")], "", 16, true),
         (vec![(BROKER, "10MB"), (GATEWAY, "6MB")], "", 6, true),

@@ -184,9 +184,8 @@ fn harmless_variables_are_accepted() {
         ("BEEGATE_NO_SUCH_KEY", "1"),
     ]);
     let loaded = layers.load().expect("valid");
-    let mut expected = Config::defaults();
-    expected.authentication.mode = AuthenticationMode::None;
-    assert_eq!(loaded.config, expected);
+    let expected = environment(&[("BEEGATE_AUTHENTICATION_MODE", "none")]).load().expect("valid");
+    assert_eq!(loaded.config, expected.config);
     assert_eq!(loaded.warnings.len(), 3);
 }
 

@@ -50,7 +50,11 @@ impl Config {
             ));
         }
         if !rest.forward_paths.is_empty() && rest.reads_from.is_empty() {
-            errors.push("`rest.forward_paths` is set, but `rest.reads_from` is empty".to_owned());
+            errors.push(
+                "`rest.forward_paths` is set, but `rest.reads_from` is empty. Setting that implies \
+                 the mode `cluster`, unless `authentication.mode` is set"
+                    .to_owned(),
+            );
         }
         if rest.reads_timeout.is_zero() {
             errors.push("`rest.reads_timeout` must be greater than 0".to_owned());

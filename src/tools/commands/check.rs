@@ -82,9 +82,9 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
             print("it runs the embedded broker, because it has no cluster.initial_contact_points");
         }
         let mode = mode.as_str().unwrap_or_default();
-        print(match source {
-            Source::Default => format!("authentication mode: {mode}, the default"),
-            _ => printable(&format!("authentication mode: {mode}, chosen by {source}")),
+        print(match loaded.config.authentication.implied() {
+            Some(reason) => format!("authentication mode: {mode}, {reason}"),
+            None => printable(&format!("authentication mode: {mode}, chosen by {source}")),
         });
     }
     if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::messages::{Name, Role};
 use crate::commands::dev::Urls;
-use beegate_config::{AuthenticationMode, Config, Loaded};
+use beegate_config::{Config, ImpliedBy, Loaded};
 
 /// The distance between the ports of two members. It is that of `--port-offset`, with which commands
 /// therefore reach the other gateways.
@@ -113,8 +113,8 @@ pub(super) fn gateway(loaded: &Loaded, data: &Path, name: Name, brokers: &[Urls]
         // `--camunda` implies this only in a process that has the broker.
         ("rest.reject_unknown_fields", config.rest.reject_unknown_fields.to_string()),
     ]);
-    // It would warn that it cannot tell whether the cluster is secured.
-    if config.authentication.mode == AuthenticationMode::Auto {
+    // The address of the broker's searches would imply mode `cluster`.
+    if config.authentication.implied() == Some(ImpliedBy::Development) {
         settings.push(("authentication.mode", "none".to_owned()));
     }
     if let [Urls { rest: Some(rest), .. }] = brokers {

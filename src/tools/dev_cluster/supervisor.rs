@@ -46,9 +46,6 @@ async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), Clus
     let listener = TcpListener::bind(address).await.map_err(cannot_listen)?;
     let (brokers, gateways) = (arguments.brokers.unwrap_or(1), arguments.gateways.unwrap_or(1));
     let mut cluster = Cluster::new(loaded, brokers, gateways, listener.local_addr()?)?;
-    if let Some(warning) = loaded.config.open_to_the_network() {
-        warn(format!("warning: {warning}"));
-    }
     let serve = async {
         cluster.start().await?;
         print(match arguments.prints_json() {

@@ -141,12 +141,13 @@ async fn a_proxy_without_servers_leaves_the_rotation() {
 }
 
 #[actix_rt::test]
-async fn a_401_closes_the_gateway_whatever_its_body() {
+async fn a_401_refuses_the_caller_whatever_its_body() {
     let cut_off = "HTTP/1.1 401 Unauthorized\r\nContent-Length: 100\r\n\r\n{";
     let mut config = forwarding_to(&[Cluster::start(cut_off).await.base()]);
-    config.authentication.mode = AuthenticationMode::Auto;
+    config.authentication.mode = AuthenticationMode::Cluster;
     config.authentication.timeout = harness::TEST_TIMEOUT;
-    assert_eq!(send(config, request("GET /v2/topology")).await.status, 401);
+    let topology = request("GET /v2/topology").header("Authorization", "Basic ZGVtbzpkZW1v");
+    assert_eq!(send(config, topology).await.status, 401);
 }
 
 #[actix_rt::test]

@@ -85,7 +85,6 @@ enum Call {
     Password,
     Document,
     ListedTenant,
-    Anonymous,
     Session,
     Token,
     ExactToken,
@@ -100,7 +99,6 @@ impl Call {
                 config.authentication.mode = AuthenticationMode::Cluster;
                 config.documents.store = DocumentStore::InMemory;
             }
-            Self::Anonymous => config.authentication.mode = AuthenticationMode::Auto,
             Self::Session => with_sessions(&mut config),
             Self::Token | Self::ExactToken => {
                 trust_provider(&mut config, url);
@@ -126,7 +124,6 @@ impl Call {
             Self::ListedTenant => request("POST /v2/signals/broadcast")
                 .header("Authorization", DEMO)
                 .json(r#"{"signalName": "s", "tenantId": "a"}"#),
-            Self::Anonymous => topology,
             Self::Session => search().header("Cookie", SESSION),
             Self::Token | Self::ExactToken => topology.header("Authorization", &bearer()),
             Self::Count => return get(fixture.open_monitoring(), "/job-types/a").await.status,
@@ -153,7 +150,6 @@ async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
         ("/v2/authentication/me", Call::Password, 200, 503),
         ("/v2/documents/", Call::Document, 403, 503),
         ("/v2/decision-definitions/evaluation", Call::ListedTenant, 400, 503),
-        ("/v2/topology", Call::Anonymous, 401, 503),
         ("/v2/topology", Call::Session, 200, 503),
         ("/.well-known/", Call::Token, 200, 503),
         ("/keys", Call::Token, 200, 503),
@@ -192,6 +188,20 @@ async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
         }
     }
     events.logged_with("WARN event=setting_check_failed", "evaluation cause=\"status 404\"").await;
+}
+
+#[actix_rt::test]
+async fn wrong_credentials_get_401_also_if_the_upstream_hides_its_topology() {
+    for status in [404, 302, 500] {
+        let mut config = forwarding_to(&[mock::serve(move |_| mock::Response::new(status))]);
+        with_sessions(&mut config);
+        config.rest.forward_paths = prefixes(["/v1"]);
+        let fixture = gateway(config);
+        let missing = request("GET /v1/tasks/1");
+        assert_eq!(missing.send(fixture.rest).await.status, 401, "{status}");
+        let wrong = missing.header("Authorization", "Basic ZGVtbzp3cm9uZw==");
+        assert_eq!(wrong.send(fixture.rest).await.status, 401, "{status}");
+    }
 }
 
 #[actix_rt::test]

@@ -16,7 +16,7 @@ Json = dict[str, Any]
 CHART = Path(__file__).resolve().parents[3] / "deploy/helm/beegate"
 HOSTS = {"grpc": {"host": "grpc.example"}, "rest": {"host": "rest.example"}}
 VALUES = {
-    "ingress": {"className": "contour", "externalTls": True, **HOSTS},
+    "ingress": {"className": "contour", "externalTls": True, "trustedProxies": ["127.0.0.1"], **HOSTS},
     "gatewayApi": {"parentRefs": [{"name": "public"}], **HOSTS},
     "backendTrafficPolicy": {"enabled": True},
 }

@@ -33,7 +33,7 @@ def compare(chart: list[dict], ours: list[dict]) -> None:
         for found in of(chart, "StatefulSet")
         if "zeebe" in found["metadata"]["name"]
     ]
-    # The first one is that of beegate.yaml, which the others replace.
+    # The first configuration and the first policy are those of beegate.yaml, which the others replace.
     configs = [tomllib.loads(found["data"]["config.toml"]) for found in of(ours, "ConfigMap")[1:]]
     services = {found["metadata"]["name"]: found["spec"] for found in of(chart, "Service")}
 
@@ -55,7 +55,7 @@ def compare(chart: list[dict], ours: list[dict]) -> None:
             shipping.report(leads(url.hostname, url.port), f"{address} leads to the brokers' pods")
     allowed = [
         peer["podSelector"]["matchLabels"]
-        for policy in of(ours, "NetworkPolicy")
+        for policy in of(ours, "NetworkPolicy")[1:]
         for rule in policy["spec"]["ingress"]
         for peer in rule.get("from", [])
     ]

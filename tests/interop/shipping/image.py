@@ -28,7 +28,7 @@ def make(dockerfile, binary, root):
     if lines[last - 1 : last + 1] != [["FROM", f"{BASE} AS base"], ["FROM", "base"]]:
         raise Unusable(f"the last stage is not of {BASE}, whose content is known here")
     made = {"root": str(root), "folder": "/", "user": "65532"}
-    made |= {"entry": [], "health": [], "ports": []}
+    made |= {"entry": [], "health": [], "ports": [], "environment": {}}
     for folder in ("dev", "etc", "home/nonroot", "proc", "sys", "tmp"):
         (root / folder).mkdir(parents=True)
     (root / "etc/passwd").write_text(USERS)
@@ -47,6 +47,8 @@ def make(dockerfile, binary, root):
         elif name == "WORKDIR":
             made["folder"] = rest
             (root / rest.lstrip("/")).mkdir(parents=True, exist_ok=True)
+        elif name == "ENV":
+            made["environment"] |= dict(pair.split("=", 1) for pair in shlex.split(rest))
         elif name == "USER":
             made["user"] = rest
         elif name == "EXPOSE":

@@ -174,8 +174,7 @@ def check_values(cluster):
         "topologySpreadConstraints": [zones],
     }
     cluster.run("kubectl scale deployment/beegate --replicas=4")
-    notes = cluster.upgrade(EVERYTHING | values)
-    report("X-Forwarded" in notes and "10.0.0.0/8" in notes, "the notes say that private networks are trusted", notes)
+    cluster.upgrade(EVERYTHING | values)
     pod = cluster.check_pod("beegate", "its pod with all values")
     seen = pod["containers"][0]["image"], pod["serviceAccountName"], pod["priorityClassName"]
     report(seen == (f"beegate@{DIGEST}", "beegate", "gateways"), "it has the digest, account and priority", str(seen))
@@ -221,8 +220,7 @@ def check_traffic(servers, cluster):
         routes[api] = {"host": "localhost"}
         annotations = {"traefik.ingress.kubernetes.io/router.entrypoints": f"ingress-{api}"}
         ingress[api] = routes[api] | {"annotations": annotations}
-    notes = cluster.upgrade({"replicaCount": None, "ingress": ingress, "gatewayApi": routes})
-    report("X-Forwarded" not in notes, "the notes do not warn about a narrow list of proxies", notes)
+    cluster.upgrade({"replicaCount": None, "ingress": ingress, "gatewayApi": routes})
     command = ["traefik", "--global.checknewversion=false", "--global.sendanonymoususage=false"]
     command += ["--providers.kubernetesingress", "--providers.kubernetesgateway"]
     command += [f"--entrypoints.{entry}.address=127.0.0.1:{port}" for entry, port in ports.items()]

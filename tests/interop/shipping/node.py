@@ -116,6 +116,8 @@ def broker(pod, config):
         settings.append("broker.authorizations=true")
         # The test hook compares its responses, so it needs the keys of a cluster's API.
         settings.append("rest.keys=string")
+    else:
+        settings.append("authentication.mode=none")
     command = [pod.image["root"] + pod.image["entry"][0]]
     for setting in settings:
         command += ["--set", setting]

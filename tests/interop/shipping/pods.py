@@ -94,6 +94,7 @@ class Pod:
             "status.podIP": ADDRESS,
         }
         found = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOSTNAME": self.name, **self.links()}
+        found |= self.image["environment"]
         for source in self.container.get("envFrom") or []:
             found |= self.config_map(source["configMapRef"]["name"])
         for variable in self.container.get("env", []):

@@ -114,6 +114,8 @@ def pod(objects, ours, binary, folder):
         report(False, "the Dockerfile makes an image", str(error))
         return
     report(True, "the Dockerfile makes an image")
+    code, _, error = run([binary, "check"], env=made["environment"], cwd=folder)
+    report(code == 78 and "dev --ip 0.0.0.0" in error, "without settings, the image names what to run", error)
     data = folder / "root/data"
     report(data.is_dir() and data.stat().st_uid == int(made["user"].split(":")[0]), "its user owns /data")
     (folder / "node.json").write_text(json.dumps({"objects": objects, "ours": ours, "image": made}))

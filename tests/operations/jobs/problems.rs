@@ -143,8 +143,8 @@ async fn timeouts_a_pause_and_an_invalid_configuration_are_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
-    // The status without valid credentials. The cluster is open until the gateway has started.
-    static STATUS: AtomicU16 = AtomicU16::new(200);
+    // The status without valid credentials.
+    static STATUS: AtomicU16 = AtomicU16::new(401);
     let url = mock::serve(|request| match request.headers.get("authorization") {
         // shop:right
         Some(header) if header == "Basic c2hvcDpyaWdodA==" => {
@@ -153,10 +153,9 @@ async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
         _ => Response::new(STATUS.load(Relaxed)).set_body_json(json!({})),
     });
     let api = format!("rest.reads_from={url}");
-    let gateway = Process::start(&[&api, "log.modules=beegate::api::call::guard=debug"]).await;
-    STATUS.store(401, Relaxed);
-    until(&gateway, "/authentication", |body| body["credentials_required"] == true).await;
-    gateway.logged("event=cluster_security state=secured").await;
+    let settings = [&api, "log.modules=beegate::api::call::guard=debug"];
+    let gateway = Process::starting(Broker::start(), &settings).await;
+    until(&gateway, "/authentication", |body| body["cluster"] == "secured").await;
     let calls = async |user: &str, password: &str, status: u16| {
         for _ in 0..3 {
             let request = harness::web::client().get(format!("{}/v2/topology", gateway.rest));
@@ -193,8 +192,9 @@ async fn a_new_gateway_knows_that_older_jobs_have_no_worker() {
         Response::new(200)
             .set_body_json(json!({ "items": [{ "type": "pay" }], "page": { "totalItems": 1 } }))
     });
+    let reads = format!("rest.reads_from={url}");
     let gateway =
-        Process::start(&[&format!("rest.reads_from={url}"), "workers.backlog.anonymous=true"])
+        Process::start(&[&reads, "authentication.mode=none", "workers.backlog.anonymous=true"])
             .await;
     until(&gateway, "/workers", |body| body["job_types"][0]["state"] == "no_worker").await;
     assert_eq!(gateway.metric("beegate_job_type_without_worker{type=\"pay\"}").await, 1);
@@ -293,7 +293,9 @@ async fn incidents_that_are_still_pending_are_reported() {
             .set_body_json(json!({"page": {"totalItems": items.len()}, "items": items}))
     });
     let reads = format!("rest.reads_from={url}");
-    let gateway = Process::start(&[&reads, "workers.backlog.anonymous=true"]).await;
+    let gateway =
+        Process::start(&[&reads, "authentication.mode=none", "workers.backlog.anonymous=true"])
+            .await;
     reports(&gateway, "incidents_raised", "CONDITION_ERROR").await;
 }
 
@@ -317,7 +319,6 @@ async fn two_gateways_with_one_name_in_the_fleet_are_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
-    static STATUS: AtomicU16 = AtomicU16::new(200);
     let signer = harness::tokens::Signer::rsa("k1", harness::tokens::RSA_1, "RS256");
     let [expired, fresh] = [1_000_000_000, 4_000_000_000_u64]
         .map(|expiry| format!("Bearer {}", signer.token(&json!({"sub": "shop", "exp": expiry}))));
@@ -326,11 +327,9 @@ async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
         Some(header) if *header == valid => {
             Response::new(200).set_body_json(json!({ "username": "shop" }))
         }
-        _ => Response::new(STATUS.load(Relaxed)).set_body_json(json!({})),
+        _ => Response::new(401).set_body_json(json!({})),
     });
-    let gateway = Process::start(&[&format!("rest.reads_from={url}")]).await;
-    STATUS.store(401, Relaxed);
-    until(&gateway, "/authentication", |body| body["credentials_required"] == true).await;
+    let gateway = Process::starting(Broker::start(), &[&format!("rest.reads_from={url}")]).await;
     let (client, mut retry) = (harness::web::client(), harness::Retry::default());
     loop {
         for (header, status) in [(&expired, 401), (&fresh, 200)] {

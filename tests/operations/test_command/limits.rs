@@ -37,9 +37,13 @@ async fn a_purge_deletes_nothing_unless_its_query_allows_it() {
         let body = json!({"processDefinitionId": "p"});
         response(dev.request("rest", "POST /v2/process-instances", body))
     };
-    for (query, status) in
-        [("dryRun=true", 202), ("dryRun=maybe", 400), ("physicalTenant=billing", 501)]
-    {
+    for (query, status) in [
+        ("dryRun=true", 202),
+        ("dryRun=false&dryRun=true", 202),
+        ("dryRun=true&dryRun=false", 202),
+        ("dryRun=maybe", 400),
+        ("physicalTenant=billing", 501),
+    ] {
         assert_eq!(purge(query).await.0, status, "{query}");
         assert_eq!(start().await.0, 200, "{query}");
     }

@@ -4,7 +4,7 @@
 {{- $pattern := `(?m)(?:^|[\s{,.])mode\s*=\s*["'](\w+)` }}
 {{- with regexFind $pattern (regexReplaceAll "#.*" .Values.config "") }}
 {{- $mode := regexReplaceAll $pattern . "${1}" | lower }}
-{{- if not (has $mode (list "auto" $.Values.authentication.mode)) }}
+{{- if ne $mode $.Values.authentication.mode }}
 {{- fail (printf "`config` has mode %s, which authentication.mode = %s would override: set authentication.mode, or remove the mode from `config`" $mode $.Values.authentication.mode) }}
 {{- end }}
 {{- end }}

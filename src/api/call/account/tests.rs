@@ -2,7 +2,7 @@
 
 use super::super::tests::{self as fixtures, granted, logged, names};
 use super::*;
-use beegate_config::MultiTenancy;
+use beegate_config::{Config, MultiTenancy};
 use beegate_model::{CommandKind as Kind, DEFAULT_TENANT, Frontend, PartitionId};
 use beegate_wire::record::{DeploymentRecord, Record as _, from_properties, property_bytes};
 
@@ -51,8 +51,10 @@ fn a_command_is_charged_only_to_a_tenant_of_its_caller() {
 
 #[test]
 fn a_command_that_names_no_tenant_is_charged_to_none() {
-    let anybody =
-        Caller::unauthenticated(Frontend::Rest, &MultiTenancy { enabled: true, open: true });
+    let anybody = Caller::unauthenticated(
+        Frontend::Rest,
+        &Config { multi_tenancy: MultiTenancy { enabled: true, open: true }, ..Config::defaults() },
+    );
     for kind in [
         Kind::CompleteJob,
         Kind::CancelProcessInstance,

@@ -226,7 +226,8 @@ pub(super) fn rest_failure(operation: &str, error: &CallError) -> Finding {
     let cure = match status {
         401 => CREDENTIALS,
         403 if detail.contains("rest.reads_from") => {
-            "set rest.reads_from on the gateway to the address of the cluster's REST API"
+            "set rest.reads_from on the gateway to the address of the cluster's REST API; that \
+             implies the mode cluster, unless authentication.mode is set"
         }
         403 if detail.contains("secondary storage") => "enable secondary storage in the cluster",
         403 => PERMISSIONS,
