@@ -109,6 +109,12 @@ pub(crate) fn secret(config: &beegate_config::Fleet) -> Secret {
     Secret::new(&config.secret, config.admit_unauthenticated).replacing(&config.previous_secret)
 }
 
+/// Whether this gateway serves its idempotency keys to the others of a fleet.
+pub(crate) fn shares_keys(config: &beegate_config::Config) -> bool {
+    let fleet = &config.fleet;
+    config.idempotency.enabled && !fleet.cluster_id.is_empty() && !fleet.secret.is_empty()
+}
+
 impl FleetActor {
     fn new(parts: FleetParts) -> Self {
         let (fleet, pace) = {
@@ -227,7 +233,7 @@ impl FleetParts {
                 in_flight: total(self.shared.admission().in_flight() as u64),
                 rest_connections: usage.connections(Frontend::Rest).staying(),
             },
-            shares_keys: crate::idempotency::is_shared(&config),
+            shares_keys: shares_keys(&config),
         })
     }
 

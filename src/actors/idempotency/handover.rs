@@ -6,14 +6,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use actix::Handler;
-use tokio::sync::oneshot;
-
-use super::relay::{decode_outcomes, encode_outcomes};
-use super::{Creations, Idempotency, RemoteCaller, is_shared};
-use crate::runtime::mailbox::Mail;
+use super::peers::Peers;
+use super::relay::encode_outcomes;
 use beegate_model::event;
-use beegate_net::Message;
 use beegate_routing::idempotency::{Outcome, StoredOutcome};
 use beegate_runtime::clock::instant;
 
@@ -26,68 +21,26 @@ const BATCH_BYTES: usize = 256 << 10;
 /// About the size of an outcome without its response.
 const OUTCOME_BYTES: usize = 80;
 
-/// Asks an actor for all its outcomes.
-#[derive(Debug)]
-struct Export(oneshot::Sender<Vec<StoredOutcome>>);
-
-/// Outcomes from a gateway that stops.
-#[derive(Debug)]
-struct Adopt(Vec<StoredOutcome>);
-
-impl Idempotency {
-    /// Sends all outcomes to other gateways. Call it once this gateway takes no new keys.
-    pub async fn hand_over(&self) {
-        if !is_shared(&self.shared.config()) {
+/// Sends outcomes to the other gateways, and logs how many none has taken.
+pub(super) async fn send(peers: &Peers, mut outcomes: Vec<StoredOutcome>) {
+    let mut successors = VecDeque::from(peers.successors());
+    let deadline = instant() + TIMEOUT;
+    // The newest come first, because their retries are the likeliest.
+    outcomes.sort_by_key(|outcome| std::cmp::Reverse(outcome.ttl));
+    let mut rest = outcomes.as_slice();
+    while !rest.is_empty() {
+        // A frozen gateway must leave time for the others.
+        let left = deadline.saturating_duration_since(instant());
+        let timeout = left.div_f64(successors.len().max(1) as f64);
+        let Some(there) = successors.pop_front().filter(|_| !timeout.is_zero()) else {
+            event!(Warn, "idempotency_keys_lost", count = rest.len());
             return;
-        }
-        let mut successors = VecDeque::from(self.peers.successors());
-        let deadline = instant() + TIMEOUT;
-        let outcomes = self.outcomes().await;
-        let mut rest = outcomes.as_slice();
-        while !rest.is_empty() {
-            // A frozen gateway must leave time for the others.
-            let left = deadline.saturating_duration_since(instant());
-            let timeout = left.div_f64(successors.len().max(1) as f64);
-            let Some(there) = successors.pop_front().filter(|_| !timeout.is_zero()) else {
-                event!(Warn, "idempotency_keys_lost", count = rest.len());
-                return;
-            };
-            let (batch, later) = rest.split_at(batch_length(rest));
-            if self.peers.confirms(&there, ADOPT, encode_outcomes(batch), timeout).await {
-                rest = later;
-                successors.push_back(there);
-            }
-        }
-    }
-
-    /// The outcomes of all actors. The newest come first, because their retries are the likeliest.
-    async fn outcomes(&self) -> Vec<StoredOutcome> {
-        let mut outcomes = Vec::new();
-        for shard in self.shards.iter() {
-            let (sender, receiver) = oneshot::channel();
-            shard.mailbox.send(Export(sender));
-            // An actor that fails has lost its keys.
-            outcomes.extend(receiver.await.unwrap_or_default());
-        }
-        outcomes.sort_by_key(|outcome| std::cmp::Reverse(outcome.ttl));
-        outcomes
-    }
-
-    /// Stores a batch from another gateway.
-    pub(super) fn adopt(&self, message: &Message, caller: RemoteCaller) {
-        let outcomes = match decode_outcomes(&message.payload) {
-            Ok(outcomes) => outcomes,
-            Err(error) => return caller.responder.error(format!("the outcomes {error}")),
         };
-        let mut by_shard = vec![Vec::new(); self.shards.len()];
-        for outcome in outcomes {
-            by_shard[self.shard_index(&outcome.key)].push(outcome);
+        let (batch, later) = rest.split_at(batch_length(rest));
+        if peers.confirms(&there, ADOPT, encode_outcomes(batch), timeout).await {
+            rest = later;
+            successors.push_back(there);
         }
-        for (shard, outcomes) in self.shards.iter().zip(by_shard) {
-            shard.mailbox.send(Adopt(outcomes));
-        }
-        // Checked last: if this gateway stops later, it passes the batch on with its own outcomes.
-        caller.confirm_if(!self.shared.admission().is_stopping());
     }
 }
 
@@ -105,27 +58,4 @@ fn batch_length(outcomes: &[StoredOutcome]) -> usize {
         }
     }
     outcomes.len()
-}
-
-impl Handler<Mail<Export>> for Creations {
-    type Result = ();
-
-    fn handle(&mut self, mail: Mail<Export>, _: &mut Self::Context) {
-        let Export(receiver) = mail.open();
-        self.follow_cluster();
-        // Fails only if the stop was abandoned.
-        receiver.send(self.attempts.outcomes(self.now())).ok();
-    }
-}
-
-impl Handler<Mail<Adopt>> for Creations {
-    type Result = ();
-
-    fn handle(&mut self, mail: Mail<Adopt>, context: &mut Self::Context) {
-        let Adopt(outcomes) = mail.open();
-        self.follow_cluster();
-        self.attempts.adopt(outcomes, self.now());
-        self.publish();
-        self.set_timer(context);
-    }
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::shared::Shared;
 use beegate_fleet::{SEAL, SealError, Secret};
-use beegate_net::Message;
+use beegate_net::{Message, Responder};
 use beegate_runtime::clock::wall;
 use beegate_wire::Address;
 
@@ -72,5 +72,33 @@ impl MessageAuth {
     /// [`SealError`].
     pub fn check_response(&self, tag: &RequestTag, bytes: &[u8]) -> Result<(), SealError> {
         self.secret.verify(&tag.0, bytes, wall())
+    }
+}
+
+/// The reply handle for another gateway's request.
+#[derive(Debug)]
+pub(super) struct RemoteCaller {
+    auth: MessageAuth,
+    tag: RequestTag,
+    pub responder: Responder,
+}
+
+impl RemoteCaller {
+    /// The sender of `message`.
+    pub fn new(auth: MessageAuth, message: &Message, responder: Responder) -> Self {
+        Self { auth, tag: RequestTag::of(&message.payload), responder }
+    }
+
+    pub fn reply(self, response: Bytes) {
+        self.responder.reply(self.auth.sign_response(&self.tag, response));
+    }
+
+    /// Responds to `Peers::confirms`. A denial needs no MAC, because silence means the same.
+    pub fn confirm_if(self, is_true: bool) {
+        if is_true {
+            self.reply(Bytes::from_static(b"\x01"));
+        } else {
+            self.responder.reply(Bytes::new());
+        }
     }
 }

@@ -5,7 +5,8 @@
 
 use std::ops::Range;
 
-use super::digest;
+use sha2::{Digest, Sha256};
+
 use beegate_model::Command;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::{Kind, Reader};
@@ -43,6 +44,16 @@ impl Fingerprint {
     pub fn bytes(&self) -> &[u8; 32] {
         &self.0
     }
+}
+
+/// Each part is prefixed with its length, so that the boundaries are unambiguous.
+pub(super) fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 32] {
+    let mut hash = Sha256::new();
+    for part in parts {
+        hash.update((part.len() as u64).to_le_bytes());
+        hash.update(part);
+    }
+    hash.finalize().into()
 }
 
 fn write_record(record: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), DecodeError> {

@@ -12,13 +12,12 @@ mod tests;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
-use sha2::{Digest, Sha256};
-
 use beegate_error::GatewayError;
 use beegate_model::{Millis, Reply, ValueType};
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{Document, property_bytes, with_properties};
 pub use fingerprint::Fingerprint;
+use fingerprint::digest;
 
 /// Maximum length of a client's key, in bytes.
 const KEY_MAX: usize = 255;
@@ -64,16 +63,6 @@ impl IdempotencyKey {
     pub fn bytes(&self) -> &[u8; 32] {
         &self.0
     }
-}
-
-/// Each part is prefixed with its length, so that the boundaries are unambiguous.
-fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 32] {
-    let mut hash = Sha256::new();
-    for part in parts {
-        hash.update((part.len() as u64).to_le_bytes());
-        hash.update(part);
-    }
-    hash.finalize().into()
 }
 
 /// The decision for a new attempt.
