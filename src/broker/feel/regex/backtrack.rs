@@ -4,10 +4,10 @@
 //! limit, and every attempt is charged its full limit.
 
 use std::cell::OnceCell;
+use std::ops::Range;
 
 use fancy_regex::{Regex, RegexBuilder};
 
-use super::Match;
 use super::translate::Translated;
 use crate::error::FeelError;
 use crate::model::budget::Budget;
@@ -26,6 +26,13 @@ const CHARACTERS_PER_STEP: usize = 64;
 /// Bytes that a back-reference compares in the time of one step, exactly and ignoring case.
 const COMPARED_BYTES_PER_STEP: usize = 16_384;
 const FOLDED_BYTES_PER_STEP: usize = 1_024;
+
+/// The bytes of a match and of its groups.
+pub(crate) struct Match {
+    pub span: Range<usize>,
+    /// Group 1 comes first. A group that took no part is empty.
+    pub groups: Vec<Range<usize>>,
+}
 
 /// A translated pattern, which is compiled for each attempt on first use.
 pub(crate) struct Backtracker {
