@@ -34,6 +34,8 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "{{ template }} # camunda_version"), ("..", V8_8)], "a", ".", Ok(("8.10", ""))),
     (&[("a", V8_8), (".", V8_9)], ".", ".", Ok(("8.8", "in a/config.toml"))),
     (&[("a", V8_8)], ".", "a --set broker.camunda_version=8.7", Ok(("8.7", ""))),
+    (&[("a", "broker.output_mappings = 'ordered'"), (".", V8_8)], ".", "a", Ok(("8.8", "in config.toml:2"))),
+    (&[("a", "broker.output_mappings = 'ordered'"), ("b", V8_8)], "b", "../a", Ok(("8.8", "in config.toml:2"))),
     // What it takes for another program's.
     (&[("a", "[params]\ncamunda_version = '7.20'"), (".", V8_8)], "a", ".", Ok(("8.8", "repo/config.toml"))),
     (&[("a", "camunda_version = '7.20'\ntitle = 'Site'\n[log]")], "a", ".", Ok(("8.10", ""))),
@@ -55,6 +57,8 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "[brokers]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
     (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("write `camunda_version`")),
+    (&[("a", "[broker]\noutput_mapping = 'ordered'")], "a", ".", Err("output_mappings")),
+    (&[("a", "\nbroker.output_mappings = 1"), (".", V8_8)], ".", "a", Err("a/config.toml:2")),
 ];
 
 /// Runs a command in a new repository. Returns its exit code and all of its output.
@@ -284,5 +288,16 @@ fn the_release_comes_with_its_exceptions_and_nothing_else() {
         assert!(printed.contains("reject_unknown_fields = false"), "{printed}");
         assert!(!printed.contains("partitions = 77"), "{printed}");
         assert!(!printed.contains("using the release"), "only the JSON is expected: {printed}");
+    }
+}
+
+#[test]
+fn settings_that_change_a_result_need_no_release() {
+    const CONFIG: &str = "[broker]\ninput_mappings = 'ordered'\nunique_business_ids = true";
+    for (directory, option) in [("a", "--ephemeral"), ("a/models", "--json"), (".", "--watch=a")] {
+        let (_, printed) = run_in(&[("a", CONFIG)], directory, &["--print-config", "dev", option]);
+        for expected in ["input_mappings = \"ordered\"", "ids = true", "\npartitions = 1"] {
+            assert!(printed.contains(expected), "{option}: {printed}");
+        }
     }
 }

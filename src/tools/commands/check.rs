@@ -32,7 +32,7 @@ pub struct CheckArguments {
     pub(crate) files: Vec<PathBuf>,
 
     /// Checks models by the rules of this Camunda release.
-    #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
+    #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS, requires = "files")]
     pub(crate) camunda: Option<String>,
 
     /// Fails on warnings too.
@@ -61,9 +61,6 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
             errors.iter().for_each(warn);
             return ExitCode::from(BAD_CONFIGURATION);
         }
-    }
-    if arguments.camunda.is_some() {
-        warn("note: no model was checked; name files or folders, such as `.`");
     }
     let ok = !arguments.strict || warnings.is_empty();
     let (mode, source) = (json!(loaded.config.authentication.mode), loaded.mode_source());

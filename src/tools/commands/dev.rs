@@ -181,7 +181,7 @@ impl DevArguments {
         }
     }
 
-    /// The release of the watched models or the working directory, with its exceptions, unless the
+    /// The release of the watched models or the working directory, with its settings, unless the
     /// loader finds it by itself.
     pub(crate) fn project_settings(
         &self,
@@ -198,11 +198,11 @@ impl DevArguments {
         if !is_quiet {
             releases::warn_of_skipped(&release.skipped);
         }
-        let Source::File { name, .. } = &release.source else { return Ok(Vec::new()) };
+        let Some(name) = &release.file else { return Ok(Vec::new()) };
         if loader.path() == Path::new(name) {
             return Ok(Vec::new());
         }
-        if !is_quiet {
+        if !is_quiet && matches!(release.source, Source::File { .. }) {
             warn(format!("using the release in {}", release.source));
         }
         Ok(release.settings)

@@ -118,11 +118,10 @@ fn with_authentication_only_a_command_runs() {
     let page = format!("{}/c.html", folder.path());
     for (option, value, expected) in [("--coverage", page.as_str(), 0), ("--min-coverage", "50", 1)]
     {
-        let (code, out, err) =
-            test(&[option, value, "--", env!("CARGO_BIN_EXE_beegate"), "--version"]);
+        let script = r#"curl -sS -o /dev/null "$CAMUNDA_BASE_URL/topology""#;
+        let (code, out, err) = test(&[option, value, "--", "sh", "-c", script]);
         assert_eq!((code, err.matches(REASON).count()), (expected, 1), "{err}");
         assert!(!out.contains('%') && !err.contains('%'), "{out}{err}");
-        assert_has(&err, &["the command never called this broker"]);
     }
     assert!(!std::path::Path::new(&page).exists());
 }

@@ -292,7 +292,7 @@ fn a_command_gets_the_broker_and_its_failure_shows_what_was_open() {
     assert!(!err.contains("never called"), "{err}");
     assert!(code == 0 && !out.contains("At the end"), "{out}");
     assert_eq!(run(&mut test_in(folder.path(), &["--", "./missing"])).0, 2);
-    let (code, _, err) = run(&mut test_in(folder.path(), &["--strict", "--", "true"]));
+    let (code, _, err) = run(&mut test_in(folder.path(), &["--", "true"]));
     assert!(code == 1 && err.contains("never called"), "{err}");
     assert_has(&run(&mut test_in(folder.path(), &["mvn", "test"])).2, &["beegate test -- mvn"]);
 }
@@ -406,7 +406,7 @@ fn check_and_test_warn_of_a_function_that_the_release_lacks() {
     let (code, report) = report(folder.path(), &["--strict"]);
     assert_eq!(code, 1);
     assert_has(&report["projectWarnings"].to_string(), &["'uppercase'"]);
-    assert_has(&cases(&report)[0]["warnings"].to_string(), &["'absolute'"]);
+    assert_has(&cases(&report)[0]["failure"].to_string(), &["'absolute'"]);
 
     let [_, (name, decision)] = crate::dev_process::loan();
     let decision = decision.replacen("&gt; 1000", "&gt; limit()", 1);

@@ -236,7 +236,8 @@ fn an_ignored_folder_need_not_be_readable() {
     // Unlike a missing permission, this also stops root.
     let link = folder.write("data/a", "") + "b";
     std::os::unix::fs::symlink(&link, &link).expect("a link");
-    let (code, _, err) = run(&mut test_in(folder.path(), &["--", "true"]));
+    let command = ["--", env!("CARGO_BIN_EXE_beegate"), "processes", "--timeout", "90s"];
+    let (code, _, err) = run(&mut test_in(folder.path(), &command));
     assert_eq!(code, 0, "{err}");
 }
 

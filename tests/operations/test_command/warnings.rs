@@ -7,53 +7,89 @@ use super::{CASES, assert_has, assertion, case, cases, create, report, test_in};
 use crate::dev_process::{Folder, failing, model, service};
 use crate::process::{beegate, run};
 
-#[test]
-fn each_warning_is_in_every_report_and_fails_a_strict_run() {
+fn project() -> Folder {
     let folder = Folder::new();
     folder.write("p.bpmn", &with_name(&service("p"), "step", "Pay\nback"));
     folder.write("stuck.bpmn", &failing("stuck"));
     folder.write("charge.bpmn", &service("charge"));
     let table = std::fs::read_to_string(format!("{CASES}/fee.dmn")).expect("a table");
     folder.write("fee.dmn", &table.replace("FIRST", "UNIQUE").replace("(100", "[100"));
+    folder
+}
+
+fn decided(amount: i32, field: &str, value: Value) -> Vec<Value> {
     let fee = json!({"decisionDefinitionId": "fee"});
-    let decided = |amount: i32, field: &str, value: Value| {
-        vec![
-            json!({"type": "EVALUATE_DECISION", "decisionDefinitionSelector": fee, "variables": {"amount": amount}}),
-            json!({"type": "ASSERT_DECISION", "decisionSelector": fee, field: value}),
-        ]
-    };
+    vec![
+        json!({"type": "EVALUATE_DECISION", "decisionDefinitionSelector": fee, "variables": {"amount": amount}}),
+        json!({"type": "ASSERT_DECISION", "decisionSelector": fee, field: value}),
+    ]
+}
+
+#[test]
+fn an_assertion_that_proves_nothing_fails_its_case() {
+    let folder = project();
     let asserted = |kind, fields| vec![create("p"), assertion(kind, fields)];
     let never = |elements| {
-        asserted(
-            "ELEMENT_INSTANCES",
-            json!({"elementSelectors": elements, "state": "IS_NOT_ACTIVATED"}),
-        )
+        let fields = json!({"elementSelectors": elements, "state": "IS_NOT_ACTIVATED"});
+        asserted("ELEMENT_INSTANCES", fields)
+    };
+    let satisfies = |feel: &str| {
+        let fields = json!({"variableName": "order", "satisfiesExpression": feel});
+        let mut steps = asserted("VARIABLE", fields);
+        steps[0]["variables"] = json!({"order": {"status": 1, "items": [{}, {"rebate": 5}]}});
+        steps
     };
     let message = json!({"messageSelector": {"messageName": "m"}, "state": "IS_NOT_WAITING"});
-    let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
     let mut by_name = decided(1, "notMatchedRules", json!([5]));
     by_name[1]["decisionSelector"] = json!({"decisionDefinitionName": "Order fee"});
-    let mut member = asserted(
-        "VARIABLE",
-        json!({"variableName": "order", "satisfiesExpression": "order.staus != 1"}),
-    );
-    member[0]["variables"] = json!({"order": {"status": 1}});
-    let expected = [
-        ("reads a missing member", member),
+    let vain = [
+        ("reads a missing member", satisfies("order.staus != 1")),
+        ("reads a missing member", satisfies("count(order.items[rebat = 5]) = 0")),
+        ("sees only `order`", satisfies("order.status != limit")),
+        ("'absolute'", satisfies("absolute(order.status) != 2")),
         ("no element `Pay back`; did you mean Pay\\", never(json!([{"elementName": "Pay back"}]))),
+        ("no element `setp`; did you mean step?", never(json!([{"elementId": "setp"}]))),
+        ("no element `start-step`", never(json!([{"elementId": "start-step"}]))),
+        ("nothing to check", never(json!([]))),
+        ("nothing to check", asserted("PROCESS_INSTANCE", json!({}))),
+        ("no message `m`", asserted("PROCESS_INSTANCE_MESSAGE_SUBSCRIPTION", message)),
+        ("field `varaibles`", asserted("VARIABLES", json!({"varaibles": {"a": 1}}))),
+        ("field `type`", never(json!([{"elementId": "end", "type": "END_EVENT"}]))),
+        ("`output: null`", decided(1, "output", Value::Null)),
+        ("no rule 4", decided(1, "notMatchedRules", json!([4]))),
+        ("no rule 5", by_name),
+    ];
+    let sound = [
+        never(json!([{"elementId": "end"}])),
+        satisfies("order.error = null"),
+        satisfies("some item in order.items satisfies item.rebate = 5"),
+        satisfies("count(order.items[rebate = 5]) = 1"),
+        asserted("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE", "description": "it waits"})),
+    ];
+    let all = vain.iter().map(|(_, steps)| steps).chain(&sound);
+    let all = all.map(|steps| json!({"name": "a case", "instructions": steps}));
+    folder.write("p.json", &json!({"testCases": Vec::from_iter(all)}).to_string());
+    let (code, report) = report(folder.path(), &[]);
+    for ((reason, _), case) in vain.iter().zip(cases(&report)) {
+        assert_has(&case["failure"]["actual"].to_string(), &[reason]);
+        assert_eq!(case["failure"]["step"]["number"], 2, "{reason}");
+    }
+    assert_eq!((code, &report["passed"]), (1, &json!(sound.len())), "{report:#}");
+}
+
+#[test]
+fn each_warning_is_in_every_report_and_fails_a_strict_run() {
+    let folder = project();
+    let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
+    let mut misspelt = create("p");
+    misspelt["varaibles"] = json!({});
+    let expected = [
+        ("step 1, line 1: the field `varaibles` is ignored", vec![misspelt, active.clone()]),
         ("first of 2 instances", vec![create("p"), create("p"), active.clone()]),
         (
             "first of 2 evaluations",
             [1, 500].map(|it| decided(it, "matchedRules", json!([1]))).concat(),
         ),
-        ("no element `setp`; did you mean step?", never(json!([{"elementId": "setp"}]))),
-        ("no element `start-step`", never(json!([{"elementId": "start-step"}]))),
-        ("step 2, line 1: the assertion has nothing", never(json!([]))),
-        ("no message `m`", asserted("PROCESS_INSTANCE_MESSAGE_SUBSCRIPTION", message)),
-        ("`varaibles` is ignored", asserted("VARIABLES", json!({"varaibles": {"a": 1}}))),
-        ("`output: null` is ignored", decided(1, "output", Value::Null)),
-        ("no rule 4", decided(1, "notMatchedRules", json!([4]))),
-        ("no rule 5", by_name),
         ("UNIQUE", decided(100, "matchedRules", json!([1]))),
         ("no assertion", vec![]),
         ("an incident is left open at `step`", vec![create("stuck")]),

@@ -37,7 +37,7 @@ enum Work<'a> {
 pub(super) struct Driver<'a> {
     broker: &'a Broker,
     /// The deployed models, those that count first.
-    models: &'a [&'a ModelFile],
+    pub(super) models: &'a [&'a ModelFile],
     /// Where the broker's clock stands, in milliseconds since the epoch.
     now: i64,
     /// The mocked workers by job type.
@@ -113,16 +113,15 @@ impl<'a> Driver<'a> {
             }
             Action::IncreaseTime { duration } => self.increase_time(*duration).await,
             Action::MockChildProcess { process_definition_id: id, version_tag, variables } => {
-                self.deploy(mocks::process(id, version_tag.as_deref(), variables)).await
+                self.deploy(mocks::process(id, version_tag.as_deref(), variables)?).await
             }
             Action::MockDmnDecision { decision_definition_id, decision_output, variables } => {
                 let output = decision_output.clone().unwrap_or_else(|| Json::of(variables));
-                self.deploy(mocks::decision(decision_definition_id, &output)).await
+                self.deploy(mocks::decision(decision_definition_id, &output)?).await
             }
             Action::MockJobWorkerCompleteJob { job_type, variables, use_example_data } => {
                 let work = Work::Complete { variables, use_example_data: *use_example_data };
-                self.workers.insert(job_type, work);
-                Ok(())
+                self.mock_worker(job_type, work)
             }
             Action::MockJobWorkerThrowBpmnError {
                 job_type,
@@ -132,8 +131,7 @@ impl<'a> Driver<'a> {
             } => {
                 let work =
                     Work::Throw { code: error_code, message: error_message.as_deref(), variables };
-                self.workers.insert(job_type, work);
-                Ok(())
+                self.mock_worker(job_type, work)
             }
             Action::PublishMessage(message) => {
                 let lifetime = message.time_to_live.unwrap_or(TIME_TO_LIVE);
@@ -168,6 +166,16 @@ impl<'a> Driver<'a> {
                 Ok(broker.client.send(Method::PUT, &path, request).await?)
             }
         }
+    }
+
+    fn mock_worker(&mut self, job_type: &'a str, work: Work<'a>) -> Done {
+        if self.workers.insert(job_type, work).is_some() {
+            return Err(Failure::Error(format!(
+                "`{job_type}` is already mocked, and in Camunda Process Test both mocks would compete \
+                 for its jobs; use COMPLETE_JOB or THROW_BPMN_ERROR_FROM_JOB for each job"
+            )));
+        }
+        Ok(())
     }
 
     /// Lets the mocked workers handle the open jobs. Returns how many there were.

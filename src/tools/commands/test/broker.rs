@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::client::Client;
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_config::{Loader, Preset};
+use beegate_config::{Config, Loader, Preset};
 use beegate_model::{Release, UtcTime};
 use beegate_operations::{Failure as _, Rest as _};
 use beegate_rest_model::explanation::Decision;
@@ -90,7 +90,12 @@ impl Broker {
                 warn(format!("`{key}` is ignored, because tests delete all documents"));
                 continue;
             }
-            command.arg("--set").arg(format!("{key}={value}"));
+            if key == "broker.secrets" {
+                // Other users of the machine can read a command line.
+                command.env(Config::variable(key), value);
+            } else {
+                command.arg("--set").arg(format!("{key}={value}"));
+            }
         }
         // In a group of its own it outlives Ctrl-C, so that it can still be asked what happened.
         os::detach(&mut command).stdin(Stdio::piped()).stdout(Stdio::piped());

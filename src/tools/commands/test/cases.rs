@@ -8,13 +8,13 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::instruction::{Behavior, Instruction};
+use super::instruction::{Assertion, Behavior, Instruction};
 use crate::features::did_you_mean;
 use beegate_rest_model::{Json, Object, object};
 
 /// The fields of `ASSERT_VARIABLE` that need a language model.
 const MODEL_FIELDS: [&str; 2] = ["satisfiesJudge", "similarTo"];
-/// The fields of a case that are only for people and for Modeler.
+/// The fields of a case or an assertion that are only for people and for Modeler.
 const REMARKS: [&str; 2] = ["description", "metadata"];
 /// The fields of selectors.
 const SELECTING: [&str; 8] = [
@@ -165,7 +165,8 @@ pub(super) fn kind(step: &Json) -> String {
     step.read::<Object>().unwrap_or_default().member("type").unwrap_or_default()
 }
 
-/// Reads a step. Like the Java library it ignores unknown fields, but adds them to `ignored`.
+/// Reads a step. The unknown fields of an action go to `ignored`. In an assertion they are errors,
+/// because it would pass without checking them.
 pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Instruction, String> {
     let kind = &kind(step);
     let Some(fields) = step.read::<Object>().ok().filter(|_| !kind.is_empty()) else {
@@ -177,9 +178,11 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
              Camunda Process Test"
         ));
     }
-    if kind.starts_with("ASSERT_") {
-        let nulls = fields.0.iter().filter(|(_, value)| value.read::<()>().is_ok());
-        ignored.extend(nulls.map(|(name, _)| format!("{name}: null")));
+    let is_assertion = kind.starts_with("ASSERT_");
+    if is_assertion
+        && let Some((name, _)) = fields.0.iter().find(|(_, value)| value.read::<()>().is_ok())
+    {
+        return Err(format!("`{name}: null` checks nothing; remove it, or give it a value"));
     }
     let mut fields = coerced_fields(fields, 0);
     fields.0.shift_remove("type");
@@ -197,8 +200,8 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
         return behavior(read(fields, ignored)?, ignored).map(Instruction::Behavior);
     }
     let tagged = object! {kind: fields};
-    let instruction = if kind.starts_with("ASSERT_") {
-        read(tagged, ignored).map(Instruction::Assert)
+    let instruction = if is_assertion {
+        assertion(tagged).map(Instruction::Assert)
     } else {
         read(tagged, ignored).map(Instruction::Act)
     };
@@ -209,6 +212,15 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
         let known = Vec::from_iter(known.split('`').map(str::to_owned));
         format!("beegate does not know the instruction {kind}{}", did_you_mean(kind, &known))
     })
+}
+
+fn assertion(tagged: Object) -> Result<Assertion, String> {
+    let mut unknown = Vec::new();
+    let assertion = read(tagged, &mut unknown)?;
+    match unknown.iter().find(|field| !REMARKS.contains(&field.as_str())) {
+        Some(field) => Err(format!("the assertion has the unknown field `{field}`")),
+        None => Ok(assertion),
+    }
 }
 
 /// Drops nulls, and converts strings, numbers and booleans as the Java library does.
@@ -264,10 +276,7 @@ fn behavior(fields: BehaviorFields, ignored: &mut Vec<String>) -> Result<Behavio
 
 fn read<T: DeserializeOwned>(value: Object, ignored: &mut Vec<String>) -> Result<T, String> {
     let note = |path: serde_ignored::Path<'_>| {
-        // Files have a `type` in start instructions, although there is only one kind.
-        if let serde_ignored::Path::Map { key, .. } = path
-            && key != "type"
-        {
+        if let serde_ignored::Path::Map { key, .. } = path {
             ignored.push(key);
         }
     };
@@ -314,6 +323,12 @@ mod tests {
                 "`variables`: invalid",
             ),
             (json!(7), "needs a `type`"),
+            (
+                json!({"type": "CONDITIONAL_BEHAVIOR", "actions": [create], "conditions": [
+                    {"type": "ASSERT_USER_TASK", "userTaskSelector": {"elementId": "a", "task": "b"}},
+                ]}),
+                "the unknown field `task`",
+            ),
             (
                 json!({"type": "ASSERT_PROCESS_INSTANCE", "processInstanceSelector": process, "state": "DONE"}),
                 "unknown variant `DONE`, expected one of `IS_ACTIVE`",

@@ -22,7 +22,8 @@ use beegate_runtime::os::{self, Signal, Signals};
 /// The file from which Camunda Process Test reads its settings, on the class path.
 const PROPERTIES: &str = "camunda-container-runtime.properties";
 
-/// Runs the command, and prints what was left open if it fails. Returns its exit code.
+/// Runs the command, and prints what was left open if it fails. Returns its exit code, which is 1 if
+/// it has passed without the broker.
 pub(super) async fn run<'a>(
     broker: &Broker,
     project: &'a Project,
@@ -44,16 +45,16 @@ pub(super) async fn run<'a>(
         error = observer::serve(listener, broker, &observer) => return Err(error.into()),
     };
     let mut observer = observer.into_inner();
-    if broker.is_unused().await? {
-        let warning = "the command never called this broker; it may have used another one";
-        observer.warnings.insert(warning.to_owned());
+    let is_unused = broker.is_unused().await?;
+    if is_unused {
+        warn("the command never called this broker; it may have used another one");
     }
     observer.look(broker, "At the end").await;
     if !status.success() {
         print(observer.open.join("\n"));
     }
-    let code = os::exit_code(status);
-    Ok((code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1), observer))
+    let code = os::exit_code(status).and_then(|code| u8::try_from(code).ok()).unwrap_or(1);
+    Ok((if code == 0 && is_unused { 1 } else { code }, observer))
 }
 
 /// Options that put a properties file in front of every class path. The library's 8.8 reads no

@@ -178,6 +178,9 @@ pub(super) struct Creation {
 #[serde(rename_all = "camelCase")]
 pub(super) struct StartInstruction {
     pub(super) element_id: String,
+    /// Files have it, although there is only one kind.
+    #[serde(rename = "type")]
+    _kind: Option<String>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]

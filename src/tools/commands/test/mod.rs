@@ -71,7 +71,7 @@ pub struct TestArguments {
     #[arg(long, conflicts_with = "command")]
     watch: bool,
 
-    /// Fails on warnings, such as an assertion that cannot fail or an unused mock.
+    /// Fails on warnings, such as an unused mock or a case without assertions.
     #[arg(long)]
     strict: bool,
 

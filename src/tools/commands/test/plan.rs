@@ -17,6 +17,9 @@ const ANY: &str = "=";
 /// What can start a process: a field of a step, and its value.
 type Trigger = (&'static str, String);
 
+/// Stands for the passing of time, which no step has to name.
+const TIMER: Trigger = ("timer", String::new());
+
 pub(super) struct Planner<'a> {
     project: &'a Project,
     starts: BTreeMap<Trigger, Vec<Id>>,
@@ -79,11 +82,13 @@ impl<'a> Planner<'a> {
         let is_tagged =
             |id: &Id| self.project.defining(id).any(|file| !file.outline.version_tags.is_empty());
         needs.extend(named.map(|id| Need { is_certain: !is_tagged(&id), ..Need::possibly(&id) }));
-        // A worker can start anything, and so can a short timer.
+        // A worker can start anything, and a case that names nothing can mean anything.
         if has_workers || needs.is_empty() {
             let own = self.project.models.iter().filter(|file| !file.is_outside);
             needs.extend(own.flat_map(|file| &file.outline.ids).map(Need::possibly));
         }
+        // Even a step that only waits moves the clock.
+        needs.extend(self.started_by(&TIMER));
         let mocked = cases::names_in("MOCK_", &case.steps);
         let mocked = Vec::from_iter(mocked.into_iter().filter_map(project::definition));
         self.complete(Vec::new(), needs, &mocked, location)
@@ -178,7 +183,7 @@ fn triggers(file: &ModelFile, event: Option<&str>) -> Vec<Trigger> {
     match event {
         Some("message") => named("messageName"),
         Some("signal") => named("signalName"),
-        Some("timer") => vec![("type", "INCREASE_TIME".into()), ("type", "SET_TIME".into())],
+        Some("timer") => vec![TIMER],
         Some("conditional") => vec![("type", "EVALUATE_CONDITIONAL_START_EVENT".into())],
         _ => Vec::new(),
     }

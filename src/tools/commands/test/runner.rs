@@ -4,7 +4,6 @@
 //! stands still, and jumps to the next timer if a step is not satisfied yet. Nobody knows when real
 //! workers are done, so beside them such a step is repeated while the clock runs.
 
-use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::actions::Driver;
@@ -28,8 +27,6 @@ pub(super) struct Runner<'a> {
     behaviors: Vec<Registered<'a>>,
     /// When the engine's next timer is due, in milliseconds since the epoch.
     next_due: Option<i64>,
-    /// What could be noticed only while a step ran, by its index.
-    warnings: BTreeMap<usize, String>,
 }
 
 struct Registered<'a> {
@@ -48,14 +45,7 @@ impl<'a> Runner<'a> {
         driver: Driver<'a>,
         workers: Option<&'a mut Workers>,
     ) -> Self {
-        Self {
-            broker,
-            driver,
-            workers,
-            behaviors: Vec::new(),
-            next_due: None,
-            warnings: BTreeMap::new(),
-        }
+        Self { broker, driver, workers, behaviors: Vec::new(), next_due: None }
     }
 
     /// Runs the instructions. The error has the index of the one that failed.
@@ -69,9 +59,9 @@ impl<'a> Runner<'a> {
     }
 
     /// The warning about a step, once all have run.
-    pub(super) fn warning(&mut self, step: usize) -> Option<String> {
+    pub(super) fn warning(&self, step: usize) -> Option<String> {
         let is_unused = self.behaviors.iter().any(|it| it.step == step && it.turns == 0);
-        self.warnings.remove(&step).or(is_unused.then(|| "the behavior never acts".to_owned()))
+        is_unused.then(|| "the behavior never acts".to_owned())
     }
 
     async fn step(&mut self, index: usize, step: &'a Instruction) -> Result<(), Failure> {
@@ -94,7 +84,7 @@ impl<'a> Runner<'a> {
             };
             let Err(Failure::Mismatch { expected, actual }) = outcome else {
                 outcome?;
-                return self.finish(index, step).await;
+                return self.finish(step).await;
             };
             let time = match (obstacle.flatten(), self.next_due) {
                 (Some(reason), _) => {
@@ -112,12 +102,15 @@ impl<'a> Runner<'a> {
         }
     }
 
-    async fn finish(&mut self, index: usize, step: &Instruction) -> Result<(), Failure> {
+    async fn finish(&mut self, step: &Instruction) -> Result<(), Failure> {
         match step {
             Instruction::Assert(assertion) => {
-                let warning = warnings::unknown_member(self.broker, assertion).await?;
-                self.warnings.extend(warning.map(|warning| (index, warning)));
-                return Ok(());
+                let mut reason =
+                    warnings::why_vain(self.broker, assertion, self.driver.models).await?;
+                if reason.is_none() {
+                    reason = warnings::unknown_member(self.broker, assertion).await?;
+                }
+                return reason.map_or(Ok(()), |reason| Err(Failure::Error(reason)));
             }
             Instruction::Act(action) if takes_time(action) => self.driver.tick().await?,
             _ => {}

@@ -1,4 +1,4 @@
-//! What makes a passing case worth less than it seems.
+//! What makes a passing case worth less than it seems, or nothing.
 
 use std::collections::BTreeSet;
 
@@ -34,6 +34,22 @@ impl Item for Choice {
     const ORDER: &str = "elementInstanceKey";
 }
 
+/// Why an assertion that has passed proves nothing, which fails its case.
+pub(super) async fn why_vain(
+    broker: &Broker,
+    assertion: &Assertion,
+    models: &[&ModelFile],
+) -> Result<Option<String>, CallError> {
+    if is_empty(assertion) {
+        return Ok(Some("the assertion has nothing to check".to_owned()));
+    }
+    if let Assertion::Variable { variable_name, satisfies_expression: Some(feel), .. } = assertion {
+        return unknown_variable(broker, variable_name, feel).await;
+    }
+    let reason = unknown_name(assertion, models);
+    Ok(reason.map(|reason| format!("the assertion cannot fail: {reason}")))
+}
+
 /// Why a step of a case that has ended had no effect.
 pub(super) async fn of_step(
     broker: &Broker,
@@ -42,20 +58,6 @@ pub(super) async fn of_step(
 ) -> Result<Option<String>, CallError> {
     let mut suggestion = String::new();
     let (name, is_used) = match step {
-        Instruction::Assert(assertion) if is_empty(assertion) => {
-            return Ok(Some("the assertion has nothing to check".to_owned()));
-        }
-        Instruction::Assert(Assertion::Variable {
-            variable_name,
-            satisfies_expression: Some(feel),
-            ..
-        }) => {
-            return unknown_variable(broker, variable_name, feel).await;
-        }
-        Instruction::Assert(assertion) => {
-            let reason = unknown_name(assertion, models);
-            return Ok(reason.map(|reason| format!("the assertion cannot fail: {reason}")));
-        }
         Instruction::Act(
             Action::MockJobWorkerCompleteJob { job_type, .. }
             | Action::MockJobWorkerThrowBpmnError { job_type, .. },
@@ -168,11 +170,13 @@ pub(super) async fn of_gateways(broker: &Broker) -> Result<BTreeSet<String>, Cal
     Ok(warnings)
 }
 
-/// Names a member that the expression of an assertion has just read in vain.
+/// Names a member that the expression of an assertion has just read, and that the value has nowhere.
+/// Some items of a list may lack a member.
 pub(super) async fn unknown_member(
     broker: &Broker,
     assertion: &Assertion,
 ) -> Result<Option<String>, Failure> {
+    const MISSING: [&str; 3] = ["No context entry", "No property", "No variable"];
     const TESTS_OF_ABSENCE: [&str; 3] = ["null", "is defined", "get or else"];
     let Assertion::Variable {
         process_instance_selector: process,
@@ -185,12 +189,23 @@ pub(super) async fn unknown_member(
     };
     let scope = select::scope(broker, process, element.as_ref(), None).await?;
     let value = broker.client.variables(scope).await?.0.shift_remove(name).unwrap_or_default();
-    let mut texts =
-        assertions::evaluate(broker, name, &value, feel).await?.warnings.into_iter().map(text);
-    let unknown =
-        texts.find(|it| it.starts_with("No context entry") || it.starts_with("No property"));
-    let unknown = unknown.filter(|_| !TESTS_OF_ABSENCE.iter().any(|test| feel.contains(test)));
-    Ok(unknown.map(|text| format!("the expression reads a missing member: {text}")))
+    let warnings = assertions::evaluate(broker, name, &value, feel).await?.warnings;
+    let json = value.to_string();
+    for text in warnings.into_iter().map(text) {
+        if text.starts_with("No function found") {
+            return Ok(Some(format!("{text}, so the call yields null")));
+        }
+        // In a filter, the members of an item are variables.
+        let is_missing = MISSING.iter().any(|start| text.starts_with(start));
+        let member = text.split('\'').nth(1).unwrap_or_default();
+        if is_missing
+            && !json.contains(&format!("{}:", Json::of(member)))
+            && !TESTS_OF_ABSENCE.iter().any(|test| feel.contains(test))
+        {
+            return Ok(Some(format!("the expression reads a missing member: {text}")));
+        }
+    }
+    Ok(None)
 }
 
 fn text((Warning::Object { message } | Warning::Text(message)): Warning) -> String {
