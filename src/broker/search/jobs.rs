@@ -13,6 +13,17 @@ use beegate_wire::record::{Document, JobRecord};
 
 type Written = rusqlite::Result<()>;
 
+/// The failures of jobs, in the order in which they were indexed. `position` is that of the record,
+/// because dates repeat while the clock is stopped. Rows of format 2 have none.
+pub const FAILURES: (&str, &str) = (
+    "job-failures",
+    "CREATE TABLE IF NOT EXISTS \"job-failures\" (jobKey INTEGER, date INTEGER, type TEXT, worker TEXT,
+         errorCode TEXT, errorMessage TEXT, processInstanceKey INTEGER, position INTEGER,
+         UNIQUE (jobKey, date, position)) STRICT;
+     CREATE INDEX IF NOT EXISTS \"job-failures by instance\" ON \"job-failures\" (processInstanceKey);
+     CREATE INDEX IF NOT EXISTS \"job-failures by date\" ON \"job-failures\" (date);",
+);
+
 /// Indexes a step of a job.
 pub fn write(
     database: &Connection,
@@ -71,7 +82,7 @@ pub fn write(
     }
     if matches!(step, JobStep::Failed | JobStep::ErrorThrown) {
         row = row.set("hasFailedWithRetriesLeft", job.retries > 0);
-        job_failed(database, at, job, &it)?;
+        job_failed(database, record, job, &it)?;
     }
     if step == JobStep::Created {
         row = row
@@ -88,11 +99,18 @@ pub fn write(
     Ok(())
 }
 
-fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> Written {
-    let sql = "INSERT INTO \"job-failures\" VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
-    let (worker, code, message) = (&*it.worker, &*it.error_code, &*it.error_message);
-    let values =
-        params![job.key.0, at.0, &*it.job_type, worker, code, message, job.process_instance.0];
+fn job_failed(database: &Connection, record: &Record, job: &Job, it: &JobRecord) -> Written {
+    let sql = "INSERT INTO \"job-failures\" VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
+    let values = params![
+        job.key.0,
+        record.at.0,
+        &*it.job_type,
+        &*it.worker,
+        &*it.error_code,
+        &*it.error_message,
+        job.process_instance.0,
+        record.position.cast_signed(),
+    ];
     database.prepare_cached(sql)?.execute(values).map(drop)
 }
 

@@ -73,8 +73,8 @@ pub fn prune_evaluations(database: &Connection, retained: usize) -> Written {
 
 /// Deletes all but the newest `retained` failures of jobs, since a job may fail without end.
 pub fn prune_failures(database: &Connection, retained: usize) -> Written {
-    let sql = "DELETE FROM \"job-failures\" WHERE (jobKey, date) IN (SELECT jobKey, date \
-        FROM \"job-failures\" ORDER BY date DESC LIMIT -1 OFFSET ?)";
+    let sql = "DELETE FROM \"job-failures\" WHERE rowid IN (SELECT rowid \
+        FROM \"job-failures\" ORDER BY rowid DESC LIMIT -1 OFFSET ?)";
     database.prepare_cached(sql)?.execute([retained as i64]).map(drop)
 }
 

@@ -9,12 +9,14 @@ use std::path::Path;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
-use super::{columns, like, phrases, records, tables, value_index, values};
+use super::explain::variables;
+use super::{columns, jobs, like, phrases, records, tables, value_index, values};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
 /// The format version of the tables. Since 2, the row of a variable may have only a preview.
-pub const FORMAT: u32 = 2;
+/// Since 3, a job may have several failures with the same date.
+pub const FORMAT: u32 = 3;
 
 /// The bookkeeping tables, and the indices that queries across rows rely on. `told` has the position
 /// up to which each partition is indexed.
@@ -67,6 +69,7 @@ pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<Partit
     if strings(&change, "SELECT name FROM sqlite_schema", [])?.is_empty() {
         create(&change)?;
     } else {
+        rekey_failures(&change)?;
         upgrade(&change)?;
     }
     if format != FORMAT {
@@ -88,6 +91,7 @@ fn create(database: &Connection) -> rusqlite::Result<()> {
         database.execute_batch(&schema)?;
     }
     database.execute_batch(values::SCHEMA)?;
+    database.execute_batch(variables::DELETED_KEY)?;
     database.execute_batch(&value_index::schema())?;
     database.execute_batch(EXTRA)
 }
@@ -103,6 +107,20 @@ fn strings(
 
 fn columns_of(database: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
     strings(database, "SELECT name FROM pragma_table_info(?)", [table])
+}
+
+/// Copies the failures of jobs from the table of format 2, whose primary key cannot be altered.
+fn rekey_failures(database: &Connection) -> rusqlite::Result<()> {
+    let (table, schema) = jobs::FAILURES;
+    let columns = columns_of(database, table)?;
+    if columns.is_empty() || columns.iter().any(|column| column == "position") {
+        return Ok(());
+    }
+    // The old indices keep their names until they are dropped, so `upgrade` adds the new ones.
+    database.execute_batch(&format!(
+        "ALTER TABLE \"{table}\" RENAME TO failures; {schema} \
+         INSERT INTO \"{table}\" SELECT *, NULL FROM failures ORDER BY date; DROP TABLE failures;"
+    ))
 }
 
 /// Adds what a new database has and this one lacks.

@@ -3,9 +3,11 @@
 use super::columns::{
     Column, Table, Visibility, constant, date, flag, json, key, number, opaque_key, text,
 };
-use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, NULL_RESULTS, TIMERS};
+use super::explain::tables::{
+    EARLIER_VALUES, EARLY_TIMERS, GATEWAY_EVALUATIONS, MESSAGES, NULL_RESULTS, TIMERS,
+};
 use super::values;
-use super::{constants, incidents};
+use super::{constants, incidents, jobs};
 
 pub use super::agents::{AGENT_HISTORY, AGENT_INSTANCES};
 pub use super::directory_tables::{
@@ -562,11 +564,13 @@ pub static ALL: [&Table; 32] = [
     &MESSAGES,
 ];
 
-/// The auxiliary tables with their schemas: waits for timers, signals and conditions, waits for
-/// messages, job failures, null results and earlier values of variables.
-pub const AUXILIARY: [(&str, &str); 5] = [
+/// The auxiliary tables with their schemas. `awaited` has the waits for timers, signals and
+/// conditions, and `waits` those for messages.
+pub const AUXILIARY: [(&str, &str); 6] = [
     NULL_RESULTS,
     EARLIER_VALUES,
+    EARLY_TIMERS,
+    jobs::FAILURES,
     (
         "awaited",
         "CREATE TABLE IF NOT EXISTS awaited (elementInstanceKey INTEGER PRIMARY KEY, processInstanceKey INTEGER,
@@ -579,14 +583,6 @@ pub const AUXILIARY: [(&str, &str); 5] = [
              processDefinitionKey INTEGER, processInstanceKey INTEGER,
              PRIMARY KEY (elementInstanceKey, messageName)) STRICT, WITHOUT ROWID;
          CREATE INDEX IF NOT EXISTS \"waits by instance\" ON waits (processInstanceKey);",
-    ),
-    (
-        "job-failures",
-        "CREATE TABLE IF NOT EXISTS \"job-failures\" (jobKey INTEGER, date INTEGER, type TEXT, worker TEXT,
-             errorCode TEXT, errorMessage TEXT, processInstanceKey INTEGER,
-             PRIMARY KEY (jobKey, date)) STRICT, WITHOUT ROWID;
-         CREATE INDEX IF NOT EXISTS \"job-failures by instance\" ON \"job-failures\" (processInstanceKey);
-         CREATE INDEX IF NOT EXISTS \"job-failures by date\" ON \"job-failures\" (date);",
     ),
 ];
 

@@ -78,3 +78,12 @@ pub const NULL_RESULTS: (&str, &str) = (
          target TEXT, processInstanceKey INTEGER, details TEXT, UNIQUE (elementInstanceKey, target)) STRICT;
      CREATE INDEX IF NOT EXISTS \"null-results by instance\" ON \"null-results\" (processInstanceKey);",
 );
+
+/// The timers that were fired before they were due. `elementInstanceKey` is a timer's owner, and
+/// `overtaken` lists the elements of its instance whose timers were due before it.
+pub const EARLY_TIMERS: (&str, &str) = (
+    "early-timers",
+    "CREATE TABLE IF NOT EXISTS \"early-timers\" (timerKey INTEGER PRIMARY KEY, processInstanceKey INTEGER,
+         elementInstanceKey INTEGER, elementId TEXT, dueDate INTEGER, overtaken TEXT) STRICT;
+     CREATE INDEX IF NOT EXISTS \"early-timers by instance\" ON \"early-timers\" (processInstanceKey);",
+);

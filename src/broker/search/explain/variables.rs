@@ -17,6 +17,14 @@ use beegate_rest_model::items::Items;
 /// Maximum number of earlier values of one variable.
 const EARLIER_MAX: i64 = 50;
 
+/// Remembers the highest key of a deleted variable, which SQLite would otherwise assign again.
+pub const DELETED_KEY: &str = r#"
+    CREATE TABLE "deleted-variable" (id INTEGER PRIMARY KEY, highestKey INTEGER) STRICT;
+    CREATE TRIGGER "last variable deleted" AFTER DELETE ON variables
+    WHEN NOT EXISTS (SELECT 1 FROM variables WHERE variableKey > old.variableKey) BEGIN
+        INSERT INTO "deleted-variable" VALUES (1, old.variableKey)
+        ON CONFLICT DO UPDATE SET highestKey = max(highestKey, excluded.highestKey); END;"#;
+
 static CHANGES: Table = derived(
     "place",
     &[
@@ -63,10 +71,14 @@ pub fn write(
     (entries, are_new): (&Entries, &[bool]),
     origin: &Origin,
 ) -> rusqlite::Result<()> {
+    // If the key is null, SQLite assigns the one after the highest.
     let mut insert = database.prepare_cached(
         "INSERT INTO variables (scopeKey, name, value, processInstanceKey, tenantId, setDate, \
-           setByElementId, setByCommand, setByCaller, setBeforeKey, fullValueKey, revision) \
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, 1) ON CONFLICT DO NOTHING",
+           setByElementId, setByCommand, setByCaller, setBeforeKey, fullValueKey, revision, variableKey) \
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, 1, \
+           (SELECT highestKey + 1 FROM \"deleted-variable\" \
+            WHERE highestKey > coalesce((SELECT max(variableKey) FROM variables), 0))) \
+         ON CONFLICT DO NOTHING",
     )?;
     let mut update = database.prepare_cached(
         "UPDATE variables \

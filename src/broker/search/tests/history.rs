@@ -98,3 +98,58 @@ async fn old_evaluations_make_room_for_an_instance_that_has_just_ended() {
         "TERMINATED"
     );
 }
+
+#[tokio::test]
+async fn the_key_of_a_deleted_variable_is_not_used_again() {
+    let mut fixture = Fixture::new(10);
+    let mut keys = Vec::new();
+    for order in ["o-1", "o-2", "o-3"] {
+        fixture.create(order);
+        let variable = fixture.items("variables/search", json!({})).await.remove(0);
+        assert!(!keys.contains(&variable["variableKey"]), "{variable}");
+        keys.push(variable["variableKey"].clone());
+        let key = combinations::key(&variable, "processInstanceKey");
+        let record = ProcessInstanceRecord::default().to_bytes();
+        fixture.command(CommandKind::CancelProcessInstance, key, record);
+        fixture.query(&format!("process-instances/{}/deletion", key.0), json!({})).await;
+    }
+}
+
+#[tokio::test]
+async fn failures_at_the_same_time_count_each() {
+    let mut fixture = Fixture::new(10);
+    fixture.create("o-1");
+    let job = combinations::key(&fixture.items("jobs/search", json!({})).await[0], "jobKey");
+    let stopped = fixture.now;
+    for _ in 0..3 {
+        fixture.now = stopped;
+        let failure = JobRecord { retries: 1, ..JobRecord::default() };
+        fixture.command(CommandKind::FailJob, job, failure.to_bytes());
+    }
+    let statistics = fixture.items("jobs/statistics/by-types", json!({})).await;
+    assert_eq!(statistics[0]["failed"]["count"], 3);
+}
+
+#[test]
+fn the_failures_in_a_file_of_format_2_stay() {
+    let database = Connection::open_in_memory().unwrap();
+    prepare(&database).unwrap().unwrap();
+    let format_2 = r#"PRAGMA user_version = 2; DROP TABLE "job-failures";
+        CREATE TABLE "job-failures" (jobKey INTEGER, date INTEGER, type TEXT, worker TEXT,
+            errorCode TEXT, errorMessage TEXT, processInstanceKey INTEGER,
+            PRIMARY KEY (jobKey, date)) STRICT, WITHOUT ROWID;
+        CREATE INDEX "job-failures by instance" ON "job-failures" (processInstanceKey);
+        CREATE INDEX "job-failures by date" ON "job-failures" (date);
+        INSERT INTO "job-failures" VALUES (7, 20, 't', 'w', '', 'late', 5), (8, 10, 't', 'w', '', 'early', 5);"#;
+    database.execute_batch(format_2).unwrap();
+    let text = |sql| database.query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
+    for _ in 0..2 {
+        prepare(&database).unwrap().unwrap();
+        let rows =
+            "SELECT group_concat(jobKey || errorMessage ORDER BY rowid) FROM \"job-failures\"";
+        assert_eq!(text(rows), "8early,7late");
+        let indices = "SELECT group_concat(name ORDER BY name) FROM pragma_index_list('job-failures') \
+            WHERE origin = 'c'";
+        assert_eq!(text(indices), "job-failures by date,job-failures by instance");
+    }
+}

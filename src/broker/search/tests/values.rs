@@ -75,21 +75,17 @@ fn a_whole_value_in_a_row_of_format_1_stays() {
     let ApiResponse::Json(found) = rest::query(&database, &request) else { panic!("no result") };
     assert!(found["items"][0]["value"] == long("a"));
     let triggers = "SELECT count(*) FROM sqlite_schema WHERE type = 'trigger'";
-    assert_eq!(database.query_row(triggers, [], |row| row.get(0)), Ok(2));
+    assert_eq!(database.query_row(triggers, [], |row| row.get(0)), Ok(3));
 }
 
 #[test]
-fn a_bound_that_is_a_number_compares_numbers() {
+fn a_value_takes_no_bound() {
     let database = Connection::open_in_memory().unwrap();
     prepare(&database).unwrap().unwrap();
-    for value in ["-30", "9", "20.5", "100", "\"50\"", "true"] {
-        database.execute("INSERT INTO variables (value) VALUES (?)", [value]).unwrap();
-    }
-    for (operator, expected) in [("$gt", ["20.5", "100"]), ("$lte", ["-30", "9"])] {
-        let body = json!({"filter": {"value": {operator: "20"}}});
-        let response = rest::query(&database, &rest::request("variables/search", &body));
-        let ApiResponse::Json(found) = response else { panic!("no result") };
-        let values = found["items"].as_array().unwrap().iter().map(|it| it["value"].clone());
-        assert_eq!(Json::from_iter(values), json!(expected), "{operator}");
-    }
+    let request = rest::request("variables/search", &json!({"filter": {"value": {"$gt": "20"}}}));
+    let detail = "filter.value: the value of a variable takes no `$gt`, as in Camunda".to_owned();
+    assert_eq!(
+        rest::query(&database, &request),
+        ApiResponse::Problem(400, "INVALID_ARGUMENT", detail)
+    );
 }

@@ -37,6 +37,17 @@ pub struct Assignment {
     pub next_key: i64,
 }
 
+/// A timer that a client fired before it was due.
+pub struct EarlyTimer {
+    pub instance: Key,
+    /// The element instance whose start set it.
+    pub owner: Key,
+    pub element: String,
+    pub due: i64,
+    /// The elements of its instance whose timers were due before it.
+    pub overtaken: Vec<String>,
+}
+
 /// The history of a completed instance.
 pub struct History<'a> {
     /// The nodes of its tree, the instance first.
@@ -49,6 +60,7 @@ pub struct History<'a> {
     /// Oldest first.
     pub correlations: Vec<Correlation>,
     pub incidents: Vec<Incident>,
+    pub early_timers: Vec<EarlyTimer>,
     /// The flows that were taken, each with its process instance.
     pub flows: HashSet<(Key, String)>,
 }
@@ -99,6 +111,7 @@ impl<'a> History<'a> {
             assignments,
             correlations,
             incidents: select(database, &INCIDENTS, own.clone())?,
+            early_timers: early_timers(database, &keys)?,
             flows: select(database, &SEQUENCE_FLOWS, own)?.into_iter().map(flow).collect(),
         }))
     }
@@ -135,6 +148,28 @@ impl<'a> History<'a> {
         let own = self.assignments.iter().filter(|it| self.root().key == it.scope);
         Object(own.filter_map(|it| Some((it.name.clone(), it.value.clone()?))).collect())
     }
+}
+
+fn early_timers(
+    database: &Connection,
+    instances: &rusqlite::types::Value,
+) -> rusqlite::Result<Vec<EarlyTimer>> {
+    let sql = format!(
+        "SELECT processInstanceKey, elementInstanceKey, elementId, dueDate, overtaken \
+         FROM \"early-timers\" WHERE processInstanceKey IN {}",
+        items::LIST
+    );
+    let mut select = database.prepare_cached(&sql)?;
+    let timers = select.query_map([instances], |row| {
+        Ok(EarlyTimer {
+            instance: Key(row.get(0)?),
+            owner: Key(row.get(1)?),
+            element: row.get(2)?,
+            due: row.get(3)?,
+            overtaken: serde_json::from_str(&row.get::<_, String>(4)?).unwrap_or_default(),
+        })
+    })?;
+    timers.collect()
 }
 
 /// The current and earlier values in these instances; `None` if they exceed the limits.

@@ -86,7 +86,8 @@ pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
             json!({"type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": selector});
         steps.push(Step::new(moment(&root.start_date, root.key), root, create));
     }
-    steps.extend(clock(history, timers));
+    check_order(history, &timers)?;
+    steps.extend(clock(history, timers)?);
     steps.sort_by_key(|step| step.moment);
     Ok(steps)
 }
@@ -193,9 +194,30 @@ fn throws_signal(history: &History<'_>, name: &str) -> bool {
     })
 }
 
+/// A test can fire a timer only by the clock, and so only together with all that are due before it.
+fn check_order(history: &History<'_>, fired: &[(&Node, &Timer)]) -> Result<(), Unfit> {
+    for early in &history.early_timers {
+        let has_fired = |element: &String| {
+            fired.iter().any(|(event, _)| {
+                event.process_instance_key == early.instance && event.element_id == *element
+            })
+        };
+        if let Some(shorter) = early.overtaken.iter().find(|element| !has_fired(element)) {
+            return Err(format!(
+                "the timer '{}' was fired ahead of '{shorter}', which was due before it",
+                early.element
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// The steps that make timers fire. The test's clock moves only by them, so a timer is due at its
 /// duration after the time that this clock showed when the timer was set.
-fn clock<'a>(history: &History<'a>, mut timers: Vec<(&'a Node, &Timer)>) -> Vec<Step<'a>> {
+fn clock<'a>(
+    history: &History<'a>,
+    mut timers: Vec<(&'a Node, &Timer)>,
+) -> Result<Vec<Step<'a>>, Unfit> {
     let fired = |event: &Node| moment(&event.end_date, event.key);
     timers.sort_by_key(|(event, _)| fired(event));
     // The readings of the test's clock after each timer, in milliseconds from its start.
@@ -207,9 +229,18 @@ fn clock<'a>(history: &History<'a>, mut timers: Vec<(&'a Node, &Timer)>) -> Vec<
         let set = moment(&owner.start_date, owner.key);
         let start = readings.iter().rfind(|(at, _)| *at < set).map_or(0, |(_, reading)| *reading);
         let cycle = (&owner.key, &event.element_id);
-        let due = match duration(timer) {
-            Some(duration) => last_due.get(&cycle).unwrap_or(&start) + duration,
-            None => start + fired(event).0 - set.0,
+        let mut early = history.early_timers.iter();
+        let early = early.find(|it| it.owner == owner.key && it.element == event.element_id);
+        let due = match (duration(timer), early) {
+            (Some(duration), _) => last_due.get(&cycle).unwrap_or(&start) + duration,
+            (None, None) => start + fired(event).0 - set.0,
+            (None, Some(early)) if matches!(timer, Timer::Cycle(_)) => {
+                return Err(format!(
+                    "the timer '{}' was fired early, and its cycle is computed",
+                    early.element
+                ));
+            }
+            (None, Some(early)) => start + early.due - set.0,
         };
         last_due.insert(cycle, due);
         let now = readings.last().map_or(0, |(_, reading)| *reading);
@@ -220,7 +251,7 @@ fn clock<'a>(history: &History<'a>, mut timers: Vec<(&'a Node, &Timer)>) -> Vec<
             steps.push(Step::new(fired(event), event, instruction));
         }
     }
-    steps
+    Ok(steps)
 }
 
 /// The milliseconds that a timer waits, if the model states them. Months count as the longest.
