@@ -16,6 +16,9 @@ const FUNCTIONS: [(&str, &[&str], usize); 3] = [
     ("ignoreError", &["variables"], 0),
 ];
 
+/// The runtime's other functions. The broker lacks them, and would give null for a call.
+const UNSUPPORTED: [&str; 2] = ["backoff", "createDocument"];
+
 /// How a job ends, in the form that error expressions return.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -148,13 +151,23 @@ impl<R: Rest> Connector<'_, R> {
         };
         let ExpressionResult { result, warnings } =
             self.rest.post("expression/evaluation", request.without_nulls()).await?;
-        let context: Option<Object> = result.read().map_err(|_| {
-            R::Error::refused(format!("the {kind} expression must give a context, not {result}"))
-        })?;
         let text = |(Warning::Object { message } | Warning::Text(message))| {
             format!("{kind} expression: {message}")
         };
-        Ok((context.unwrap_or_default(), warnings.into_iter().map(text).collect()))
+        let warnings = Vec::from_iter(warnings.into_iter().map(text));
+        for name in UNSUPPORTED {
+            let missing = format!("No function found with name '{name}'");
+            if warnings.iter().any(|warning| warning.contains(&missing)) {
+                return Err(Failure::refused(format!(
+                    "the {kind} expression calls {name}(), which only the connector runtime has; \
+                     complete or fail the job directly"
+                )));
+            }
+        }
+        let context: Option<Object> = result.read().map_err(|_| {
+            R::Error::refused(format!("the {kind} expression must give a context, not {result}"))
+        })?;
+        Ok((context.unwrap_or_default(), warnings))
     }
 }
 

@@ -14,6 +14,18 @@ pub struct Markdown {
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
+pub struct TypedValue {
+    /// A text or JSON of at most 32 KiB.
+    pub value: String,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct Spellings {
+    /// Each is JSON.
+    pub spellings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize, JsonSchema)]
 pub struct TreeOptions {
     /// The nodes whose children are searched first.
     pub selected: Vec<Key>,
@@ -63,6 +75,8 @@ pub struct RerunPlan {
     pub variables: String,
     /// Whether these are the current values, because a cluster records no others.
     pub is_current: bool,
+    pub business_id: Option<String>,
+    pub tags: Vec<String>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]

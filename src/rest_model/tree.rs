@@ -23,6 +23,8 @@ pub struct Tree {
 pub struct ClockStatus {
     /// If the clock is stopped, says so and how to start it.
     pub stopped_clock: Option<String>,
+    /// The time at which `PUT /v2/clock` holds it, in milliseconds since the epoch.
+    pub pinned_at: Option<i64>,
 }
 
 /// An element instance or, with the type PROCESS, a process instance.

@@ -36,6 +36,7 @@ const REST: &[Row] = &[
     (100, 400, "100 entries", variable_with_metadata),
     (200, 400, "200 job types", |n| post("/v2/job-types/status", json!({"jobTypes": vec!["t"; n]}))),
     (128 * KIB, 400, "131072 bytes", |n| post("/page/markdown", json!({"markdown": text(n)}))),
+    (32 * KIB, 400, "32768 bytes", |n| post("/page/spellings", json!({"value": text(n)}))),
     (256, 400, "256 bytes", |n| Request::new("GET", &format!("/cluster/gateways?client={}", text(n)))),
     (512, 400, "512 bytes", |n| upload(&format!("/v2/documents?documentId={}", text(n)), "file", "a", "")),
     (64 * KIB, 400, "metadata of a document is too large", document_with_metadata),

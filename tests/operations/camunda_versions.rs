@@ -272,3 +272,60 @@ async fn only_our_own_commands_may_exceed_the_release() {
         assert_eq!(response(request).await.0, status, "{path}");
     }
 }
+
+/// The releases are those of Camunda's API documents.
+#[tokio::test]
+async fn searches_have_only_what_the_release_has() {
+    let filter = |filter: Value| json!({"filter": filter});
+    let sorted = |field: &str| json!({"sort": [{"field": field}]});
+    let business = json!({"businessId": "a"});
+    let unset = json!({"$eq": "ACTIVE", "$in": [], "$notIn": []});
+    // The statuses with 8.8, 8.9 and 8.10.
+    let table = [
+        (
+            "process-instances/search",
+            filter(json!({"state": {"$eq": "ACTIVE", "$in": []}})),
+            [200; 3],
+        ),
+        ("process-instances/search", sorted("STARTDATE"), [200; 3]),
+        ("process-instances/search", filter(business.clone()), [400, 200, 200]),
+        ("process-instances/search", filter(json!({"$or": [business]})), [400, 200, 200]),
+        ("process-instances/cancellation", filter(business), [400, 200, 200]),
+        (
+            "process-instances/search",
+            filter(json!({"state": {"$in": ["suspended"]}})),
+            [400, 400, 200],
+        ),
+        ("process-instances/search", filter(json!({"$or": [{"$or": []}]})), [400; 3]),
+        ("incidents/search", filter(json!({"state": unset})), [400, 200, 200]),
+        ("jobs/search", sorted("creationTime"), [400, 400, 200]),
+        ("jobs/search", filter(json!({"type": {"$gt": "a"}})), [400; 3]),
+        ("variables/search", filter(json!({"revision": 1})), [400; 3]),
+        (
+            "cluster-variables/search",
+            filter(json!({"metadata": {"a": {"$eq": 1}}})),
+            [404, 400, 200],
+        ),
+        ("jobs/statistics/by-types", json!({}), [404, 200, 200]),
+        ("timers/search", json!({}), [200; 3]),
+    ];
+    let lenient = Dev::start(&["--camunda", "8.8", "--set", "rest.reject_unknown_fields=false"]);
+    for (index, release) in ["8.8", "8.9", "8.10"].into_iter().enumerate() {
+        let dev = Dev::start(&["--camunda", release]);
+        for (path, body, statuses) in &table {
+            let request =
+                |dev: &Dev| dev.request("rest", &format!("POST /v2/{path}"), body.clone());
+            let (status, problem) = response(request(&dev)).await;
+            assert_eq!(status, statuses[index], "{release}: {path} {body} {problem}");
+            assert_eq!(response(request(&dev).header("x-beegate-tool", "page")).await.0, 200);
+            assert_eq!(response(request(&lenient)).await.0, 200, "{path} {body}");
+        }
+        if release == "8.8" {
+            let request =
+                dev.request("rest", "POST /v2/user-tasks/search", filter(json!({"tags": []})));
+            let detail = "Request property [filter.tags] cannot be parsed; it needs Camunda 8.9, but \
+                `broker.camunda_version` is 8.8. `rest.reject_unknown_fields = false` allows it";
+            assert_eq!(response(request).await.1["detail"], detail);
+        }
+    }
+}

@@ -41,6 +41,8 @@ async fn an_instance_covers_more_called_instances_than_one_search_takes() {
     dev.request("monitoring", "GET /actuator/idle", Value::Null).send().await.expect("responds");
     let resolve = format!("resolve --instance {key}");
     eventually("all match", || dev.fails(&resolve, 2).contains("matches 1010 open")).await;
+    let listed = dev.json(&format!("incidents --instance {key} --limit 2000"));
+    assert_eq!(listed.as_array().map(Vec::len), Some(1010));
 }
 
 #[test]

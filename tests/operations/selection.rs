@@ -1,10 +1,14 @@
 //! Commands find the right version, iteration, instance and address.
 
-use harness::models::{flows, for_each, start, sub_process, task};
+use harness::models::{
+    boundary, flows, for_each, message, on_message, process_with, receive_task, start, sub_process,
+    task,
+};
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, one_step, script, service};
 use crate::process::{beegate, run};
+use crate::requests::success;
 
 #[tokio::test]
 async fn a_deleted_version_yields_to_the_one_before_it() {
@@ -58,11 +62,63 @@ fn a_token_moves_within_its_own_iteration() {
     dev.ok(&format!("instances move {key} --from a --to end"));
 }
 
-#[test]
-fn an_instance_is_found_by_a_value_with_an_emoji() {
+/// Brokers write numbers as Java's `Double.toString` does, and escape emoji.
+#[tokio::test]
+async fn an_instance_is_found_by_a_value_however_it_is_spelt() {
     let (dev, _folder) = Dev::with(&[("p.bpmn", service("p"))]);
-    let key = dev.instance("p", r#"{"mood":"é😀"}"#);
-    assert_eq!(dev.first("instances --variable mood=é😀", "processInstanceKey"), key);
+    for (sent, typed, stored) in [
+        (r#""é😀""#, "é😀", r#""é\uD83D\uDE00""#),
+        ("20.50", "20.50", "20.5"),
+        ("12345678.9", "12345678.9", "1.23456789E7"),
+        ("0.0005", "0.0005", "5.0E-4"),
+        ("30", "30.00", "30"),
+        ("40000000.0", "40000000", "4.0E7"),
+        ("[1.10]", "[1.100]", "[1.1]"),
+        (r#""7.50""#, "7.50", r#""7.50""#),
+        ("9007199254740993", "9007199254740993", "9007199254740993"),
+    ] {
+        let key = dev.instance("p", &format!(r#"{{"a":{sent}}}"#));
+        let found = dev.json(&format!("instances --variable a={typed}"));
+        assert_eq!(found[0]["processInstanceKey"], key, "{typed}");
+        assert_eq!(found[1], Value::Null, "{typed}");
+        let page = success(dev.request("rest", "POST /page/spellings", json!({"value": typed})));
+        assert_has(&page.await["spellings"].to_string(), &json!(stored).to_string());
+    }
+    for other in ["20.55", "9007199254740992", "7.5"] {
+        assert_eq!(dev.json(&format!("instances --variable a={other}")), json!([]));
+    }
+}
+
+#[tokio::test]
+async fn a_rerun_keeps_the_business_id_and_the_tags() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", script("p", "1"))]);
+    let creation = json!({"processDefinitionId": "p", "businessId": "o-7", "tags": ["vip"]});
+    let key = dev.post("process-instances", creation).await["processInstanceKey"].take();
+    dev.ok(&format!("instances rerun {}", key.as_str().expect("a key")));
+    assert_eq!(dev.json("instances --tag vip")[1]["businessId"], "o-7");
+    assert_eq!(dev.json("instances")[0]["businessId"], "o-7");
+}
+
+#[tokio::test]
+async fn a_description_has_the_subscriptions_that_stay_open_after_a_message() {
+    let body = [
+        start("start"),
+        receive_task("first", "go"),
+        task("a", "a"),
+        boundary("noted", "a", false, &on_message("note")),
+        flows("start>first>a"),
+    ];
+    let messages = message("go", "=\"1\"") + &message("note", "=\"1\"");
+    let (dev, _folder) = Dev::with(&[("p.bpmn", process_with("p", &body.concat(), &messages))]);
+    let key = dev.instance("p", "{}");
+    for name in ["go", "note"] {
+        dev.ok(&format!("publish {name} --key 1"));
+        success(dev.request("monitoring", "GET /actuator/idle", Value::Null)).await;
+    }
+    let open = &dev.json(&format!("instances describe {key}"))["messageSubscriptions"];
+    assert_eq!(open[0]["messageName"], "note");
+    assert_eq!(open[0]["messageSubscriptionState"], "CORRELATED");
+    assert_eq!(open[1], Value::Null);
 }
 
 #[test]
@@ -72,12 +128,11 @@ fn the_grpc_address_is_enough_although_rest_has_a_base_path() {
 }
 
 #[test]
-fn a_check_for_a_release_says_that_it_has_no_models() {
-    let note = "note: no model was checked";
-    let (code, _, errors) = run(beegate().args(["check", "--camunda", "8.8", "--strict"]));
-    assert_eq!(code, 0, "{errors}");
-    assert_has(&errors, note);
-    assert!(!run(beegate().arg("check")).2.contains(note));
+fn a_check_for_a_release_needs_models() {
+    let (code, _, errors) = run(beegate().args(["check", "--camunda", "8.8"]));
+    assert_eq!(code, 2, "{errors}");
+    assert_has(&errors, "<FILES>");
+    assert_eq!(run(beegate().args(["check", "--camunda", "8.8", Folder::new().path()])).0, 1);
 }
 
 #[test]

@@ -101,6 +101,16 @@ fn a_refused_answer_leaves_the_job_open() {
         (connector(HTTP, &[("resultExpression", "=1")]), "--response {}", "a context, not 1"),
         (connector(HTTP, &[("errorExpression", "=1+")]), "--response {}", "expression '=1+'"),
         (connector(HTTP, &[("errorExpression", "={a: 1}")]), "--error {}", "errorType"),
+        (
+            connector(HTTP, &[("resultExpression", "={a: createDocument(body)}")]),
+            r#"--response {"body":"text"}"#,
+            "calls createDocument()",
+        ),
+        (
+            connector(HTTP, &[("errorExpression", r#"=jobError("a", {}, 2, backoff(1))"#)]),
+            "--error {}",
+            "calls backoff()",
+        ),
         (connector(HTTP, &[]), "--tool a", "has no tools"),
         (service("p"), "--response {}", "is not a connector's"),
     ] {
@@ -111,6 +121,33 @@ fn a_refused_answer_leaves_the_job_open() {
     }
     dev.ok(&format!("jobs {HTTP} --hold 1h"));
     assert_has(&dev.fails(&format!("jobs {HTTP} --response {{}}"), 1), "a worker has job");
+}
+
+#[tokio::test]
+async fn a_lock_ends_by_the_brokers_clock() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", connector(HTTP, &[]))]);
+    dev.instance("p", "{}");
+    dev.ok(&format!("jobs {HTTP} --hold 1h"));
+    assert_eq!(dev.get("clock/status").await["pinnedAt"], Value::Null);
+    let pinned = dev.json("clock advance 2h");
+    assert_eq!(dev.get("clock/status").await["pinnedAt"], pinned["timestamp"]);
+    dev.ok(&format!("jobs {HTTP} --response {{}}"));
+}
+
+#[test]
+fn a_type_alone_does_not_reach_the_jobs_of_a_tenant() {
+    let dev = Dev::start(&["--set", "multi_tenancy.enabled=true", "--partitions", "1"]);
+    let folder = Folder::new();
+    let file = folder.write("p.bpmn", &connector(HTTP, &[]));
+    for tenant in ["acme", "other"] {
+        dev.ok(&format!("deploy {file} --tenant {tenant}"));
+        dev.ok(&format!("start p --tenant {tenant}"));
+    }
+    for option in ["", " --tenant="] {
+        assert_has(&dev.fails(&format!("jobs {HTTP} --response {{}}{option}"), 2), "--tenant");
+    }
+    dev.ok(&format!("jobs {HTTP} --response {{}} --tenant acme"));
+    assert_eq!(dev.first("jobs", "tenantId"), "other");
 }
 
 #[test]

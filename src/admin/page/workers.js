@@ -235,7 +235,7 @@ $('rule-form').addEventListener('submit', (event) => {
   const options = { tenant: value('rule-tenant'), duration: value('rule-duration'), reason: value('rule-reason') };
   const jobType = $('rule-type').value.trim();
   const limit = {
-    limit: { jobs_per_second: Number(value('rule-rate')) },
+    limit: { jobs_per_second: Number(value('rule-rate').replace(',', '.')) },
     concurrency: { concurrent: Number(value('rule-concurrent')) },
   }[value('rule-kind')];
   if (limit) send('PUT', jobType, 'limit', { ...options, ...limit }, 'is limited');

@@ -8,7 +8,8 @@ use super::forward::Target;
 use super::json::items::{self, VariablesOf};
 use super::problem::Problem;
 use super::request::charset;
-use super::{audit, value_types};
+use super::{audit, release_searches, value_types};
+use beegate_operations::TOOL_HEADER;
 
 /// Who parses a body.
 #[derive(Clone, Copy)]
@@ -21,8 +22,8 @@ pub(super) enum Reader<'a> {
     Upstream(&'a Target),
 }
 
-/// Reads a body for the audit log, and refuses one with too many items or a value of the wrong type.
-/// Each step is boxed, because most commands need none.
+/// Reads a body for the audit log, and refuses one with too many items, a value of the wrong type or
+/// a filter of another release. Each step is boxed, because most commands need none.
 pub(super) async fn check(
     exchange: &Exchange<'_>,
     reader: Reader<'_>,
@@ -49,6 +50,12 @@ pub(super) async fn check(
     }
     if let Reader::Mcp(target) | Reader::Upstream(target) = reader {
         audit::forwarded_body(target, body.len() as u64);
+    }
+    if let Reader::Upstream(_) = reader
+        && let Some(release) = frontend.unknown_fields.release_of_searches()
+        && !request.headers().contains_key(TOOL_HEADER)
+    {
+        Box::pin(release_searches::check(release, operation.name, body.clone())).await?;
     }
     if !value_types::applies(request, frontend) {
         return Ok(());

@@ -99,6 +99,8 @@ pub(super) enum Action {
     JobTypes,
     /// Converts Markdown to HTML for the web page.
     Markdown,
+    /// Spells a value as brokers do, for the web page's search.
+    Spellings,
     /// Forwards the request to the cluster's REST API.
     Forward { changes: bool },
     /// Always fails as a bad request with this detail, as the JVM gateway does.
@@ -160,6 +162,7 @@ impl Action {
             | Self::Fleet
             | Self::JobTypes
             | Self::Markdown
+            | Self::Spellings
             | Self::Refuse(_) => CallKind::State,
         }
     }
@@ -195,7 +198,9 @@ impl Endpoint {
     /// Whether every physical tenant has it, not only the default one.
     pub(super) fn is_per_physical_tenant(&self) -> bool {
         match self.handler {
-            Handler::Action(Action::Status | Action::Fleet | Action::Markdown) => false,
+            Handler::Action(
+                Action::Status | Action::Fleet | Action::Markdown | Action::Spellings,
+            ) => false,
             Handler::Action(_) => true,
             Handler::Documents(_) | Handler::Page(_) | Handler::OpenApi => false,
         }
@@ -221,7 +226,8 @@ impl Endpoint {
         self.consumes().filter(|media_type| *media_type == JSON)?;
         Some(match self.handler {
             Handler::Page(PageAction::Answer) => VariablesOf::Answer,
-            Handler::Page(_) | Handler::Action(Action::JobTypes | Action::Markdown) => {
+            Handler::Page(_)
+            | Handler::Action(Action::JobTypes | Action::Markdown | Action::Spellings) => {
                 VariablesOf::None
             }
             _ => VariablesOf::Command,

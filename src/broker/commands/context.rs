@@ -13,7 +13,7 @@ use crate::reply;
 use crate::search::Search;
 use crate::time::Time;
 use beegate_engine::{ClusterWide, Secrets};
-use beegate_model::UtcTime;
+use beegate_model::{Millis, UtcTime};
 use beegate_net::RequestError;
 use beegate_wire::sbe::ExecuteCommandRequest;
 
@@ -38,11 +38,17 @@ pub struct Context {
 }
 
 impl Context {
+    /// The time at which a command holds the partitions' clocks.
+    #[must_use]
+    pub fn pinned_clock(&self) -> Option<Millis> {
+        self.node.partitions.iter().find_map(Partition::pinned_clock)
+    }
+
     /// If the clock is stopped, says so and how to start it. The partitions' clocks and the broker's
     /// are stopped through different APIs, and the former take precedence.
     #[must_use]
     pub fn stopped_clock(&self) -> Option<String> {
-        let (at, reset) = match self.node.partitions.iter().find_map(Partition::pinned_clock) {
+        let (at, reset) = match self.pinned_clock() {
             Some(at) => (at, "`beegate clock reset`"),
             None if self.time.is_pinned() => {
                 (self.time.now(), "`DELETE /actuator/clock` on the broker's monitoring port")

@@ -16,7 +16,6 @@ use crate::output::print_result;
 use beegate_config::Loader;
 use beegate_model::UtcTime;
 use beegate_operations::Rest as _;
-use beegate_rest_model::explanation::ExpressionResult;
 
 /// The actions of `beegate clock`.
 #[derive(Debug, Subcommand)]
@@ -75,12 +74,9 @@ pub(crate) fn run(action: &Action, loader: &Loader) -> ExitCode {
 }
 
 async fn advance(duration: Duration, client: &Client) -> Result<ExitCode, CallError> {
-    // The REST API has no other way to read the brokers' clock.
-    let request = json!({"expression": "=now()"});
-    let ExpressionResult { result, .. } = client.post("expression/evaluation", request).await?;
-    let now = result.read::<String>().ok().and_then(|now| UtcTime::parse(&now));
-    let failed = || CallError::Failed(format!("cannot add {duration:?} to the time {result}"));
-    let later = now.and_then(|now| now.0.checked_add(duration).ok()).ok_or_else(failed)?;
+    let now = client.brokers_time(None).await?;
+    let failed = |_| CallError::Failed(format!("cannot add {duration:?} to the time {now:.3}"));
+    let later = now.0.checked_add(duration).map_err(failed)?;
     pin(UtcTime(later), client).await
 }
 

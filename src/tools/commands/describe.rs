@@ -11,7 +11,7 @@ use crate::client::{Client, not_ended, open_tasks};
 use crate::error::CallError;
 use crate::output::{cell, explanation, json_line, print, print_json, shortened, table, tree};
 use beegate_operations::tree::{Searcher, open_incidents};
-use beegate_operations::{ITEMS_MAX, Rest as _, if_served};
+use beegate_operations::{ITEMS_MAX, Rest as _, if_served, waits};
 use beegate_rest_model::explanation::Explanation;
 use beegate_rest_model::items::{
     Element, Incident, Instance, Job, Subscription, UserTask, Variable,
@@ -64,19 +64,37 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
     let elements = client.search(filter, "-elementInstanceKey", ITEMS_MAX).await?;
     report_omitted(&elements, "elements");
     let own = |field: &str, condition| json!({"processInstanceKey": key, field: condition});
-    let waiting = own("messageSubscriptionState", json!({"$in": ["CREATED", "MIGRATED"]}));
+    let message_subscriptions = open_subscriptions(client, &instance).await?;
     print_json(&Description {
         instance,
         element_instances: elements.items.into_iter().rev().collect(),
         incidents: open_incidents(client, key).await?,
         jobs: client.all(own("endTime", not_ended())).await?,
         user_tasks: client.all(own("state", open_tasks())).await?,
-        message_subscriptions: client.all(waiting).await?,
+        message_subscriptions,
         variables: client.variables(key).await?,
         local_variables: locals(client, key, ITEMS_MAX).await?,
         explanation,
     });
     Ok(ExitCode::SUCCESS)
+}
+
+async fn open_subscriptions(
+    client: &Client,
+    instance: &Instance,
+) -> Result<Vec<Whole<Subscription>>, CallError> {
+    let filter = json!({
+        "processInstanceKey": instance.process_instance_key,
+        "messageSubscriptionState": {"$in": ["CREATED", "MIGRATED", "CORRELATED"]},
+    });
+    let mut all: Vec<Whole<Subscription>> = client.all(filter).await?;
+    // Only the model says whether a subscription stays open after a message.
+    if all.iter().any(|one| !waits::is_open(one, None)) {
+        let id = &instance.process_definition_id;
+        let model = client.process(instance.process_definition_key, id).await?;
+        all.retain(|one| waits::is_open(one, model.as_ref()));
+    }
+    Ok(all)
 }
 
 /// The variables of an instance's elements, by element instance key.
@@ -85,7 +103,7 @@ async fn locals(client: &Client, key: Key, max: usize) -> Result<BTreeMap<Key, O
     let found = client.search::<Variable>(filter, "name", max).await?;
     report_omitted(&found, "local variables");
     let mut scopes = BTreeMap::<Key, Object>::new();
-    for variable in found.items {
+    for variable in client.untruncated(found.items).await? {
         scopes.entry(variable.scope_key).or_default().0.extend([variable.member()]);
     }
     Ok(scopes)

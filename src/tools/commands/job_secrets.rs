@@ -98,6 +98,6 @@ async fn stored_variables(
     }
     let scopes = BTreeSet::from_iter(jobs.iter().map(|job| Key(job.element_instance_key)));
     let variables = client.all::<Variable>(json!({"scopeKey": {"$in": scopes}})).await?;
-    let entry = |Variable { name, value, scope_key }| ((scope_key, name), value);
-    Ok(Some(variables.into_iter().map(entry).collect()))
+    let entry = |Variable { name, value, scope_key, .. }| ((scope_key, name), value);
+    Ok(Some(client.untruncated(variables).await?.into_iter().map(entry).collect()))
 }

@@ -65,7 +65,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
     let found = embedded(client.search(filter, "dueDate", list.limit()).await)?;
     PROCESSES.explain_empty(client, list, &found.items).await;
     let clock = optional(client.get("clock/status").await, "cannot read the clock");
-    if let Some(ClockStatus { stopped_clock: Some(notice) }) = clock {
+    if let Some(ClockStatus { stopped_clock: Some(notice), .. }) = clock {
         warn(notice);
     }
     Ok(print_list(client, &found, "timers", |timer: &Whole<Timer>| {

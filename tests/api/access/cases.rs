@@ -251,7 +251,7 @@ static EXEMPT: &[(&str, &[&str])] = &[
         "GET /v2/clock/status",
         "POST /v2/job-types/status",
     ]),
-    ("It converts the request and reads nothing", &["POST /page/markdown"]),
+    ("It converts the request and reads nothing", &["POST /page/markdown", "POST /page/spellings"]),
     ("It only calls other routes as its caller, which `paths` tests", &[
         "read /page/instances/*", "POST /page/instances/*", "POST /page/incidents/*", "POST /page/jobs/*",
     ]),

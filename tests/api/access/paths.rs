@@ -25,7 +25,8 @@ const INDIRECT: &[(&str, &str, Option<&str>)] = &[
 ];
 
 /// These read nothing of a tenant.
-const STATELESS: [&str; 3] = ["POST /page/markdown", "mcp getTopology", "mcp getClusterStatus"];
+const STATELESS: [&str; 4] =
+    ["POST /page/markdown", "POST /page/spellings", "mcp getTopology", "mcp getClusterStatus"];
 
 /// docs/reference/limits.md: a job's commands and beegate's own documents.
 #[rustfmt::skip]

@@ -20,7 +20,7 @@ ARGUMENTS = [
     "--hide-scrollbars", "--force-device-scale-factor=1", "--lang=en-US",
     "--host-resolver-rules=MAP *.test 127.0.0.1",
 ]
-KEYS = {"TAB": "\ue004", "ENTER": "\ue007", "SPACE": "\ue00d", "SHIFT": "\ue008", "NULL": "\ue000"}
+KEYS = {"TAB": "\ue004", "ENTER": "\ue007", "SPACE": "\ue00d", "SHIFT": "\ue008", "NULL": "\ue000", "UP": "\ue013"}
 
 
 class Failed(Exception):

@@ -6,15 +6,21 @@ Screenshots go to BEEGATE_ARTIFACTS.
 
 import json
 import re
+import time
+from datetime import datetime
 from typing import Any
+from urllib.parse import urlencode
+from urllib.request import Request, urlopen
 
 from checks import check
 from explanations_tour import OUT_OF_VIEW, go, has, listed
 from instance_tour import open_jobs, texts, value
+from launcher import request
 from pages import Page, eventually, tour
 from processes_tour import DROP, REST, looks, post, press, write
 
 ID = 1234567890123456789
+JSON = {"Content-Type": "application/json"}
 RELOAD = "return import('/page/ui/live.js').then((live) => live.reload())"
 DROP_ON_PICKER = DROP.replace("document.body", "document.querySelector('.form [type=file]')")
 # The first item is refused once, after another has succeeded. The fifth fails.
@@ -119,7 +125,7 @@ def open_task(page: Page, instance: str) -> None:
 def keeps_large_integers(page: Page) -> None:
     instance = start("refund", customer=ID)
     open_task(page, instance)
-    order = ".form [type=number]:read-write"
+    order = ".form input.number:read-write"
     check(value(page, order) == str(ID + 1), "a 64-bit default keeps its digits", value(page, order))
     write(page, order, str(ID + 3))
     has(page, "so does a limit", "task-fields", f"maximum value of {ID + 2}")
@@ -127,6 +133,53 @@ def keeps_large_integers(page: Page) -> None:
     press(page, "task", "Complete")
     eventually("and what was entered", lambda: stored(instance).get("order") == str(ID + 2))
     check(stored(instance)["customer"] == str(ID), "and a read-only field", stored(instance))
+
+
+def reads_a_decimal_comma(page: Page) -> None:
+    instance = start("refund")
+    open_task(page, instance)
+    order = ".form input.number:read-write"
+    write(page, order, "1,000.50")
+    has(page, "two separators are no number", "task-fields", "Value is not a number.")
+    write(page, order, "18,90")
+    page.browser.press("UP")
+    check(value(page, order) == "19.9", "a comma is a point, and an arrow key adds one", value(page, order))
+    press(page, "task", "Complete")
+    eventually("that is submitted", lambda: stored(instance).get("order") == "19.9")
+
+
+def finds_any_spelling(page: Page) -> None:
+    instance = start("refund", rate=0.0005, mood="ok 😀", line={"total": 12345678.9})
+    for text in ["rate=0.00050", "mood=ok 😀", "line.total=12345678.90"]:
+        go(page, f"#instances?{urlencode({'q': text})}")
+        has(page, f"{text} is searched", "instances", f"Results for “{text}”")
+        eventually("and found", lambda: listed(page) == [instance])
+
+
+def reruns_with_names(page: Page) -> None:
+    creation = {"processDefinitionId": "refund", "businessId": "r-7", "tags": ["vip"]}
+    go(page, f"#instances/{post('process-instances', creation)['processInstanceKey']}")
+    press(page, "instance", "Run again…")
+    press(page, "dialog", "Start")
+    eventually("a rerun keeps both", lambda: len(find("process-instances", businessId="r-7", tags=["vip"])) == 2)
+
+
+def keeps_a_held_clock(page: Page) -> None:
+    timer = "<timerEventDefinition><timeDuration>PT80S</timeDuration></timerEventDefinition>"
+    deploy(page, "pause", in_a_row(f'<intermediateCatchEvent id="wait">{timer}</intermediateCatchEvent>'))
+    held = int(time.time() * 1000)
+    pin = Request(f"{REST}/v2/clock", json.dumps({"timestamp": held}).encode(), JSON, method="PUT")
+    urlopen(pin).close()
+    instance = start("pause")
+    go(page, f"#instances/{instance}")
+    press(page, "waits-rows", "Advance clock…")
+    write(page, "#dialog input", "1,5")
+    press(page, "dialog", "Advance")
+    ends = {"processInstanceKey": instance, "state": "COMPLETED"}
+    (ended,) = eventually("the timer fires", lambda: find("process-instances", **ends))
+    check(datetime.fromisoformat(ended["endDate"]).timestamp() < held / 1000 + 120, "after 1.5 minutes", ended)
+    eventually("and the clock is held again", lambda: request(f"{REST}/v2/clock/status")["pinnedAt"] == held)
+    urlopen(Request(f"{REST}/v2/clock/reset", b"{}", JSON)).close()
 
 
 def keeps_input(page: Page) -> None:
@@ -320,6 +373,10 @@ def main() -> None:
             skips_a_deleted_version,
             stays_in_an_iteration,
             outlasts_a_quota,
+            reads_a_decimal_comma,
+            finds_any_spelling,
+            reruns_with_names,
+            keeps_a_held_clock,
             works_in_safari_17,
         )
 

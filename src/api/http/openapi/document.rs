@@ -42,6 +42,8 @@ pub(super) fn generate(base_path: &str) -> Json {
         ("JobTypes", schema::<tree::JobTypes>()),
         ("JobTypeStatuses", schema::<Items<tree::JobTypeStatus>>()),
         ("Markdown", schema::<plans::Markdown>()),
+        ("TypedValue", schema::<plans::TypedValue>()),
+        ("Spellings", schema::<plans::Spellings>()),
         ("TreeOptions", schema::<plans::TreeOptions>()),
         ("Tree", schema::<tree::Tree>()),
         ("MigrationOptions", schema::<plans::MigrationOptions>()),

@@ -118,6 +118,9 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         doc("convertMarkdown",
             "Convert the Markdown of a form to HTML, for the web page. The result is not \
                 sanitised.").tag("cluster").takes("Markdown").returns("Html")),
+    extra(Method::POST, "/page/spellings", Body::Required, action(Action::Spellings),
+        doc("spellValue", "List the forms in which a broker may store a value that a user has typed.")
+            .tag("page").takes("TypedValue").returns("Spellings")),
     extra(Method::POST, "/page/instances/{processInstanceKey}/nodes", Body::Required,
         Handler::Page(PageAction::Tree),
         doc("searchTree", "Build the tree of an instance from a cluster's searches.")

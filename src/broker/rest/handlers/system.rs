@@ -3,6 +3,7 @@
 use futures::future::{BoxFuture, ready};
 use serde_json::json;
 
+use crate::commands::Context;
 use crate::rest::call::{Backend, Call};
 use crate::rest::request::{ApiError, ApiResponse, ApiResult, BODY_BYTES};
 use beegate_rest_model::tree::ClockStatus;
@@ -29,8 +30,9 @@ pub fn configuration(backend: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> 
 }
 
 /// Whether the clock is stopped.
-pub fn clock(_: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
-    let status = ClockStatus { stopped_clock: call.request.stopped_clock };
+pub fn clock(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
+    let pinned_at = backend.context.and_then(Context::pinned_clock).map(|at| at.0);
+    let status = ClockStatus { stopped_clock: call.request.stopped_clock, pinned_at };
     Box::pin(ready(Ok(ApiResponse::Json(json!(status)))))
 }
 

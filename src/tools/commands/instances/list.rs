@@ -12,10 +12,10 @@ use crate::commands::definitions::PROCESSES;
 use crate::commands::listing::{ListOptions, print_list};
 use crate::error::{CallError, optional};
 use crate::output::shortened;
-use beegate_operations::{Failure as _, Rest as _};
+use beegate_operations::{Failure as _, Rest as _, spellings};
 use beegate_rest_model::items::{Element, Instance, Item as _};
 use beegate_rest_model::tree::label;
-use beegate_rest_model::{Json, Key, Whole, object};
+use beegate_rest_model::{Key, Whole, object};
 
 /// The maximum number of characters of an instance's active elements.
 const POSITION_CHARS: usize = 60;
@@ -77,10 +77,8 @@ fn name_and_value(given: &str) -> Result<(String, String), &'static str> {
 fn variable_filters(wanted: &[(String, String)]) -> Vec<Value> {
     let mut combinations = vec![Vec::new()];
     for (name, value) in wanted {
-        let spellings = [Json::of(value), Json::from_text(value)].map(|json| json.to_string());
         let mut longer = Vec::new();
-        let escaped = spellings.clone().map(|json| with_escaped_emoji(&json));
-        for spelling in BTreeSet::from_iter(spellings.into_iter().chain(escaped)) {
+        for spelling in spellings::of(value) {
             for mut combination in combinations.clone() {
                 combination.push(json!({"name": name, "value": spelling}));
                 longer.push(combination);
@@ -89,18 +87,6 @@ fn variable_filters(wanted: &[(String, String)]) -> Vec<Value> {
         combinations = longer;
     }
     combinations.into_iter().map(|variables| json!({"variables": variables})).collect()
-}
-
-/// JSON as brokers write it: characters beyond 16 bits, such as emoji, become two escapes.
-fn with_escaped_emoji(json: &str) -> String {
-    let mut escaped = String::new();
-    for character in json.chars() {
-        match character.encode_utf16(&mut [0; 2]) {
-            [high, low] => escaped += &format!("\\u{high:04X}\\u{low:04X}"),
-            _ => escaped.push(character),
-        }
-    }
-    escaped
 }
 
 pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {

@@ -41,6 +41,8 @@ pub(crate) async fn run(
     let mut creation = CreateProcessInstanceRequest {
         variables: plan.variables,
         tenant_id: instance.tenant_id,
+        business_id: plan.business_id,
+        tags: plan.tags,
         ..CreateProcessInstanceRequest::default()
     };
     if client.searches_lag().await {

@@ -87,6 +87,8 @@ class Relay:
         data = None if body is None else json.dumps(body).encode()
         message = urllib.request.Request(f"{self.broker}/v2/{path}", data, method=method)
         message.add_header("Content-Type", "application/json")
+        # The relay applies the release's limits itself, and needs more for its own searches.
+        message.add_header("X-Beegate-Tool", "relay")
         try:
             with urllib.request.urlopen(message, timeout=TIMEOUT) as response:
                 text = response.read().decode()
@@ -136,6 +138,9 @@ class Relay:
         if named := re.match(r"([a-z-]+)/(\d+)", path):
             if named[1] in KEYS and int(named[2]) > self.exported.key:
                 raise Problem(404, f"Nothing with key '{named[2]}' was found")
+        if pattern == "variables/search" and not self.release.has("8.9"):
+            # 8.8.0 ignores `truncateValues`.
+            target = path
         if pattern.endswith("/search"):
             return self.search(pattern, target, request or {})
         response = self.call(method, target, request)
@@ -162,6 +167,9 @@ class Relay:
         found["items"] = [self.shown(collection, item) for item in found["items"]]
         if pattern == "process-instances/*/incidents/search":
             self.resolved_of_instances += sum(item["state"] == "RESOLVED" for item in found["items"])
+        if conditions.get("isLatestVersion"):
+            # Elasticsearch counts only the page.
+            found["page"]["totalItems"] = len(found["items"])
         if found["page"]["totalItems"] > self.cap:
             found["page"].update(totalItems=self.cap, hasMoreTotalItems=True)
         return found

@@ -1,4 +1,4 @@
-"""What one release of Camunda accepts and returns, according to the two tables beside this file."""
+"""What one release of Camunda accepts and returns, according to the two tables that also limit the embedded broker."""
 
 import csv
 import re
@@ -9,6 +9,7 @@ from typing import Any
 
 Json = dict[str, Any]
 
+TABLES = Path(__file__).resolve().parents[4] / "src" / "api" / "http" / "release_searches"
 BASIC = {"$eq", "$neq", "$exists", "$in"}
 # By the letters of filters.tsv.
 OPERATORS = {"b": set(), "n": {"$notIn"}, "l": {"$like"}, "r": {"$gt", "$gte", "$lt", "$lte"}}
@@ -16,7 +17,7 @@ NUMBER = re.compile(r"-?\d*\.?\d+")
 
 
 def table(name: str) -> Iterator[dict[str, str]]:
-    lines = Path(__file__).with_name(name).read_text().splitlines()
+    lines = (TABLES / name).read_text().splitlines()
     return csv.DictReader([line for line in lines if not line.startswith("#")], delimiter="\t")
 
 

@@ -57,6 +57,8 @@ export async function openStartDialog(definition, { given = undefined, at = unde
     processDefinitionKey: key,
     startInstructions: at && [{ elementId: at.id }],
     tenantId: definition.tenantId,
+    businessId: given?.businessId,
+    tags: given?.tags,
   };
   $('dialog-form').noValidate = true;
   let starting = null;

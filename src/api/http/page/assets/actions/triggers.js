@@ -28,7 +28,12 @@ function byMessage(definition, name, given) {
     note('The message starts the latest version, and also reaches anything else that waits for it.'),
   ];
   openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
-    const request = { name: message.read(), correlationKey: key.read(), tenantId: definition.tenantId };
+    const request = {
+      name: message.read(),
+      correlationKey: key.read(),
+      tenantId: definition.tenantId,
+      businessId: given?.businessId,
+    };
     const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
     location.hash = `#instances/${reached.processInstanceKey}`;
   });
@@ -87,7 +92,7 @@ function starter(definition, model, event, given) {
 
 /**
  * Starts an instance. With several start events the user chooses one first. `given` has the `json`
- * of the variables to offer, and a `remark` on them.
+ * of the variables to offer, a `remark` on them, and the `businessId` and `tags` to keep.
  */
 export async function startProcess(definition, given) {
   const model = await modelOf(definition);

@@ -5,6 +5,7 @@ import { make, text } from '../dom.js';
 import { localTime, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
 
 const INPUT_TYPES = { email: 'email', phone: 'tel' };
+const NUMBER = /^-?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
 
 /** A control that is one input. `read` converts its text to a value, and `write` a value to text. */
 function typed(input, change, read = (value) => value, write = (value) => value ?? '') {
@@ -20,11 +21,33 @@ function typed(input, change, read = (value) => value, write = (value) => value 
   return { element: input, update };
 }
 
+/** The number that is `steps` increments away from the one in a field. The browser's arithmetic is decimal. */
+function stepped({ increment, decimalDigits }, value, steps) {
+  const step = increment || (decimalDigits > 0 ? `1e-${decimalDigits}` : null);
+  // Steps count from the attribute `value`, so without an increment the fraction stays.
+  const input = make('input', step ? { type: 'number', step } : { type: 'number', value });
+  input.value = value;
+  input.stepUp(steps);
+  return input.value;
+}
+
+/** A text input, because Chrome's number input drops a decimal comma. As in form-js, that is a point. */
 function number(part, change) {
-  const step = part.increment || (part.decimalDigits > 0 ? `1e-${part.decimalDigits}` : 'any');
-  const input = make('input', { type: 'number', step });
-  const control = typed(input, change, (value) => toNumber(part, value));
-  return { ...control, problem: () => input.validity.badInput && 'Value is not a number.' };
+  const input = make('input', { class: 'number' });
+  input.addEventListener('input', () => {
+    const comma = input.value.indexOf(',');
+    if (comma >= 0) input.setRangeText('.', comma, comma + 1, input.selectionStart === comma + 1 ? 'end' : 'preserve');
+  });
+  const read = (value) => (NUMBER.test(value.trim()) ? toNumber(part, value.trim().replace(/\.$/, '')) : null);
+  const problem = () => input.value.trim() !== '' && read(input.value) === null && 'Value is not a number.';
+  input.addEventListener('keydown', (event) => {
+    const steps = { ArrowUp: 1, ArrowDown: -1 }[event.key];
+    if (!steps || input.readOnly || problem()) return;
+    event.preventDefault();
+    input.value = stepped(part, String(read(input.value) ?? 0), steps);
+    change(read(input.value));
+  });
+  return { ...typed(input, change, read), problem };
 }
 
 function datetime(part, change) {

@@ -2,7 +2,7 @@
 
 import { $, buttons, code, free, num, rows } from '../dom.js';
 import { filterValue, timeRange, wireFilter } from '../ui/address.js';
-import { search } from '../client/api.js';
+import { search, searchAll } from '../client/api.js';
 import { blocks } from '../ui/blocks.js';
 import { decisionBlock } from '../instance/decision.js';
 import { heading } from '../ui/heading.js';
@@ -14,12 +14,10 @@ import { tryDecision } from '../actions/try-decision.js';
 
 const pages = pager($('decisions-pager'), 20);
 const deployed = pager($('deployed-pager'), 10);
-/** Maximum number of versions of all decisions. Not every cluster can filter for the latest. */
-const VERSIONS_MAX = 1000;
 
 async function drawDeployed(signal) {
-  const request = { sort: [{ field: 'decisionDefinitionKey', order: 'DESC' }], page: { limit: VERSIONS_MAX } };
-  const { items } = await search('decision-definitions', request, signal);
+  // Not every cluster can filter for the latest versions.
+  const items = await searchAll('decision-definitions', {}, 'decisionDefinitionKey', signal);
   const nameOf = (one) => one.name || one.decisionDefinitionId;
   const latest = [...Map.groupBy(items, (one) => `${one.tenantId} ${one.decisionDefinitionId}`).values()]
     .map(([newest]) => newest)
