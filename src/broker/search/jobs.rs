@@ -13,17 +13,6 @@ use beegate_wire::record::{Document, JobRecord};
 
 type Written = rusqlite::Result<()>;
 
-/// The failures of jobs, in the order in which they were indexed. `position` is that of the record,
-/// because dates repeat while the clock is stopped. Rows of format 2 have none.
-pub const FAILURES: (&str, &str) = (
-    "job-failures",
-    "CREATE TABLE IF NOT EXISTS \"job-failures\" (jobKey INTEGER, date INTEGER, type TEXT, worker TEXT,
-         errorCode TEXT, errorMessage TEXT, processInstanceKey INTEGER, position INTEGER,
-         UNIQUE (jobKey, date, position)) STRICT;
-     CREATE INDEX IF NOT EXISTS \"job-failures by instance\" ON \"job-failures\" (processInstanceKey);
-     CREATE INDEX IF NOT EXISTS \"job-failures by date\" ON \"job-failures\" (date);",
-);
-
 /// Indexes a step of a job.
 pub fn write(
     database: &Connection,

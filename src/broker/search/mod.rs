@@ -21,6 +21,7 @@ mod directory_tables;
 mod draining;
 mod execution;
 pub mod explain;
+mod failures;
 pub mod filter;
 mod handle;
 pub mod incidents;

@@ -10,7 +10,7 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
 use super::explain::variables;
-use super::{columns, jobs, like, phrases, records, tables, value_index, values};
+use super::{columns, failures, like, phrases, records, tables, value_index, values};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
@@ -69,7 +69,10 @@ pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<Partit
     if strings(&change, "SELECT name FROM sqlite_schema", [])?.is_empty() {
         create(&change)?;
     } else {
-        rekey_failures(&change)?;
+        let columns = columns_of(&change, failures::TABLE.0)?;
+        if !columns.is_empty() && !columns.iter().any(|column| column == "position") {
+            failures::rekey(&change)?;
+        }
         upgrade(&change)?;
     }
     if format != FORMAT {
@@ -107,20 +110,6 @@ fn strings(
 
 fn columns_of(database: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
     strings(database, "SELECT name FROM pragma_table_info(?)", [table])
-}
-
-/// Copies the failures of jobs from the table of format 2, whose primary key cannot be altered.
-fn rekey_failures(database: &Connection) -> rusqlite::Result<()> {
-    let (table, schema) = jobs::FAILURES;
-    let columns = columns_of(database, table)?;
-    if columns.is_empty() || columns.iter().any(|column| column == "position") {
-        return Ok(());
-    }
-    // The old indices keep their names until they are dropped, so `upgrade` adds the new ones.
-    database.execute_batch(&format!(
-        "ALTER TABLE \"{table}\" RENAME TO failures; {schema} \
-         INSERT INTO \"{table}\" SELECT *, NULL FROM failures ORDER BY date; DROP TABLE failures;"
-    ))
 }
 
 /// Adds what a new database has and this one lacks.

@@ -7,7 +7,7 @@ use super::explain::tables::{
     EARLIER_VALUES, EARLY_TIMERS, GATEWAY_EVALUATIONS, MESSAGES, NULL_RESULTS, TIMERS,
 };
 use super::values;
-use super::{constants, incidents, jobs};
+use super::{constants, failures, incidents};
 
 pub use super::agents::{AGENT_HISTORY, AGENT_INSTANCES};
 pub use super::directory_tables::{
@@ -570,7 +570,7 @@ pub const AUXILIARY: [(&str, &str); 6] = [
     NULL_RESULTS,
     EARLIER_VALUES,
     EARLY_TIMERS,
-    jobs::FAILURES,
+    failures::TABLE,
     (
         "awaited",
         "CREATE TABLE IF NOT EXISTS awaited (elementInstanceKey INTEGER PRIMARY KEY, processInstanceKey INTEGER,

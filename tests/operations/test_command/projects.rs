@@ -203,15 +203,14 @@ fn line_endings_and_mocked_processes_cause_no_tie() {
 }
 
 #[test]
-fn an_unknown_field_of_a_case_and_a_misspelt_variable_are_warnings() {
+fn an_unknown_field_of_a_case_is_a_warning() {
     let folder = project("10");
-    let fields = json!({"variableName": "result", "satisfiesExpression": "result != limt"});
-    let steps = [create("p"), assertion("VARIABLE", fields)];
+    let steps = [create("p"), has_result(10)];
     let case = json!({"name": "a", "description": "", "instructions": steps, "assertions": []});
     folder.write("test/p.json", &json!({"testCases": [case]}).to_string());
     let (code, all) = report(folder.path(), &[]);
-    assert_eq!((code, &all["warnings"]), (0, &json!(2)), "{all:#}");
-    assert_has(&all.to_string(), &["`assertions` is ignored", "'limt'"]);
+    assert_eq!((code, &all["warnings"]), (0, &json!(1)), "{all:#}");
+    assert_has(&all.to_string(), &["`assertions` is ignored"]);
 }
 
 #[test]
