@@ -64,7 +64,11 @@ impl Search {
         let Some(filter) = request["filter"].as_object() else { return Ok(()) };
         self.check_filter(filter)?;
         let own = properties.iter().filter(|(name, _)| !name.contains('='));
-        self.require("filter", "a filter", own.filter_map(|(_, property)| property.filter).min())
+        match own.filter_map(|(_, property)| property.filter).min() {
+            None => Ok(()),
+            // Until then, even an empty one is refused.
+            since => self.require("filter", "a filter", since),
+        }
     }
 
     fn check_filter(&self, filter: &Map<String, Value>) -> Result<(), Problem> {
