@@ -91,9 +91,16 @@ pub async fn provision(metadata: &Arc<Metadata>, config: &Broker) -> Result<(), 
     let marks: BTreeSet<_> =
         metadata.current().items(Collection::Provisioned).map(Item::id).collect();
     let new = addresses.difference(&marks).map(|item| Item::Provisioned(item.clone()).to_entry());
-    let old =
-        marks.difference(&addresses).map(|item| Item::Provisioned(item.clone()).to_deletion());
+    let old = marks.difference(&addresses).filter(|mark| is_decided_by(config, mark));
+    let old = old.map(|mark| Item::Provisioned(mark.clone()).to_deletion());
     Ok(transaction.commit(new.chain(old).collect()).await?)
+}
+
+/// Whether an address or a mark has left the configuration if that lacks it. Modes without stored
+/// users do not read `authentication.users`, so they decide only who has a role.
+fn is_decided_by(config: &Broker, address: &str) -> bool {
+    let in_role = format!("{}/[\"{}\"", Collection::Members.table(), EntityType::Role.name());
+    config.callers.stored_users || address.starts_with(&in_role)
 }
 
 fn is_seeded(directory: &Directory, item: &Item) -> bool {
@@ -143,10 +150,7 @@ async fn withdraw(
     let (kept, lost): (Vec<_>, Vec<_>) =
         seeded(&metadata.current()).cloned().partition(|item| addresses.contains(&item.address()));
     for item in lost {
-        // The other modes do not read `authentication.users`, so they say nothing about them.
-        let is_administrator =
-            matches!(&item, Item::Membership(it) if it.owner.kind == EntityType::Role);
-        if config.callers.stored_users || is_administrator {
+        if is_decided_by(config, &item.address()) {
             event!(Info, "seeded_item_deleted", item = format!("{:?}", item.address()));
             metadata.change(Change::Delete(item)).await?;
         }
@@ -332,6 +336,25 @@ mod tests {
         assert!(restart(&earlier, &emptied).await.current().user("ann").is_some());
         let upgraded = restart(&earlier, &config).await;
         assert!(restart(&upgraded, &emptied).await.current().user("ann").is_none());
+    }
+
+    #[tokio::test]
+    async fn a_start_with_tokens_restores_nothing_that_the_api_has_changed() {
+        let config = config(&["a"]);
+        let mut with_tokens = without_users(&config);
+        with_tokens.callers.stored_users = false;
+        with_tokens.admin_users.clear();
+        let in_tenant = ann_in(EntityType::Tenant, "a");
+        let in_role = ann_in(EntityType::Role, ADMIN);
+        let metadata = restart(&Metadata::new(None, &[]), &config).await;
+        metadata.change(Change::Update(ann("from the API"))).await.unwrap();
+        metadata.change(Change::Delete(in_tenant.clone())).await.unwrap();
+        let metadata = restart(&metadata, &with_tokens).await;
+        assert!(metadata.current().stored(&in_role).is_none(), "it has left `admin_users`");
+        let directory = restart(&metadata, &config).await.current();
+        assert_eq!(directory.user("ann").unwrap().password_hash.as_deref(), Some("from the API"));
+        assert!(directory.stored(&in_tenant).is_none());
+        assert!(directory.stored(&in_role).is_some());
     }
 
     #[tokio::test]
