@@ -91,6 +91,10 @@ async fn an_unprotected_api_stays_behind_the_gateways_authentication() {
     }
 }
 
+const OPEN_API: &str = "The API at `rest.reads_from` does not respond with 401 to requests without \
+                        credentials, so it may serve the data of all tenants. Turn on the cluster's \
+                        own authentication, or turn off `multi_tenancy.enabled`";
+
 fn with_tenants(addresses: &[&Cluster]) -> Fixture {
     let mut config = guarded(addresses[0]);
     config.rest.reads_from = addresses.iter().map(|cluster| cluster.base()).collect();
@@ -116,10 +120,7 @@ async fn a_caller_with_tenants_reaches_no_api_that_would_ignore_them() {
     ] {
         let refused = request(line).header("Authorization", DEMO).send(fixture.rest).await;
         assert_eq!(refused.status, 403, "{line}");
-        let detail = "The API at `rest.reads_from` accepts requests without credentials, so it would \
-                      serve the data of all tenants. Protect that API, or turn off \
-                      `multi_tenancy.enabled`";
-        assert_eq!(refused.json()["detail"], detail);
+        assert_eq!(refused.json()["detail"], OPEN_API);
     }
     let secured = protected_cluster().await;
     let mixed = with_tenants(&[&open, &secured]);
@@ -130,6 +131,21 @@ async fn a_caller_with_tenants_reaches_no_api_that_would_ignore_them() {
     for line in ["GET /v2/license", "POST /login"] {
         let public = request(line).header("Authorization", DEMO);
         assert_eq!(public.send(fixture.rest).await.status, 200, "{line}");
+    }
+}
+
+#[actix_rt::test]
+async fn a_proxys_login_is_no_outage_and_protects_no_tenant() {
+    for status in [302, 403] {
+        let proxy = Cluster::with(move |request| {
+            if request.contains("authorization:") { Some(FOUND.to_owned()) } else { empty(status) }
+        })
+        .await;
+        let fixture = with_tenants(&[&proxy]);
+        let refused = search().header("Authorization", DEMO).send(fixture.rest).await;
+        assert_eq!(refused.status, 403, "{status}");
+        assert_eq!(refused.json()["detail"], OPEN_API);
+        assert_eq!(proxy.count(), 0);
     }
 }
 
