@@ -1,9 +1,12 @@
 //! Job streams and connections that outlive the token with which they were opened.
 
 use beegate::api::grpc::fleet_proto::{self as fleet, fleet_client::FleetClient};
+use beegate::api::grpc::xds::proto::envoy::service::discovery::v3 as ads;
 use harness::TEST_TIMEOUT;
+use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 
 use super::*;
+use ads::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient;
 
 impl Guarded {
     /// Opens a job stream; returns how it ends, or `None` if it is still open after `timeout`.
@@ -281,4 +284,56 @@ async fn a_watch_of_the_fleet_ends_with_its_token_or_its_key_but_not_in_an_outag
     withdraw_key(&provider);
     provider.down(false);
     assert_eq!(harness::soon(lasting).await.expect("an end").0, Code::Unauthenticated);
+}
+
+#[tokio::test]
+async fn streams_of_xds_and_reflection_end_with_their_key_but_a_health_watch_needs_none() {
+    let (fixture, provider) = guarded(|config: &mut Config, provider: &Provider| {
+        with_quick_refresh(config, provider);
+        config.fleet.cluster_id = "blue".to_owned();
+        config.grpc.reflection = true;
+    })
+    .await;
+    let token = short(&provider, 3600);
+    provider.grant(&token, &["t1"]);
+    let header = format!("Bearer {token}");
+    let mut discovery = AggregatedDiscoveryServiceClient::new(fixture.channel.clone());
+    let xds = discovery.stream_aggregated_resources(authorized(&header, tokio_stream::pending()));
+    let mut xds = xds.await.expect("opens").into_inner();
+    let mut server = ServerReflectionClient::new(fixture.channel.clone());
+    let reflection = server.server_reflection_info(authorized(&header, tokio_stream::pending()));
+    let mut reflection = reflection.await.expect("opens").into_inner();
+    let mut health = HealthClient::new(fixture.channel.clone());
+    let watch = health.watch(authorized(&header, HealthCheckRequest::default()));
+    let mut watch = watch.await.expect("opens").into_inner();
+    watch.message().await.expect("no error").expect("the status");
+    withdraw_key(&provider);
+    let ended = harness::soon(xds.message()).await.expect_err("an error");
+    assert_eq!(ended.code(), Code::Unauthenticated);
+    let ended = harness::soon(reflection.message()).await.expect_err("an error");
+    assert_eq!(ended.code(), Code::Unauthenticated);
+    let next = tokio::time::timeout(Duration::from_millis(300), watch.message()).await;
+    assert!(next.is_err(), "{next:?}");
+}
+
+#[tokio::test]
+async fn a_stream_of_the_node_sdk_continues_with_a_token_of_the_next_key() {
+    let (fixture, provider) = guarded(with_quick_refresh).await;
+    let fixture = with_node_sdk(fixture).await;
+    let token = short(&provider, 3600);
+    let next = Signer::rsa("k2", RSA_2, "RS512").token(&claims("worker"));
+    provider.grant(&token, &["t1"]);
+    provider.grant(&next, &["t1"]);
+    let meanwhile = async {
+        let clients = || fixture.observed("job-streams")["clients"].take();
+        harness::eventually("it is open", || clients() == 1).await;
+        withdraw_key(&provider);
+        harness::eventually("it gets no jobs", || clients() == 0).await;
+        fixture.topology(&next).await.expect("valid");
+        harness::eventually("it gets jobs again", || clients() == 1).await;
+    };
+    tokio::select! {
+        end = fixture.stream(&token, TEST_TIMEOUT * 4) => panic!("it has ended: {end:?}"),
+        () = meanwhile => {}
+    }
 }
