@@ -28,7 +28,7 @@ fn order() -> String {
         receive_task("receive", "shipped"),
         boundary("late", "receive", true, &on_timer("timeDuration", "PT2H")),
         ["done", "lost", "reminded", "stopped"].map(end).concat(),
-        flows("start>fork>pick>join, fork>call>join>check>receive>done"),
+        flows("start>fork>call>join, fork>pick>join>check>receive>done"),
         flows("late>lost, remind>reminded, stop>stopped"),
     ];
     let body = with_name(&with_name(&body.concat(), "late", "Too late"), "done", "Done");
