@@ -227,7 +227,7 @@ async fn a_stopped_clock_is_named_with_the_way_to_start_it() {
     success(dev.request("monitoring", "POST /actuator/clock/pin", json!({"epochMilli": 1}))).await;
     assert_has(&dev.ok(&describe), "`DELETE /actuator/clock` on the broker's monitoring port");
     success(dev.request("monitoring", "DELETE /actuator/clock", Value::Null)).await;
-    assert_eq!(dev.get("clock/status").await, json!({"stoppedClock": null}));
+    assert_eq!(dev.get("clock/status").await, json!({"stoppedClock": null, "pinnedAt": null}));
 }
 
 #[tokio::test]
