@@ -10,7 +10,7 @@ use crate::sections::authentication::{Authentication, AuthenticationMode};
 use crate::sections::broker::{Broker, BrokerCallers, DevCluster};
 use crate::sections::cluster::Cluster;
 use crate::sections::compatibility::Compatibility;
-use crate::sections::documents::Documents;
+use crate::sections::documents::{DocumentStore, Documents};
 use crate::sections::drain::Drain;
 use crate::sections::extensions::Extensions;
 use crate::sections::fleet::Fleet;
@@ -91,6 +91,23 @@ impl Config {
     #[must_use]
     pub fn has_own_brokers(&self) -> bool {
         self.embedded_broker() || self.broker.dev_cluster.is_some()
+    }
+
+    /// Whether documents are kept by this gateway, rather than by the cluster or not at all.
+    #[must_use]
+    pub fn has_own_documents(&self) -> bool {
+        match self.documents.store {
+            DocumentStore::Auto if self.has_foreign_api() => false,
+            // A cluster's instances would outlive their documents.
+            DocumentStore::Auto => self.has_own_brokers() || self.compatibility.exact,
+            DocumentStore::InMemory | DocumentStore::File => true,
+            DocumentStore::None => false,
+        }
+    }
+
+    /// Whether `rest.reads_from` names another process.
+    pub(crate) fn has_foreign_api(&self) -> bool {
+        !self.rest.reads_from.is_empty() && !self.rest.reads_embedded
     }
 
     /// Whether there are no searches, because the data is spread over several embedded brokers.

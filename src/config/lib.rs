@@ -61,7 +61,7 @@ pub use sections::multi_tenancy::MultiTenancy;
 pub use sections::proxies::{ForwardedHeader, Proxies, ProxyProtocol};
 pub use sections::quotas::{Quota, Quotas};
 pub use sections::reload::Reload;
-pub use sections::rest::{KeyForm, Keys, Rest};
+pub use sections::rest::{KeyForm, Keys, RejectUnknownFields, Rest};
 pub use sections::threads::Threads;
 pub use sections::tls::{ClientCertificates, ClusterTls, ServerTls};
 pub use sections::tracing::Tracing;

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use crate::sources::key_aliases::KEY_ALIASES;
-use crate::sources::merge::RELEASE;
+use crate::sources::merge::{REJECT_UNKNOWN_FIELDS, RELEASE};
 use crate::value::{duration, size};
 use crate::{CertificateSource, Config, DEFAULTS, TenantRule, User};
 use beegate_model::Release;
@@ -134,6 +134,9 @@ fn section(
         if path == RELEASE {
             schema["type"] = json!(["string", "number"]);
             schema["anyOf"] = releases();
+        } else if path == REJECT_UNKNOWN_FIELDS {
+            schema["type"] = json!(["string", "boolean"]);
+            schema["enum"] = json!(["auto", true, false, "true", "false"]);
         } else if let Some(choices) = choices(&path) {
             schema["enum"] = json!(choices);
         }

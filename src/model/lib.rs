@@ -12,6 +12,7 @@ pub mod cluster;
 pub mod command;
 pub mod ids;
 pub mod intent;
+mod java_time;
 pub mod jobs;
 pub mod last_minute;
 mod log_event;
@@ -35,6 +36,7 @@ pub use cluster::{
 };
 pub use command::{Command, CommandKind, DispatchInfo, Reply, Route};
 pub use ids::{BrokerId, Key, MemberId, PartitionId};
+pub use java_time::JavaTime;
 pub use jobs::{ActivateJobs, Frontend, StreamJobs};
 pub use principal::{Principal, PrincipalSource};
 pub use protocol::{

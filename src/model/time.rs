@@ -53,7 +53,8 @@ impl UtcTime {
         Self(local.saturating_sub(offset.duration_since(Offset::UTC)))
     }
 
-    /// Reads a date and time with an offset, as in RFC 3339.
+    /// Reads any form of a date and time with an offset, for commands, settings and stored values.
+    /// What Camunda would parse needs [`JavaTime`](crate::JavaTime).
     pub fn parse(text: &str) -> Option<Self> {
         let pieces = Pieces::parse(text).ok()?;
         Some(Self::new(pieces.date().to_datetime(pieces.time()?), pieces.to_numeric_offset()?))

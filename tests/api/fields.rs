@@ -56,7 +56,7 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
     ] {
         let cluster = Cluster::start(version, |config| {
             // No official field may count as unknown.
-            config.rest.reject_unknown_fields = true;
+            config.rest.reject_unknown_fields = beegate::config::RejectUnknownFields::True;
         })
         .await;
         let report = walk::rest(&cluster).await;

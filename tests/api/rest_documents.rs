@@ -188,14 +188,35 @@ async fn batches_report_failed_documents() {
 }
 
 #[tokio::test]
-async fn without_a_store_documents_are_refused() {
-    let mut config = config();
-    config.documents.store = DocumentStore::None;
-    let fixture = Fixture::without_brokers(config);
-    let to = fixture.rest;
-    let stored = upload("/v2/documents", &[file("file", "a", "x")]).send(to).await;
-    assert_eq!(stored.status, 501, "{stored:?}");
-    assert_eq!(get(to, "/v2/documents/a").await.status, 501);
+async fn in_front_of_a_cluster_documents_are_refused_until_a_store_is_chosen() {
+    for (store, status) in
+        [(DocumentStore::Auto, 501), (DocumentStore::None, 501), (DocumentStore::InMemory, 201)]
+    {
+        let mut config = config();
+        config.broker.enabled = false;
+        config.documents.store = store;
+        let fixture = Fixture::without_brokers(config);
+        let stored = upload("/v2/documents", &[file("file", "a", "x")]).send(fixture.rest).await;
+        assert_eq!(stored.status, status, "{stored:?}");
+        assert_eq!(stored.body.contains("set documents.store"), status == 501);
+        assert_eq!(get(fixture.rest, "/v2/documents/a").await.status == 501, status == 501);
+    }
+}
+
+#[tokio::test]
+async fn a_document_keeps_its_content_name_and_type_whatever_its_part_announces() {
+    let fixture = Fixture::without_brokers(config());
+    let content = "--Mail\r\n\r\nGrüße aus Köln\r\n--Mail--";
+    let kind = "multipart/mixed; boundary=Mail";
+    let part = format!(
+        "name=file; filename=\"C:\\temp\\neu.eml\"\r\nContent-Type: {kind}\r\n\
+         Content-Length: {}\r\n\r\n{content}",
+        content.chars().count()
+    );
+    let stored = upload("/v2/documents?documentId=d", &[part]).send(fixture.rest).await.json();
+    assert_eq!(stored["metadata"]["fileName"], r"C:\temp\neu.eml");
+    assert_eq!(stored["metadata"]["contentType"], kind);
+    assert_eq!(get(fixture.rest, "/v2/documents/d").await.body, content);
 }
 
 #[tokio::test]

@@ -89,16 +89,16 @@ async fn a_plain_start_has_the_keys_and_the_rules_of_its_release() {
 
 #[tokio::test]
 async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
-    for (arguments, status) in [
-        (&[][..], 200),
-        (&["--camunda", "8.7"], 200),
-        (&["--camunda", "8.8"], 400),
-        (&["--camunda", "8.8", "--set", "rest.reject_unknown_fields=false"], 200),
+    for (arguments, misspelt, status) in [
+        (&[][..], 400, 200),
+        (&["--camunda", "8.7"], 200, 200),
+        (&["--camunda", "8.8"], 400, 400),
+        (&["--camunda", "8.8", "--set", "rest.reject_unknown_fields=off"], 200, 200),
     ] {
         let dev = Dev::start(arguments);
         let body = json!({"name": "m", "timeToLife": 5});
         let publication = dev.request("rest", "POST /v2/messages/publication", body);
-        assert_eq!(response(publication).await.0, status, "{arguments:?}");
+        assert_eq!(response(publication).await.0, misspelt, "{arguments:?}");
         // The Java client 8.9 sends this filter, and gets no job from Camunda 8.8.34: see "Release
         // lines" in the README of https://github.com/vanillabp/camunda8-adapter.
         let body = json!({
@@ -112,6 +112,10 @@ async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
         assert_eq!(response(publication).await.0, status, "{arguments:?}");
         let search = dev.request("rest", "POST /v2/jobs/search", json!({"filter": {"jobKey": 1}}));
         assert_eq!(response(search).await.0, status, "{arguments:?}");
+        let creation = json!({"processDefinitionKey": 2_251_799_813_685_249_u64});
+        let creation = dev.request("rest", "POST /v2/process-instances", creation);
+        let of_java = creation.header("user-agent", "zeebe-client-java/8.7.26");
+        assert_eq!(response(of_java).await.0, 404, "{arguments:?}");
     }
 }
 
@@ -326,6 +330,27 @@ async fn searches_have_only_what_the_release_has() {
             let detail = "Request property [filter.tags] cannot be parsed; it needs Camunda 8.9, but \
                 `broker.camunda_version` is 8.8. `rest.reject_unknown_fields = false` allows it";
             assert_eq!(response(request).await.1["detail"], detail);
+        }
+    }
+}
+
+/// Camunda reads these with `OffsetDateTime.parse`.
+#[tokio::test]
+async fn searches_read_times_as_java_does() {
+    let dev = Dev::start(&[]);
+    for (time, status) in [
+        ("2034-07-02t10:00+02", 200),
+        ("2034-07-02 10:00:00+02:00", 400),
+        ("2034-07-02T10:00:00+0200", 400),
+        ("2034-07-02T10:00:00+02:00[Europe/Berlin]", 400),
+    ] {
+        let window = json!({"filter": {"from": "2030-01-01T00:00:00Z", "to": time}});
+        for (route, body) in [
+            ("POST /v2/process-instances/search", json!({"filter": {"startDate": {"$lt": time}}})),
+            ("POST /v2/jobs/statistics/by-types", window),
+        ] {
+            let (found, body) = response(dev.request("rest", route, body)).await;
+            assert_eq!(found, status, "{route} {time}: {body}");
         }
     }
 }

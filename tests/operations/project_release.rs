@@ -285,7 +285,7 @@ fn the_release_comes_with_its_exceptions_and_nothing_else() {
     for (directory, option) in [("a", "--ephemeral"), ("a/models", "--json")] {
         let (_, printed) = run_in(&[("a", CONFIG)], directory, &["--print-config", "dev", option]);
         assert!(printed.contains("camunda_version = \"8.8\""), "{printed}");
-        assert!(printed.contains("reject_unknown_fields = false"), "{printed}");
+        assert!(printed.contains("reject_unknown_fields = \"false\""), "{printed}");
         assert!(!printed.contains("partitions = 77"), "{printed}");
         assert!(!printed.contains("using the release"), "only the JSON is expected: {printed}");
     }

@@ -1,4 +1,5 @@
-//! The seeded fault test of the embedded broker's storage, in `tests/interop/python`.
+//! The tests of stored data in `tests/interop/python`: the upload of a file store's documents, and
+//! the seeded faults of the embedded broker's storage.
 
 use std::path::Path;
 
@@ -7,9 +8,10 @@ use anyhow::Result;
 use crate::interop::tours::script;
 use crate::{gateway, run};
 
-/// Runs the test with each of these seeds, or with its default one.
+/// Runs the faults with each of these seeds, or with its default one.
 pub fn run_faults(seeds: &[u64]) -> Result<()> {
     let binary = gateway::build()?;
+    run(script(Path::new("python3"), "document_upload.py").env("BEEGATE_BINARY", &binary))?;
     run(script(Path::new("python3"), "storage_faults.py")
         .arg(binary)
         .args(seeds.iter().map(u64::to_string)))

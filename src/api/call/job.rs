@@ -2,6 +2,7 @@
 
 use super::caller::Caller;
 use super::fields::{LEASE_TOKEN, RESULT, TENANT_FILTER, WITH_LEASE};
+use super::user_task::check_dates;
 use super::versioned::VersionedFields;
 use beegate_error::GatewayError;
 use beegate_wire::record::{JobResult, JobResultCorrections, Symbol};
@@ -37,7 +38,14 @@ pub(crate) struct Corrections {
 impl Corrections {
     /// A result that has only these corrections. Brokers name the corrected attributes by their
     /// record properties, not by the fields of the API.
-    pub(crate) fn into_result(self) -> JobResult {
+    ///
+    /// # Errors
+    /// [`GatewayError::InvalidArgument`] if a date cannot be read.
+    pub(crate) fn into_result(mut self) -> Result<JobResult, GatewayError> {
+        let violations = check_dates(&mut self.due_date, &mut self.follow_up_date);
+        if !violations.is_empty() {
+            return Err(GatewayError::InvalidArgument(violations.join(". ")));
+        }
         let corrected = [
             (self.assignee.is_some(), "assignee"),
             (self.due_date.is_some(), "dueDate"),
@@ -47,7 +55,7 @@ impl Corrections {
             (self.priority.is_some(), "priority"),
         ];
         let names = corrected.into_iter().filter_map(|(present, name)| present.then_some(name));
-        JobResult {
+        Ok(JobResult {
             corrected_attributes: names.map(str::to_owned).collect(),
             corrections: JobResultCorrections {
                 assignee: self.assignee.unwrap_or_default(),
@@ -58,7 +66,7 @@ impl Corrections {
                 priority: self.priority.unwrap_or(-1),
             },
             ..JobResult::default()
-        }
+        })
     }
 }
 
@@ -129,7 +137,7 @@ mod tests {
             let command = fields.apply(command(), &cluster_of(&["8.7.4"]));
             command.map(|it| it.value).map_err(|error| error.for_rpc("CompleteJob").to_string())
         };
-        assert_eq!(sent(Corrections::default().into_result()), Ok(command().value));
+        assert_eq!(sent(Corrections::default().into_result().unwrap()), Ok(command().value));
         let refused = "Expected to handle gRPC request CompleteJob with field 'result.denied', but \
                        it needs brokers of version 8.8 or newer";
         assert_eq!(sent(JobResult { denied: true, ..JobResult::default() }), Err(refused.into()));
@@ -138,6 +146,6 @@ mod tests {
     #[test]
     fn an_empty_correction_counts_and_an_absent_one_does_not() {
         let corrections = Corrections { candidate_users: Some(Vec::new()), ..Default::default() };
-        assert_eq!(corrections.into_result().corrected_attributes, ["candidateUsersList"]);
+        assert_eq!(corrections.into_result().unwrap().corrected_attributes, ["candidateUsersList"]);
     }
 }

@@ -38,7 +38,7 @@ mod refused;
 pub(crate) mod repetition;
 pub(crate) mod topology;
 pub(crate) mod unread;
-mod user_task;
+pub(crate) mod user_task;
 mod versioned;
 
 pub(crate) use caller::{Caller, is_blank};

@@ -1,9 +1,11 @@
-//! The user task of a task listener's job, which brokers describe in the job's headers.
+//! The dates of a user task, and the task of a listener's job, which brokers describe in the job's
+//! headers.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use beegate_model::{JavaTime, UtcTime};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::{Kind, Reader};
 use beegate_wire::record::JobRecord;
@@ -46,12 +48,37 @@ impl UserTask {
             candidate_groups: list(string("candidateGroups")),
             candidate_users: list(string("candidateUsers")),
             changed_attributes: list(string("changedAttributes")),
-            due_date: string("dueDate"),
-            follow_up_date: string("followUpDate"),
+            due_date: string("dueDate").map(readable),
+            follow_up_date: string("followUpDate").map(readable),
             form_key: string("formKey").and_then(|key| key.parse().ok()),
             priority: string("priority").and_then(|priority| priority.parse().ok()),
             user_task_key: string("userTaskKey").and_then(|key| key.parse().ok()),
         }))
+    }
+}
+
+/// Removes the `[zone]` from a task's new dates, and returns a message for each that Java cannot
+/// read. A cluster would accept both, and then erase the date. An empty one clears it.
+pub(crate) fn check_dates(due: &mut Option<String>, follow_up: &mut Option<String>) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (name, date) in [("due date", due), ("follow-up date", follow_up)] {
+        let Some(date) = date.as_mut().filter(|date| !date.is_empty()) else { continue };
+        match JavaTime::parse(date) {
+            Some(time) => date.truncate(time.without_zone.len()),
+            None => violations.push(format!(
+                "The provided {name} '{date}' cannot be parsed as a date according to RFC 3339, \
+                 section 5.6"
+            )),
+        }
+    }
+    violations
+}
+
+/// A stored date in a form that the Java client reads. With any other, it loses its whole poll.
+fn readable(date: String) -> String {
+    match JavaTime::parse(&date) {
+        Some(time) => time.without_zone.to_owned(),
+        None => UtcTime::parse(&date).map_or(date, |time| time.to_string()),
     }
 }
 
@@ -79,7 +106,8 @@ mod tests {
     fn the_task_is_read_from_the_headers() {
         let headers = r#"{"io.camunda.zeebe:action": "complete", "io.camunda.zeebe:priority": "50",
             "io.camunda.zeebe:candidateUsers": "[\"a\", \"b\"]", "io.camunda.zeebe:userTaskKey": "7",
-            "mine": "x"}"#;
+            "io.camunda.zeebe:dueDate": "2030-01-31T10:00+01:00[Europe/Berlin]",
+            "io.camunda.zeebe:followUpDate": "2030-01-31 10:00:00+01:00", "mine": "x"}"#;
         let headers = json_to_msgpack(headers, JsonDialect::Strict).expect("JSON");
         let job = JobRecord {
             job_kind: "TASK_LISTENER".into(),
@@ -89,6 +117,8 @@ mod tests {
         let expected = UserTask {
             action: Some("complete".to_owned()),
             candidate_users: vec!["a".to_owned(), "b".to_owned()],
+            due_date: Some("2030-01-31T10:00+01:00".to_owned()),
+            follow_up_date: Some("2030-01-31T09:00:00Z".to_owned()),
             priority: Some(50),
             user_task_key: Some(7),
             ..UserTask::default()

@@ -1,4 +1,5 @@
-//! Counts the list items of a request before any is built. See [`ITEMS_MAX`].
+//! Checks a request before it is decoded: the number of its list items ([`ITEMS_MAX`]), and the
+//! fields that decoding would skip.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -39,7 +40,49 @@ pub fn check(rpc: &str, request: &[u8]) -> Result<(), Status> {
     if request.len() <= 2 * ITEMS_MAX {
         return Ok(());
     }
-    count(&MESSAGES[&format!(".gateway_protocol.{rpc}Request")], request, &mut 0)
+    count(fields_of(rpc), request, &mut 0)
+}
+
+/// Refuses a request of this rpc that has a value in a field of an unknown number.
+#[cold]
+pub fn check_unknown(rpc: &str, request: &[u8]) -> Result<(), Status> {
+    let Some(field) = find_unknown(fields_of(rpc), request)? else { return Ok(()) };
+    Err(Status::invalid_argument(format!(
+        "Expected to handle gRPC request {rpc}, but beegate does not know its field {field}, which \
+         the newer brokers may support. Upgrade beegate, or set `rest.reject_unknown_fields = \
+         false` to drop the field"
+    )))
+}
+
+fn fields_of(rpc: &str) -> &'static [FieldDescriptorProto] {
+    &MESSAGES[&format!(".gateway_protocol.{rpc}Request")]
+}
+
+/// The number of the first such field, after the names of those that contain it: `request.40`.
+fn find_unknown(
+    fields: &[FieldDescriptorProto],
+    mut rest: &[u8],
+) -> Result<Option<String>, Status> {
+    while !rest.is_empty() {
+        let (number, wire_type) = decode_key(&mut rest).map_err(|_| undecodable())?;
+        let mut value = rest;
+        skip_field(wire_type, number, &mut rest, DecodeContext::default())
+            .map_err(|_| undecodable())?;
+        let Some(field) = fields.iter().find(|field| field.number() == number as i32) else {
+            // Zero, false and a length of zero all consist of zero bytes.
+            if value[..value.len() - rest.len()].iter().any(|byte| *byte != 0) {
+                return Ok(Some(number.to_string()));
+            }
+            continue;
+        };
+        if let Some(inner) = MESSAGES.get(field.type_name()) {
+            let message = take_message(&mut value).ok_or_else(undecodable)?;
+            if let Some(unknown) = find_unknown(inner, message)? {
+                return Ok(Some(format!("{}.{unknown}", field.name())));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Adds the items of a message to `items`. No message contains itself, which limits the recursion.

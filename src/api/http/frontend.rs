@@ -29,7 +29,7 @@ use crate::lifecycle::Lifecycle;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
-use beegate_config::{BasePath, Config, IdPattern, KeyForm, Keys};
+use beegate_config::{BasePath, Config, DocumentStore, IdPattern, KeyForm, Keys};
 use beegate_error::Limit;
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::Frontend::Rest;
@@ -172,12 +172,20 @@ impl Frontend {
                 }
                 wanted => wanted,
             },
-            documents: Arc::new(Store::open(&config.documents, data_directory(config))?),
+            documents: Arc::new(open_store(config)?),
             metrics,
             discards: Semaphore::new(DISCARDS_MAX),
             unknown_client: Client::new(0, None, None),
         })
     }
+}
+
+fn open_store(config: &Config) -> io::Result<Store> {
+    let mut documents = config.documents.clone();
+    if !config.has_own_documents() {
+        documents.store = DocumentStore::None;
+    }
+    Store::open(&documents, data_directory(config))
 }
 
 /// The data directory of the embedded broker, if there is one.

@@ -177,10 +177,11 @@ impl Plain {
                 if let Some(index) = self.fields.iter().position(|field| field.name == name) {
                     values[index] = (json != "null").then_some(json);
                 } else {
-                    input
-                        .unknown
-                        .borrow_mut()
-                        .add(name, self.fields.iter().map(|field| field.name));
+                    input.unknown.borrow_mut().add(
+                        name,
+                        json,
+                        self.fields.iter().map(|field| field.name),
+                    );
                 }
                 Ok(())
             })

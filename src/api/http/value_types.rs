@@ -14,14 +14,16 @@ use serde_json::value::RawValue;
 use super::endpoint::{Action, Endpoint, Handler};
 use super::frontend::Frontend;
 use super::problem::Problem;
-use super::request::media;
+use super::request::{media, user_agent};
 use crate::call::offload_if_large;
 use beegate_config::KeyForm;
 use beegate_operations::TOOL_HEADER;
 
 /// Whether a request is checked. A client that gets keys as numbers may send them back as such.
 pub(super) fn applies(request: &HttpRequest, frontend: &Frontend) -> bool {
-    if !frontend.unknown_fields.rejects_wrong_types() || request.headers().contains_key(TOOL_HEADER)
+    if !frontend.unknown_fields.rejects_wrong_types()
+        || request.headers().contains_key(TOOL_HEADER)
+        || user_agent::sends_numeric_keys(request.headers())
     {
         return false;
     }

@@ -34,9 +34,7 @@ pub use model::value::{Context, RangeValue, Value};
 pub use model::zone::Zone;
 pub use secrets::{CamundaPath, SECRET_PREFIX, secret_placeholders};
 pub use timer::cron::Cron;
-pub use timer::interval::{
-    Cycle, Interval, IntervalError, iso_date_time, lacks_offset, parse_due_date,
-};
+pub use timer::interval::{Cycle, Interval, IntervalError, iso_date_time, parse_due_date};
 pub use watched::Watched;
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::columns::{Kind, Table, Visibility, date, derived, json as object, num
 use super::filter::required;
 use super::paging::Rows;
 use super::query::{Condition, Invalid, QueryResult, property};
-use beegate_model::UtcTime;
+use beegate_model::JavaTime;
 
 /// One row per job event.
 const STEPS: &str = "(SELECT type AS jobType, worker, 'created' AS step, creationTime AS date FROM jobs \
@@ -55,9 +55,9 @@ pub fn window<'a>(
 ) -> Result<[i64; 2], Invalid> {
     let at = |name: &str| -> Result<i64, Invalid> {
         let text = given(name).ok_or_else(|| format!("No {name} provided."))?;
-        let at = UtcTime::parse(text)
+        let at = JavaTime::parse_without_zone(text)
             .ok_or_else(|| format!("The value for {name}, '{text}', is not a timestamp"))?;
-        Ok(at.millis().0)
+        Ok(at.utc().millis().0)
     };
     Ok([at(names[0])?, at(names[1])?])
 }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
 use super::columns::{Kind, Table};
-use beegate_model::UtcTime;
+use beegate_model::JavaTime;
 
 /// The default page size.
 const PAGE: i64 = 100;
@@ -130,7 +130,7 @@ fn value(kind: Kind, json: &Json) -> Result<Value, Invalid> {
         (Kind::Text | Kind::Json, Json::String(text)) => Value::Text(text.clone()),
         (Kind::Flag, Json::Bool(is)) => Value::Integer((*is).into()),
         (Kind::Date, Json::String(text)) => {
-            Value::Integer(UtcTime::parse(text).ok_or_else(invalid)?.millis().0)
+            Value::Integer(JavaTime::parse_without_zone(text).ok_or_else(invalid)?.utc().millis().0)
         }
         _ => return Err(invalid()),
     })

@@ -21,7 +21,8 @@ pub struct Documents {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DocumentStore {
-    /// In the cluster's store if `rest.reads_from` names a cluster, otherwise in memory.
+    /// In the cluster's store if `rest.reads_from` names a cluster, otherwise with the embedded
+    /// broker's data, or nowhere.
     Auto,
     /// In memory, until the process exits.
     InMemory,

@@ -24,7 +24,7 @@ pub struct Rest {
     #[serde(with = "value::size")]
     pub max_body_size: usize,
     pub id_pattern: IdPattern,
-    pub reject_unknown_fields: bool,
+    pub reject_unknown_fields: RejectUnknownFields,
     pub keys: Keys,
     pub reads_from: Vec<String>,
     #[serde(with = "value::duration")]
@@ -42,6 +42,30 @@ pub struct Rest {
     pub max_connection_idle: Duration,
     pub proxy_protocol: ProxyProtocol,
     pub tls: ServerTls,
+}
+
+/// `rest.reject_unknown_fields`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RejectUnknownFields {
+    /// From 8.8 on, those whose value would be lost.
+    Auto,
+    /// All of them, with brokers of any release.
+    True,
+    /// None.
+    False,
+}
+
+impl RejectUnknownFields {
+    /// The setting's value.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Auto => "auto",
+            Self::True => "true",
+            Self::False => "false",
+        }
+    }
 }
 
 /// The JSON type of keys in responses, for clients that do not choose one.

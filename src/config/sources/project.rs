@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use toml::de::{DeTable, DeValue};
 
-use super::merge::{Merge, RELEASE, join};
+use super::merge::{Merge, REJECT_UNKNOWN_FIELDS, RELEASE, join};
 use crate::config::Config;
 use crate::encoding;
 use crate::error::{ConfigError, Source};
@@ -33,7 +33,7 @@ const KEYS: [&str; 12] = [
     "limits.name_length",
     "rest.id_pattern",
     "rest.keys",
-    "rest.reject_unknown_fields",
+    REJECT_UNKNOWN_FIELDS,
 ];
 /// The release's key without its table.
 const NAME: &str = "camunda_version";

@@ -111,7 +111,7 @@ pub(super) fn gateway(loaded: &Loaded, data: &Path, name: Name, brokers: &[Urls]
         ("fleet.member_id", member_id(name)),
         ("broker.seed", String::new()),
         // `--camunda` implies this only in a process that has the broker.
-        ("rest.reject_unknown_fields", config.rest.reject_unknown_fields.to_string()),
+        ("rest.reject_unknown_fields", config.rest.reject_unknown_fields.as_str().to_owned()),
     ]);
     // The address of the broker's searches would imply mode `cluster`.
     if config.authentication.implied() == Some(ImpliedBy::Development) {

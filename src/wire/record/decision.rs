@@ -2,7 +2,7 @@
 
 use super::define::record;
 use super::document::{Binary, Document};
-use beegate_model::DEFAULT_TENANT;
+use beegate_model::{DEFAULT_TENANT, Key};
 
 record! {
     /// An input of an evaluated decision.
@@ -61,5 +61,16 @@ record! {
         evaluation_failure_message: String = "evaluationFailureMessage" or String::new();
         failed_decision_id: String = "failedDecisionId" or String::new();
         tenant_id: String = "tenantId" or DEFAULT_TENANT.to_owned();
+    }
+}
+
+impl DecisionEvaluationRecord {
+    /// Gives each evaluated decision the key of its instance, which brokers before 8.8 do not send.
+    pub fn add_instance_keys(&mut self, evaluation: Key) {
+        for (decision, position) in self.evaluated_decisions.iter_mut().zip(1..) {
+            if decision.evaluation_instance_key.is_empty() {
+                decision.evaluation_instance_key = format!("{}-{position}", evaluation.0);
+            }
+        }
     }
 }

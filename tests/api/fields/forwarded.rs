@@ -1,4 +1,4 @@
-//! The gateway's rules hold for the commands that it leaves to a cluster, which are never a job's.
+//! The gateway's rules hold for the commands that it leaves to a cluster.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ async fn send(cluster: &Cluster, route: &str, body: Value) -> Response {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_command_with_a_new_field_is_audited_and_only_those_of_jobs_stay() {
+async fn every_command_with_a_new_field_is_audited_and_only_an_activation_stays() {
     let log = tempfile::NamedTempFile::new().expect("a file");
     let file = log.path().display().to_string();
     let cluster = protected(|it| (it.audit_log.enabled, it.audit_log.file) = (true, file)).await;
@@ -55,10 +55,11 @@ async fn every_command_with_a_new_field_is_audited_and_only_those_of_jobs_stay()
         let mut body = table.sample(official["request"].as_str().expect("a body"), "", 0);
         body["newField"] = json!(1);
         let response = send(&cluster, route, body).await;
-        let is_of_job = route.contains("/v2/jobs/");
-        assert_eq!(response.status == FORWARDED, !is_of_job, "{route}: {response:?}");
-        assert_eq!(cluster.take_commands().is_empty(), !is_of_job, "{route}");
-        if route != "POST /v2/jobs/activation" {
+        let is_activation = route == "POST /v2/jobs/activation";
+        let status = if is_activation { 400 } else { FORWARDED };
+        assert_eq!(response.status, status, "{route}: {response:?}");
+        assert!(cluster.take_commands().is_empty(), "{route}");
+        if !is_activation {
             sent += 1;
             let entry = &audited(log.path(), "ann", sent).await[sent - 1];
             // The key of an expression's scope is in the body.
@@ -158,9 +159,13 @@ async fn a_session_cookie_does_not_forward_the_calls_of_a_worker() {
         config.rest.forward_paths = vec!["/operate".to_owned().try_into().expect("a path")];
     };
     let cluster = Cluster::start("8.10.0", configure).await;
-    let body = r#"{"type": "t", "timeout": 60000, "maxJobsToActivate": 1, "errorCode": "e"}"#;
     for (method, path) in beegate::api::http::routes() {
         if path.starts_with("/v2/jobs/{jobKey}") || path == "/v2/jobs/activation" {
+            let body = match path.rsplit('/').next() {
+                Some("activation") => r#"{"type": "t", "timeout": 60000, "maxJobsToActivate": 1}"#,
+                Some("error") => r#"{"errorCode": "e"}"#,
+                _ => "{}",
+            };
             let request = Request::new(method, &path.replace("{jobKey}", &KEY.to_string()));
             let request = request.header("Cookie", "camunda-session=1").json(body);
             assert!(request.send(cluster.fixture.rest).await.status < 300, "{path}");

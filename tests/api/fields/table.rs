@@ -82,6 +82,7 @@ pub fn scalar(kind: &str, path: &str, round: usize) -> Value {
         // Protobuf has JSON documents and the tag of a job's result as strings.
         "string" if name == "variables" => json!(json!({ "entry": path }).to_string()),
         "string" if path == ".result.type" => json!(["userTask", "adHocSubProcess"][round % 2]),
+        "string" if name.ends_with("Date") => scalar("date", path, round),
         "string" => json!(format!("{name}-{number}")),
         tag => json!(tag.strip_prefix('=').unwrap_or_else(|| panic!("unknown type {tag}"))),
     }

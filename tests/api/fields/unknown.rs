@@ -1,13 +1,17 @@
 //! Fields and paths that beegate does not know, and other differences between releases.
 
 use beegate::api::grpc::proto as pb;
-use beegate::config::Config;
+use beegate::config::{Config, RejectUnknownFields};
 use beegate::metrics::Exposition;
+use bytes::Bytes;
+use harness::soon;
+use prost::Message as _;
 use serde_json::json;
 
 use super::KEY;
 use super::cluster::Cluster;
-use crate::http::Request;
+use crate::fixture::Fixture;
+use crate::http::{Request, http2, post};
 
 /// Without tenants of its own, the gateway has no checks that forwarding would bypass.
 pub fn transparent(config: &mut Config) {
@@ -15,37 +19,173 @@ pub fn transparent(config: &mut Config) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_unknown_field_is_counted_if_it_cannot_be_forwarded() {
-    for cluster in
-        [Cluster::start("8.10.0", transparent).await, Cluster::start("8.12.0", |_| ()).await]
-    {
+async fn from_8_8_on_an_unknown_field_is_refused_if_it_cannot_be_forwarded() {
+    use RejectUnknownFields::{Auto, False, True};
+    for (version, setting, is_exact, is_refused) in [
+        ("8.7.0", Auto, false, false),
+        ("8.7.0", True, false, true),
+        ("8.8.0", Auto, false, true),
+        ("8.8.0", Auto, true, false),
+        ("8.8.0", False, false, false),
+        // Forwarding would skip the gateway's check of tenants.
+        ("8.12.0", Auto, false, true),
+    ] {
+        let cluster = Cluster::start(version, |config| {
+            config.broker.enabled = false;
+            config.rest.reject_unknown_fields = setting;
+            config.compatibility.exact = is_exact;
+        })
+        .await;
         let body = json!({"retryBackoff": 5, "variables": {"any": 1}});
-        assert_eq!(
-            cluster.rest("POST", &format!("/v2/jobs/{KEY}/failure"), body).await.status,
-            204
-        );
-        assert_eq!(cluster.take_commands().len(), 1);
+        let response = cluster.rest("POST", &format!("/v2/jobs/{KEY}/failure"), body).await;
+        assert_eq!(response.status, if is_refused { 400 } else { 204 }, "{version} {setting:?}");
+        assert_eq!(cluster.take_commands().is_empty(), is_refused);
         let mut metrics = Exposition::default();
         cluster.fixture.gateway.metrics().expose(&mut metrics);
         assert!(metrics.finish().contains("\nbeegate_rest_unknown_fields_total 1"));
-        // A signal could be forwarded, but 8.10 is not newer, and 8.12 would skip the tenant check.
-        let signal = json!({"signalName": "s", "tenantId": "<default>", "new": 1});
-        cluster.rest("POST", "/v2/signals/broadcast", signal).await;
-        assert_eq!(cluster.take_commands().len(), 1);
+    }
+}
+
+/// The bodies with `jobKey` and a worker's options are those of `@camunda8/sdk` 8.6.38.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unknown_field_passes_if_nothing_is_lost() {
+    let cluster = Cluster::start("8.8.0", transparent).await;
+    let failure = format!("/v2/jobs/{KEY}/failure");
+    let empty = r#""a":null,"b":false,"c":"","d":[ ],"e":{},"f":null,"g":null,"h":null,"i":null"#;
+    let poll = r#""type":"t","timeout":60000,"maxJobsToActivate":1"#;
+    let options = r#""pollIntervalMs":1000,"autoStart":true,"maxBackoffTimeMs":9000"#;
+    for (path, fields, status) in [
+        (&*failure, empty.to_owned(), 204),
+        (&failure, format!(r#"{empty},"variable":{{"a":1}}"#), 400),
+        (&failure, r#""retry":0"#.to_owned(), 400),
+        (&failure, r#""errorMesage":" ""#.to_owned(), 400),
+        (&failure, format!(r#""jobKey":"{KEY}","retries":1"#), 204),
+        (&failure, format!(r#""jobKey":{KEY}"#), 204),
+        (&failure, r#""jobKey":"1""#.to_owned(), 400),
+        (&failure, options.to_owned(), 400),
+        ("/v2/jobs/activation", format!("{poll},{options}"), 200),
+        ("/v2/roles", r#""roleId":"a","name":"a","colour":null"#.to_owned(), 201),
+    ] {
+        let response = post(cluster.fixture.rest, path, format!("{{{fields}}}")).await;
+        assert_eq!(response.status, status, "{fields}: {response:?}");
+        assert_eq!(cluster.take_commands().is_empty(), status == 400, "{fields}");
+    }
+}
+
+#[tokio::test]
+async fn a_command_with_an_unknown_field_does_not_wait_for_the_first_broker() {
+    let mut config = crate::setup::config();
+    config.broker.enabled = false;
+    config.cluster.request_timeout = std::time::Duration::from_secs(3600);
+    let fixture = Fixture::without_brokers(config);
+    let body = json!({"processDefinitionId": "p", "variable": {"a": 1}});
+    assert_eq!(post(fixture.rest, "/v2/process-instances", body).await.status, 503);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unknown_grpc_field_with_a_value_is_refused_in_front_of_a_newer_cluster() {
+    // Field 40 as a string and as a number, and field 1 with such a string inside.
+    const TEXT: &[u8] = b"\xc2\x02\x02v1";
+    const EMPTY: &[u8] = b"\xc2\x02\x00\xc0\x02\x00";
+    const NESTED: &[u8] = b"\x0a\x05\xc2\x02\x02v1";
+    for (version, setting, rpc, unknown, refused) in [
+        ("8.11.0", RejectUnknownFields::Auto, "CreateProcessInstance", TEXT, Some("40")),
+        (
+            "8.11.0",
+            RejectUnknownFields::Auto,
+            "CreateProcessInstanceWithResult",
+            NESTED,
+            Some("request.40"),
+        ),
+        ("8.11.0", RejectUnknownFields::Auto, "CreateProcessInstance", EMPTY, None),
+        ("8.11.0", RejectUnknownFields::False, "CreateProcessInstance", TEXT, None),
+        ("8.10.0", RejectUnknownFields::Auto, "CreateProcessInstance", TEXT, None),
+    ] {
+        let cluster = Cluster::start(version, |config| {
+            transparent(config);
+            config.rest.reject_unknown_fields = setting;
+        })
+        .await;
+        let mut message = unknown.to_vec();
+        if rpc == "CreateProcessInstance" {
+            message.extend(crate::fixture::creation("p", "{}").encode_to_vec());
+        }
+        let request = http::Request::post(format!("http://gate/gateway_protocol.Gateway/{rpc}"));
+        let request = request.header("content-type", "application/grpc").body(()).unwrap();
+        let mut connection = http2(cluster.fixture.grpc).await;
+        let (response, mut body) = connection.send_request(request, false).unwrap();
+        let frame = [&[0, 0, 0, 0, message.len() as u8], &message[..]].concat();
+        body.send_data(Bytes::from(frame), true).unwrap();
+        let status = tonic::Status::from_header_map(response.await.unwrap().headers());
+        let expected = refused.map(|field| {
+            let text = format!(
+                "Expected to handle gRPC request {rpc}, but beegate does not know its field \
+                 {field}, which the newer brokers may support. Upgrade beegate, or set \
+                 `rest.reject_unknown_fields = false` to drop the field"
+            );
+            (tonic::Code::InvalidArgument, text)
+        });
+        assert_eq!(status.map(|it| (it.code(), it.message().to_owned())), expected);
+        assert_eq!(cluster.take_commands().is_empty(), refused.is_some());
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_setting_rejects_unknown_fields_at_any_depth() {
+async fn a_forwarded_result_frees_the_slot_of_its_job() {
+    let cluster = Cluster::start("8.11.0", |config| {
+        transparent(config);
+        config.workers.limits = vec!["t concurrent=1".to_owned()];
+    })
+    .await;
+    let poll = json!({"type": "t", "timeout": 3_600_000, "maxJobsToActivate": 1});
+    for _ in 0..2 {
+        let jobs = soon(cluster.rest("POST", "/v2/jobs/activation", poll.clone())).await.json();
+        let key = jobs["jobs"][0]["jobKey"].as_str().expect("a job");
+        let body = json!({"variablesMetadata": {"a": 1}});
+        cluster.rest("POST", &format!("/v2/jobs/{key}/completion"), body).await;
+        let forwarded = std::mem::take(&mut cluster.received.lock().unwrap().forwarded);
+        assert!(forwarded.iter().any(|(_, path, _)| path.ends_with("/completion")));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tasks_date_reaches_the_broker_only_in_a_form_that_java_reads() {
+    let cluster = Cluster::start("8.10.0", transparent).await;
+    for (date, sent) in [
+        ("2034-07-02T10:00+02", Some("2034-07-02T10:00+02")),
+        ("2034-07-02T10:00:00+02:00[Europe/Berlin]", Some("2034-07-02T10:00:00+02:00")),
+        ("", Some("")),
+        ("2034-07-02 10:00:00+02:00", None),
+        ("20340702T100000Z", None),
+    ] {
+        for name in ["dueDate", "followUpDate"] {
+            let update = json!({"changeset": {name: date}});
+            let updated = cluster.rest("PATCH", &format!("/v2/user-tasks/{KEY}"), update).await;
+            let result = json!({"result": {"corrections": {name: date}}});
+            let path = format!("/v2/jobs/{KEY}/completion");
+            let corrected = cluster.rest("POST", &path, result).await;
+            let commands = cluster.take_commands();
+            let Some(sent) = sent else {
+                assert_eq!((updated.status, corrected.status, commands.len()), (400, 400, 0));
+                continue;
+            };
+            assert_eq!(commands[0][name], sent);
+            assert_eq!(commands[1]["result"]["corrections"][name], sent);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unknown_fields_are_refused_at_any_depth() {
     let events = harness::events::Events::capture();
-    let cluster = Cluster::start("8.9.0", |config| config.rest.reject_unknown_fields = true).await;
+    let cluster = Cluster::start("8.9.0", |_| ()).await;
     let nested = json!({"result": {"activateElements": [{}, {"elementID": "a"}]}});
     let large = json!({"variable": "x".repeat(200_000)});
     for (path, body, field, similar) in [
         ("jobs/1/failure", json!({"retryBackoff": 5}), "retryBackoff", "retryBackOff"),
         ("jobs/1/completion", nested, "result.activateElements.elementID", "elementId"),
         ("jobs/1/completion", large, "variable", "variables"),
-        ("jobs/activation", json!({"fetchVariables": []}), "fetchVariables", "fetchVariable"),
+        ("jobs/activation", json!({"fetchVariables": ["a"]}), "fetchVariables", "fetchVariable"),
         ("roles", json!({"roleID": "a"}), "roleID", "roleId"),
     ] {
         let problem = cluster.rest("POST", &format!("/v2/{path}"), body).await.json();
@@ -65,7 +205,8 @@ async fn the_setting_rejects_unknown_fields_at_any_depth() {
 async fn a_newer_field_that_changes_nothing_is_accepted_in_front_of_a_cluster() {
     let cluster = Cluster::start("8.8.0", |config| {
         transparent(config);
-        (config.broker.enabled, config.rest.reject_unknown_fields) = (false, true);
+        config.broker.enabled = false;
+        config.rest.reject_unknown_fields = RejectUnknownFields::True;
         config.broker.camunda_version = beegate::config::CamundaVersion::V8_8;
     })
     .await;
@@ -83,23 +224,27 @@ async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
     .await;
     let (create, trigger) = ("/v2/process-instances", format!("/v2/timers/{KEY}/trigger"));
     let reserved = json!({"processDefinitionId": "p", "jobReservationToken": "t"});
-    let poll = json!({"type": "t", "timeout": 60_000, "maxJobsToActivate": 1, "new": 1});
+    let poll = json!({"type": "t", "timeout": 60_000, "maxJobsToActivate": 1, "new": false});
+    let completion = format!("/v2/jobs/{KEY}/completion");
     for (path, body, is_forwarded) in [
         (create, json!({"processDefinitionId": "p"}), false),
         (create, reserved.clone(), true),
         (create, json!({"processDefinitionAlias": "p"}), true),
         (&trigger, json!({}), true),
         ("/v2/jobs/activation", poll, false),
+        (&completion, json!({"variablesMetadata": {"a": 1}}), true),
+        (&completion, json!({"variablesMetadata": null}), false),
     ] {
-        assert_eq!(cluster.rest("POST", path, body.clone()).await.status, 200, "{body}");
+        let status = cluster.rest("POST", path, body.clone()).await.status;
+        assert!(matches!(status, 200 | 204), "{body}");
         assert_eq!(cluster.take_commands().is_empty(), is_forwarded, "{body}");
         let forwarded = std::mem::take(&mut cluster.received.lock().unwrap().forwarded);
         let sent = ("POST".to_owned(), path.to_owned(), body.to_string().into());
         assert_eq!(forwarded.contains(&sent), is_forwarded, "{body}");
     }
     let once = Request::new("POST", create).header("idempotency-key", "k");
-    assert_eq!(once.json(&reserved.to_string()).send(cluster.fixture.rest).await.status, 200);
-    assert_eq!(cluster.take_commands().len(), 1, "the cluster would ignore the key");
+    assert_eq!(once.json(&reserved.to_string()).send(cluster.fixture.rest).await.status, 400);
+    assert!(cluster.take_commands().is_empty(), "the cluster would ignore the key");
     assert_eq!(cluster.rest("PUT", "/v2/roles/%2e%2e", json!({"new": 1})).await.status, 400);
 }
 

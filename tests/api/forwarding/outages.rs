@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use beegate::config::{AuthenticationMode, Config, DocumentStore};
+use beegate::config::{AuthenticationMode, Config};
 use harness::Retry;
 use harness::events::Events;
 use harness::mock::{self, Response};
@@ -42,7 +42,7 @@ impl Outage {
 }
 
 /// The responses of an identity provider, and of a secured cluster without multi-tenancy. It accepts
-/// any credentials or session, and permits nothing on documents.
+/// any credentials or session.
 pub fn true_response(request: &mock::Request) -> Response {
     let headers = &request.headers;
     let is_known = headers.contains_key("authorization") || headers.contains_key("cookie");
@@ -60,7 +60,6 @@ pub fn true_response(request: &mock::Request) -> Response {
         "/v2/decision-definitions/evaluation" => {
             (400, json!({"status": 400, "detail": "multi-tenancy is disabled"}))
         }
-        path if path.starts_with("/v2/documents/") => (403, json!({"status": 403})),
         _ => (200, json!({"items": [], "page": {"totalItems": 0}})),
     };
     Response::new(status).set_body_json(body)
@@ -83,7 +82,6 @@ pub fn bearer() -> String {
 #[derive(Clone, Copy, Debug)]
 enum Call {
     Password,
-    Document,
     ListedTenant,
     Session,
     Token,
@@ -95,9 +93,8 @@ impl Call {
     fn config(self, url: &str) -> Config {
         let mut config = forwarding_to(&[url.to_owned()]);
         match self {
-            Self::Password | Self::Document | Self::ListedTenant => {
+            Self::Password | Self::ListedTenant => {
                 config.authentication.mode = AuthenticationMode::Cluster;
-                config.documents.store = DocumentStore::InMemory;
             }
             Self::Session => with_sessions(&mut config),
             Self::Token | Self::ExactToken => {
@@ -120,7 +117,6 @@ impl Call {
         let topology = request("GET /v2/topology");
         let request = match self {
             Self::Password => topology.header("Authorization", DEMO),
-            Self::Document => request("GET /v2/documents/d").header("Authorization", DEMO),
             Self::ListedTenant => request("POST /v2/signals/broadcast")
                 .header("Authorization", DEMO)
                 .json(r#"{"signalName": "s", "tenantId": "a"}"#),
@@ -148,7 +144,6 @@ async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
     let events = Events::capture();
     for (path, call, true_status, outage_status) in [
         ("/v2/authentication/me", Call::Password, 200, 503),
-        ("/v2/documents/", Call::Document, 403, 503),
         ("/v2/decision-definitions/evaluation", Call::ListedTenant, 400, 503),
         ("/v2/topology", Call::Session, 200, 503),
         ("/.well-known/", Call::Token, 200, 503),

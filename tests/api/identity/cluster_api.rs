@@ -26,8 +26,6 @@ pub struct ClusterApi {
     pub security: Security,
     /// The current user, by the path of the endpoint and the `authorization` header.
     pub users: BTreeMap<(String, String), Value>,
-    /// The HTTP methods on documents that users are permitted.
-    pub document_methods: Vec<&'static str>,
     /// Whether it has no multi-tenancy.
     pub single_tenant: bool,
     /// Whether it reads groups from tokens, which switches its groups API off.
@@ -70,9 +68,7 @@ impl ClusterApi {
                 (403, json!({"title": "Access issue"}))
             }
             _ if path.ends_with("/search") => (200, json!({"items": []})),
-            _ if !path.starts_with("/v2/documents/") => (200, json!({})),
-            _ if self.document_methods.contains(&request.method().as_str()) => (404, json!({})),
-            _ => (403, json!({"status": 403})),
+            _ => (200, json!({})),
         };
         (status, body.to_string())
     }

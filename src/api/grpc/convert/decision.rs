@@ -77,7 +77,10 @@ pub fn evaluated(
     reply: &Reply,
     emulate_8_6: bool,
 ) -> Result<pb::EvaluateDecisionResponse, GatewayError> {
-    let record: DecisionEvaluationRecord = read(reply)?;
+    let mut record: DecisionEvaluationRecord = read(reply)?;
+    if !emulate_8_6 {
+        record.add_instance_keys(reply.key);
+    }
     let failed = !record.failed_decision_id.is_empty();
     let decision_output = if failed { String::new() } else { json(&record.decision_output.0)? };
     let failure_message = if failed { record.evaluation_failure_message } else { String::new() };

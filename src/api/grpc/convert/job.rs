@@ -133,7 +133,7 @@ fn job_result(result: pb::JobResult) -> Result<JobResult, GatewayError> {
         activate_elements: elements.collect::<Result<_, GatewayError>>()?,
         is_completion_condition_fulfilled: result.is_completion_condition_fulfilled == Some(true),
         is_cancel_remaining_instances: result.is_cancel_remaining_instances == Some(true),
-        ..corrections.into_result()
+        ..corrections.into_result()?
     })
 }
 

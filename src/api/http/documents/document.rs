@@ -24,7 +24,10 @@ pub(super) enum StoreError {
     )]
     Full(u64),
     /// There is no store.
-    #[error("this gateway has no document store: documents.store is none")]
+    #[error(
+        "this gateway has no document store: set documents.store to file or in-memory, or leave it \
+         at auto and set rest.reads_from, which implies mode cluster, to use the cluster's"
+    )]
     None,
     /// The file system failed.
     #[error("the document store failed: {0}")]

@@ -1,8 +1,7 @@
 //! The error of a document request.
 
-use actix_multipart::MultipartError;
-
 use super::super::problem::Problem;
+use super::super::request::multipart::FormError;
 use super::document::StoreError;
 
 /// Why a document request failed.
@@ -11,7 +10,7 @@ pub(super) enum Failure {
     Problem(Problem),
     Store(StoreError),
     /// The upload cannot be parsed.
-    Upload(MultipartError),
+    Upload(FormError),
     /// A part has an unsupported media type.
     MediaType(String),
 }
@@ -28,8 +27,8 @@ impl From<StoreError> for Failure {
     }
 }
 
-impl From<MultipartError> for Failure {
-    fn from(error: MultipartError) -> Self {
+impl From<FormError> for Failure {
+    fn from(error: FormError) -> Self {
         Self::Upload(error)
     }
 }

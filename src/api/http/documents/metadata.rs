@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::json::{FromJson, Object, Unreadable, for_each_field, request};
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Millis, UtcTime};
+use beegate_model::{JavaTime, Millis};
 
 request! {
     struct LinkRequest<'a> {
@@ -150,17 +150,15 @@ impl Metadata {
 }
 
 impl Expiry {
-    /// Parses an RFC 3339 date and time with offset; seconds are optional.
+    /// Parses a date and time with an offset.
     pub(super) fn parse(text: &str) -> Result<Self, Problem> {
         let unreadable = || {
             let at = mismatch(text);
             Problem::bad_request(format!("Text '{text}' could not be parsed at index {at}"))
         };
-        let chunks = jiff::fmt::temporal::Pieces::parse(text).map_err(|_| unreadable())?;
-        let time = chunks.time().ok_or_else(unreadable)?;
-        let offset = chunks.to_numeric_offset().ok_or_else(unreadable)?;
-        let local = chunks.date().to_datetime(time);
-        let formatted = match (time.second(), time.subsec_nanosecond()) {
+        let time = JavaTime::parse(text).ok_or_else(unreadable)?;
+        let JavaTime { local, offset, .. } = time;
+        let formatted = match (local.second(), local.subsec_nanosecond()) {
             (0, 0) => local.strftime("%Y-%m-%dT%H:%M").to_string(),
             (_, 0) => local.strftime("%Y-%m-%dT%H:%M:%S").to_string(),
             (_, nanos) if nanos % 1_000_000 == 0 => {
@@ -177,7 +175,7 @@ impl Expiry {
                 format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60)
             }
         };
-        Ok(Self { at_ms: UtcTime::new(local, offset).millis().0, text: formatted + &zone })
+        Ok(Self { at_ms: time.utc().millis().0, text: formatted + &zone })
     }
 
     pub(super) fn passed(&self, now: Millis) -> bool {
@@ -236,6 +234,8 @@ mod tests {
             let detail = format!("Text '{given}' could not be parsed at index {at}");
             assert_eq!(problem, Problem::bad_request(detail));
         }
-        assert!(Expiry::parse("2030-01-01").is_err() && Expiry::parse("2030-01-01T00:00").is_err());
+        for given in ["2030-01-01", "2030-01-01T00:00", "2030-01-01 00:00Z", "20300101T000000Z"] {
+            assert!(Expiry::parse(given).is_err(), "{given}");
+        }
     }
 }

@@ -6,7 +6,7 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
@@ -17,13 +17,10 @@ use super::memory::Memory;
 use super::metadata::Metadata;
 use super::space::{Reservation, Space};
 use beegate_config::{self as config, DocumentStore};
-use beegate_model::event;
 use beegate_runtime::clock::wall;
 
 /// The bytes charged for a document besides its content, id and metadata.
 const OVERHEAD: u64 = 512;
-const SHARED: &str = "The cluster has multi-tenancy, but all tenants share the documents in \
-    beegate's own store. To separate them, set multi_tenancy.enabled.";
 
 /// The store of this gateway.
 #[derive(Debug)]
@@ -34,7 +31,6 @@ pub struct Store {
     document_max: u64,
     /// Held during a sweep for expired documents.
     sweeping: tokio::sync::Mutex<()>,
-    sharing_warning: Once,
 }
 
 #[derive(Debug)]
@@ -73,12 +69,7 @@ impl Store {
         };
         let document_max = config.max_document_size as u64;
         let sweeping = tokio::sync::Mutex::new(());
-        Ok(Self { kind, name, space, document_max, sweeping, sharing_warning: Once::new() })
-    }
-
-    /// Warns, once, that the tenants of the cluster share this store.
-    pub(super) fn warn_of_sharing(&self) {
-        self.sharing_warning.call_once(|| event!(Warn, "documents_shared", hint = quoted(SHARED)));
+        Ok(Self { kind, name, space, document_max, sweeping })
     }
 
     /// The `storeId` in requests; `None` without a store.

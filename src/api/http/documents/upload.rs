@@ -4,18 +4,19 @@
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use actix_multipart::{Field, MultipartError};
 use actix_web::error::PayloadError;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Payload;
 use bytes::{Bytes, BytesMut};
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::stream::LocalBoxStream;
+use futures::{StreamExt, stream};
+use http::header::CONTENT_TYPE;
 
 use super::super::json::FromJson;
 use super::super::json::unreadable::{self, NULL_OR_EMPTY};
 use super::super::problem::Problem;
 use super::super::request::body::announced_length;
-use super::super::request::multipart::{CHUNK, Names, form, missing_file, names, text};
+use super::super::request::multipart::{Form, FormError, Head, missing_file, text};
 use super::super::request::{charset, media};
 use super::document::StoreError;
 use super::failure::Failure;
@@ -30,6 +31,8 @@ const METADATA_MAX: usize = 64 * 1024;
 const OVERHEAD_MAX: u64 = 1024 * 1024;
 /// The maximum number of files in a batch.
 const FILES_MAX: usize = 256;
+
+type Body = LocalBoxStream<'static, Result<Bytes, PayloadError>>;
 
 /// A file that was uploaded, not yet stored.
 #[derive(Debug)]
@@ -56,13 +59,12 @@ pub(super) async fn one(
 ) -> Result<(Draft, Metadata), Failure> {
     let body = body(payload, store.document_max() + OVERHEAD_MAX, body_timeout);
     let read = async {
-        let mut parts = form(headers, body);
+        let mut form = Form::new(headers, body)?;
         let (mut file, mut given) = (None, None);
-        while let Some(mut part) = parts.try_next().await? {
-            let Names { name, file_name } = names(&part)?;
-            match name.as_str() {
+        while let Some(head) = form.next_part().await? {
+            match head.names.name.as_str() {
                 "file" if file.is_none() => {
-                    let uploaded = receive(&mut part, file_name, store).await?;
+                    let uploaded = receive(&mut form, head, store).await?;
                     if uploaded.draft.is_err() {
                         // The upload has failed, so do not wait for the rest.
                         uploaded.draft?;
@@ -70,8 +72,8 @@ pub(super) async fn one(
                         file = Some(uploaded);
                     }
                 }
-                "metadata" => given = Some(json::<ClientMetadata>(&mut part).await?),
-                _ => skip(&mut part).await?,
+                "metadata" => given = Some(json::<ClientMetadata>(&mut form, &head).await?),
+                _ => {}
             }
         }
         Ok::<_, Failure>((file, given))
@@ -93,27 +95,26 @@ pub(super) async fn many(
 ) -> Result<Vec<(Uploaded, Metadata)>, Failure> {
     let body = body(payload, store.total_max().saturating_add(OVERHEAD_MAX), body_timeout);
     let read = async {
-        let mut parts = form(headers, body);
+        let mut form = Form::new(headers, body)?;
         let (mut files, mut list, mut header_bytes) = (Vec::new(), None, 0);
-        while let Some(mut part) = parts.try_next().await? {
+        while let Some(head) = form.next_part().await? {
             // The names and metadata of all files stay in memory until the response.
-            header_bytes += part.headers().iter().map(|(_, value)| value.len() as u64).sum::<u64>();
+            header_bytes += head.length as u64;
             if header_bytes > OVERHEAD_MAX {
                 let detail =
                     format!("The headers of a batch may have {OVERHEAD_MAX} bytes at most");
                 return Err(Problem::invalid(detail).into());
             }
-            let Names { name, file_name } = names(&part)?;
-            match name.as_str() {
+            match head.names.name.as_str() {
                 "files" if files.len() < FILES_MAX => {
-                    files.push(receive(&mut part, file_name, store).await?);
+                    files.push(receive(&mut form, head, store).await?);
                 }
                 "files" => {
                     let detail = format!("A batch may have {FILES_MAX} files at most");
                     return Err(Problem::invalid(detail).into());
                 }
-                "metadataList" => list = Some(json::<Vec<ClientMetadata>>(&mut part).await?),
-                _ => skip(&mut part).await?,
+                "metadataList" => list = Some(json::<Vec<ClientMetadata>>(&mut form, &head).await?),
+                _ => {}
             }
         }
         Ok::<_, Failure>((files, list))
@@ -138,47 +139,23 @@ pub(super) async fn many(
     described.collect()
 }
 
-/// The body in chunks that the parser accepts, up to `limit` bytes.
-fn body(
-    payload: Payload,
-    limit: u64,
-    body_timeout: Duration,
-) -> impl Stream<Item = Result<Bytes, PayloadError>> {
+/// The body, up to `limit` bytes.
+fn body(payload: Payload, limit: u64, body_timeout: Duration) -> Body {
     let pause_max = if body_timeout.is_zero() { TIME_MAX } else { body_timeout };
-    stream::unfold(Some((payload, Bytes::new(), limit)), move |state| async move {
-        let (mut payload, mut rest, mut left) = state?;
-        if rest.is_empty() {
-            rest = match tokio::time::timeout(pause_max, payload.next()).await {
-                Ok(None) => return None,
-                Ok(Some(Ok(chunk))) => chunk,
-                Ok(Some(Err(error))) => return Some((Err(error), None)),
-                Err(_) => {
-                    let error = PayloadError::Io(io::Error::from(ErrorKind::TimedOut));
-                    return Some((Err(error), None));
-                }
-            };
-        }
-        let chunk = rest.split_to(CHUNK.min(rest.len()));
-        left = match left.checked_sub(chunk.len() as u64) {
-            Some(left) => left,
-            None => return Some((Err(PayloadError::Overflow), None)),
-        };
-        Some((Ok(chunk), Some((payload, rest, left))))
+    stream::try_unfold((payload, limit), move |(mut payload, left)| async move {
+        let next = tokio::time::timeout(pause_max, payload.next()).await;
+        let Some(chunk) = next.map_err(|_| timed_out())?.transpose()? else { return Ok(None) };
+        let left = left.checked_sub(chunk.len() as u64).ok_or(PayloadError::Overflow)?;
+        Ok(Some((chunk, (payload, left))))
     })
-    // The parser polls again after the end.
-    .fuse()
     .boxed_local()
 }
 
 /// Writes a part into a draft. When that fails the rest of the part is skipped.
-async fn receive(
-    part: &mut Field,
-    file_name: Option<String>,
-    store: &Store,
-) -> Result<Uploaded, Failure> {
-    let file_name = file_name.filter(|name| !name.is_empty());
-    let content_type = part.content_type().map(ToString::to_string);
-    let given = match part.headers().get("x-document-metadata") {
+async fn receive(form: &mut Form<Body>, head: Head, store: &Store) -> Result<Uploaded, Failure> {
+    let content_type = content_type(&head).map(str::to_owned);
+    let file_name = head.names.file_name.filter(|name| !name.is_empty());
+    let given = match head.headers.get("x-document-metadata") {
         // Like file names, it may be Latin-1.
         Some(value) => {
             Some(ClientMetadata::from_json(&text(value.as_bytes())).map_err(Problem::from)?)
@@ -186,7 +163,7 @@ async fn receive(
         None => None,
     };
     let mut draft = store.begin().await;
-    while let Some(chunk) = part.try_next().await? {
+    while let Some(chunk) = form.chunk().await? {
         if let Ok(open) = &mut draft
             && let Err(error) = store.write(open, chunk).await
         {
@@ -202,11 +179,11 @@ async fn receive(
 }
 
 /// The content of a part that must be JSON.
-async fn json<T: for<'a> FromJson<'a>>(part: &mut Field) -> Result<T, Failure> {
-    let kind = part.content_type().map(|kind| kind.essence_str().to_owned());
-    let kind = kind.unwrap_or_else(|| "application/octet-stream".to_owned());
+async fn json<T: for<'a> FromJson<'a>>(form: &mut Form<Body>, head: &Head) -> Result<T, Failure> {
+    let kind = content_type(head).and_then(|kind| kind.split(';').next());
+    let kind = kind.unwrap_or("application/octet-stream").trim().to_ascii_lowercase();
     let mut text = BytesMut::new();
-    while let Some(chunk) = part.try_next().await? {
+    while let Some(chunk) = form.chunk().await? {
         if text.len() + chunk.len() > METADATA_MAX {
             return Err(Problem::invalid("The metadata of a document is too large.").into());
         }
@@ -220,26 +197,29 @@ async fn json<T: for<'a> FromJson<'a>>(part: &mut Field) -> Result<T, Failure> {
     Ok(parsed.ok_or_else(|| unreadable::problem(&text, &T::schema(), NULL_OR_EMPTY))?)
 }
 
-async fn skip(part: &mut Field) -> Result<(), MultipartError> {
-    while part.try_next().await?.is_some() {}
-    Ok(())
+fn content_type(head: &Head) -> Option<&str> {
+    head.headers.get(CONTENT_TYPE)?.to_str().ok().filter(|kind| !kind.is_empty())
+}
+
+fn timed_out() -> PayloadError {
+    PayloadError::Io(io::Error::from(ErrorKind::TimedOut))
 }
 
 fn too_slow() -> Failure {
-    Failure::Upload(MultipartError::Payload(PayloadError::Io(ErrorKind::TimedOut.into())))
+    Failure::Upload(timed_out().into())
 }
 
 /// The problem for an upload that cannot be read.
-pub(super) fn unreadable(error: &MultipartError, limit: u64) -> Problem {
+pub(super) fn unreadable(error: &FormError, limit: u64) -> Problem {
     use actix_web::http::StatusCode;
 
     match error {
-        MultipartError::Payload(PayloadError::Overflow) => Problem::new(
+        FormError::Body(PayloadError::Overflow) => Problem::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             "Payload Too Large",
             format!("The upload is larger than documents.max_document_size, {limit}, allows"),
         ),
-        MultipartError::Payload(PayloadError::Io(error)) if error.kind() == ErrorKind::TimedOut => {
+        FormError::Body(PayloadError::Io(error)) if error.kind() == ErrorKind::TimedOut => {
             Problem::new(
                 StatusCode::REQUEST_TIMEOUT,
                 "Request Timeout",

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use beegate_model::Release;
+use beegate_model::{Key, Release};
 
 /// How many fields of one request are noted, and how many characters of a name. Clients choose both.
 const FIELDS_MAX: usize = 8;
@@ -13,6 +13,10 @@ const NAME_MAX: usize = 64;
 pub(in crate::http) struct UnknownField {
     /// Its name, after those of the fields that contain it: `result.deny`.
     pub(in crate::http) path: String,
+    /// Whether its value is other than null, false or empty.
+    pub(in crate::http) has_value: bool,
+    /// Its value, if that can be a key.
+    pub(in crate::http) key: Option<Key>,
     /// The fields that its object has.
     known: Vec<&'static str>,
 }
@@ -36,16 +40,31 @@ pub(in crate::http) struct Unknown {
 }
 
 impl Unknown {
-    /// Adds a field that is not among the `known` ones.
+    /// Adds a field that is not among the `known` ones. `value` is its JSON.
     pub(in crate::http) fn add(
         &mut self,
         name: &str,
+        value: &str,
         known: impl IntoIterator<Item = &'static str>,
     ) {
-        if self.fields.len() < FIELDS_MAX {
-            let path = name.chars().take(NAME_MAX).collect();
-            self.fields.push(UnknownField { path, known: known.into_iter().collect() });
+        self.push(UnknownField {
+            path: name.chars().take(NAME_MAX).collect(),
+            has_value: !is_empty(value),
+            key: value.trim_matches('"').parse().ok().map(Key),
+            known: known.into_iter().collect(),
+        });
+    }
+
+    /// Fields that may be ignored must not crowd out one that is refused.
+    fn push(&mut self, field: UnknownField) {
+        if self.fields.len() == FIELDS_MAX {
+            if !field.has_value {
+                return;
+            }
+            let empty = self.fields.iter().position(|noted| !noted.has_value);
+            self.fields.remove(empty.unwrap_or(FIELDS_MAX - 1));
         }
+        self.fields.push(field);
     }
 
     /// Notes a field that came with the release `since`.
@@ -61,12 +80,19 @@ impl Unknown {
             let path = if prefix.is_empty() { path } else { format!("{prefix}.{path}").into() };
             self.add_versioned(since, path);
         }
-        for mut field in nested.fields.drain(..).take(FIELDS_MAX - self.fields.len()) {
+        for mut field in nested.fields.drain(..) {
             if !prefix.is_empty() {
                 field.path.insert(0, '.');
                 field.path.insert_str(0, prefix);
             }
-            self.fields.push(field);
+            self.push(field);
         }
+    }
+}
+
+fn is_empty(json: &str) -> bool {
+    match json.strip_prefix(['[', '{']) {
+        Some(rest) => matches!(rest.trim_start(), "]" | "}"),
+        None => matches!(json, "null" | "false" | "\"\""),
     }
 }

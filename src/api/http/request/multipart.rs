@@ -1,22 +1,36 @@
 //! Parses the parts of a `multipart/form-data` body and their names.
 
 use std::borrow::Cow;
+use std::convert::Infallible;
+use std::pin::pin;
 
-use actix_multipart::{Field, Multipart, MultipartError};
 use actix_web::error::PayloadError;
 use actix_web::http::header::{
-    CONTENT_DISPOSITION, CONTENT_TYPE, ContentDisposition, DispositionParam, DispositionType,
-    HeaderMap, HeaderValue,
+    CONTENT_TYPE, ContentDisposition, DispositionParam, DispositionType, HeaderMap, HeaderValue,
 };
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::{Bytes, BytesMut};
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::channel::mpsc;
+use futures::{FutureExt, Stream, StreamExt, stream};
 
 use super::super::problem::Problem;
 
-/// The parser is fed chunks of this size, which is below its own limit for a header.
-pub(in crate::http) const CHUNK: usize = 32 * 1024;
+/// The limit for the values of a part's headers, in bytes.
+const HEADERS_MAX: usize = 64 * 1024;
+
+/// Why a form cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::http) enum FormError {
+    #[error(transparent)]
+    Body(#[from] PayloadError),
+    #[error(transparent)]
+    Syntax(#[from] multer::Error),
+    #[error("the headers of a part may have {HEADERS_MAX} bytes at most")]
+    HeadersTooLarge,
+    #[error("a part has no Content-Disposition of the type form-data with a name")]
+    NoName,
+}
 
 /// One part of a form.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,19 +48,15 @@ pub(in crate::http) struct Part {
 pub(in crate::http) async fn parts(
     headers: &HeaderMap,
     body: Bytes,
-) -> Result<Vec<Part>, MultipartError> {
-    let mut rest = body;
-    let chunks = stream::iter(std::iter::from_fn(move || {
-        (!rest.is_empty()).then(|| Ok::<_, PayloadError>(rest.split_to(CHUNK.min(rest.len()))))
-    }));
-    let mut multipart = form(headers, chunks);
+) -> Result<Vec<Part>, FormError> {
+    let mut form = Form::new(headers, stream::iter([Ok(body)]))?;
     let mut parts = Vec::new();
-    while let Some(mut field) = multipart.try_next().await? {
-        let Names { name, file_name } = names(&field)?;
+    while let Some(Head { names, .. }) = form.next_part().await? {
         let mut content = BytesMut::new();
-        while let Some(chunk) = field.next().await {
-            content.extend_from_slice(&chunk?);
+        while let Some(chunk) = form.chunk().await? {
+            content.extend_from_slice(&chunk);
         }
+        let Names { name, file_name } = names;
         parts.push(Part { name, file_name, content: content.freeze() });
     }
     Ok(parts)
@@ -59,20 +69,105 @@ pub(in crate::http) fn missing_file(name: &str) -> Problem {
     ))
 }
 
-/// The fields of a form. For `form-data` the parser rejects names that it cannot decode, so the
-/// body is presented as `multipart/mixed` and [`names`] decodes them.
-pub(in crate::http) fn form<S>(headers: &HeaderMap, body: S) -> Multipart
-where
-    S: Stream<Item = Result<Bytes, PayloadError>> + 'static,
-{
-    let content_type = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    let parameters =
-        content_type.and_then(|kind| kind.split_once(';')).map_or("", |(_, rest)| rest);
-    let mixed = HeaderValue::from_str(&format!("multipart/mixed;{parameters}"));
-    let mixed = mixed.expect("it is made of a header value and ASCII");
-    let mut headers = HeaderMap::with_capacity(1);
-    headers.insert(CONTENT_TYPE, mixed);
-    Multipart::new(&headers, body)
+/// A form that is read while it arrives.
+pub(in crate::http) struct Form<S> {
+    parser: multer::Multipart<'static>,
+    current: Option<multer::Field<'static>>,
+    input: Input<S>,
+}
+
+/// What precedes the content of a part.
+pub(in crate::http) struct Head {
+    pub(in crate::http) names: Names,
+    pub(in crate::http) headers: http::HeaderMap,
+    /// The total length of the headers' values, in bytes.
+    pub(in crate::http) length: usize,
+}
+
+impl<S: Stream<Item = Result<Bytes, PayloadError>> + Unpin> Form<S> {
+    /// # Errors
+    /// The request's `Content-Type` has no boundary.
+    pub(in crate::http) fn new(headers: &HeaderMap, body: S) -> Result<Self, FormError> {
+        let content_type = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes);
+        let boundary = multer::parse_boundary(text(content_type.unwrap_or_default()))?;
+        let (to_parser, chunks) = mpsc::unbounded();
+        let parser = multer::Multipart::new(chunks.map(Ok::<_, Infallible>), boundary);
+        Ok(Self { parser, current: None, input: Input { body, to_parser } })
+    }
+
+    /// Skips the rest of the current part, and begins the next one.
+    pub(in crate::http) async fn next_part(&mut self) -> Result<Option<Head>, FormError> {
+        while self.chunk().await?.is_some() {}
+        self.current = None;
+        let Some(part) = self.input.feed(self.parser.next_field()).await? else {
+            // A connection with an unread body could not be used again.
+            while self.input.next().await?.is_some() {}
+            return Ok(None);
+        };
+        let headers = part.headers().clone();
+        self.current = Some(part);
+        let length = headers.values().map(http::HeaderValue::len).sum();
+        if length > HEADERS_MAX {
+            return Err(FormError::HeadersTooLarge);
+        }
+        let disposition = headers.get(http::header::CONTENT_DISPOSITION);
+        let names = disposition.and_then(|value| names(value.as_bytes()));
+        Ok(Some(Head { names: names.ok_or(FormError::NoName)?, headers, length }))
+    }
+
+    /// The next piece of the current part's content.
+    pub(in crate::http) async fn chunk(&mut self) -> Result<Option<Bytes>, FormError> {
+        match &mut self.current {
+            Some(part) => self.input.feed(part.chunk()).await,
+            None => Ok(None),
+        }
+    }
+}
+
+/// The body on its way to the parser. That cannot own it, because it buffers whatever it can get,
+/// and because a request's body cannot leave its thread.
+struct Input<S> {
+    body: S,
+    to_parser: mpsc::UnboundedSender<Bytes>,
+}
+
+impl<S: Stream<Item = Result<Bytes, PayloadError>> + Unpin> Input<S> {
+    /// Runs a step of the parser, which gets a chunk only when it waits for one.
+    async fn feed<T>(
+        &mut self,
+        step: impl Future<Output = multer::Result<T>>,
+    ) -> Result<T, FormError> {
+        let mut step = pin!(step);
+        let mut buffered = 0;
+        loop {
+            if let Some(result) = step.as_mut().now_or_never() {
+                return Ok(result?);
+            }
+            if self.to_parser.is_closed() {
+                return Err(multer::Error::IncompleteStream.into());
+            }
+            // Content is passed on at once, so these are headers. The margin is for their names.
+            if buffered > 2 * HEADERS_MAX {
+                return Err(FormError::HeadersTooLarge);
+            }
+            if let Some(chunk) = self.next().await? {
+                buffered += chunk.len();
+                self.to_parser.unbounded_send(chunk).expect("the parser keeps its receiver");
+            }
+        }
+    }
+
+    /// The next chunk. After the last one, the parser sees the end too.
+    async fn next(&mut self) -> Result<Option<Bytes>, PayloadError> {
+        if self.to_parser.is_closed() {
+            return Ok(None);
+        }
+        let chunk = self.body.next().await;
+        if chunk.is_none() {
+            self.to_parser.close_channel();
+        }
+        chunk.transpose()
+    }
 }
 
 /// The names of a form field.
@@ -83,15 +178,6 @@ pub(in crate::http) struct Names {
     pub(in crate::http) file_name: Option<String>,
 }
 
-/// Parses the names of a field.
-///
-/// # Errors
-/// The field has no name.
-pub(in crate::http) fn names(field: &Field) -> Result<Names, MultipartError> {
-    let value = field.headers().get(CONTENT_DISPOSITION);
-    read(value.map(HeaderValue::as_bytes).ok_or(MultipartError::ContentDispositionMissing)?)
-}
-
 /// Decodes a part's header value: UTF-8 if valid, otherwise Latin-1, as Java clients write it.
 pub(in crate::http) fn text(value: &[u8]) -> Cow<'_, str> {
     match std::str::from_utf8(value) {
@@ -100,13 +186,14 @@ pub(in crate::http) fn text(value: &[u8]) -> Cow<'_, str> {
     }
 }
 
-/// An RFC 5987 file name takes precedence.
-fn read(value: &[u8]) -> Result<Names, MultipartError> {
-    let disposition = HeaderValue::from_str(&text(value)).ok();
-    let disposition = disposition.and_then(|value| ContentDisposition::from_raw(&value).ok());
-    let disposition = disposition.filter(|d| d.disposition == DispositionType::FormData);
-    let disposition = disposition.ok_or(MultipartError::ContentDispositionMissing)?;
-    let name = disposition.get_name().ok_or(MultipartError::ContentDispositionNameMissing)?;
+/// Parses a `Content-Disposition`. An RFC 5987 file name takes precedence.
+fn names(value: &[u8]) -> Option<Names> {
+    let value = HeaderValue::from_str(&with_escaped_backslashes(&text(value))).ok()?;
+    let disposition = ContentDisposition::from_raw(&value).ok()?;
+    if disposition.disposition != DispositionType::FormData {
+        return None;
+    }
+    let name = disposition.get_name()?;
     let extended = disposition.parameters.iter().find_map(|parameter| match parameter {
         // Java clients quote it, and the parser leaves the closing quote in place.
         DispositionParam::FilenameExt(name) => {
@@ -116,7 +203,20 @@ fn read(value: &[u8]) -> Result<Names, MultipartError> {
     });
     let decoded = |name: &str| encoded_words(name).unwrap_or_else(|| name.to_owned());
     let file_name = extended.or_else(|| disposition.get_filename().map(decoded));
-    Ok(Names { name: name.to_owned(), file_name })
+    Some(Names { name: name.to_owned(), file_name })
+}
+
+/// Browsers and curl do not escape a backslash. So only `\\` and `\"` are escapes, as in Camunda.
+fn with_escaped_backslashes(value: &str) -> String {
+    let mut escaped = String::with_capacity(value.len());
+    let mut characters = value.chars().peekable();
+    while let Some(character) = characters.next() {
+        escaped.push(character);
+        if character == '\\' {
+            escaped.push(characters.next_if(|next| matches!(next, '\\' | '"')).unwrap_or('\\'));
+        }
+    }
+    escaped
 }
 
 /// Decodes a name that consists of encoded words (RFC 2047), as .NET writes names outside ASCII.
@@ -141,7 +241,7 @@ mod tests {
     use super::*;
 
     fn file_name(value: &[u8]) -> Option<String> {
-        let names = read(&[&b"form-data; name=\"resources\"; "[..], value].concat());
+        let names = names(&[&b"form-data; name=\"resources\"; "[..], value].concat());
         names.expect("a name").file_name
     }
 
@@ -176,10 +276,74 @@ mod tests {
     }
 
     #[test]
+    fn file_names_keep_their_backslashes() {
+        for (written, name) in [
+            (r"C:\temp\neu.txt", r"C:\temp\neu.txt"),
+            (r"C:\\temp\\neu.txt", r"C:\temp\neu.txt"),
+            (r#"a \"b\" \\"#, r#"a "b" \"#),
+        ] {
+            let read = file_name(format!("filename=\"{written}\"").as_bytes());
+            assert_eq!(read.as_deref(), Some(name));
+        }
+    }
+
+    #[test]
     fn a_field_without_a_name_is_refused() {
-        let missing = read(b"attachment; name=\"a\"").expect_err("not form data");
-        assert!(matches!(missing, MultipartError::ContentDispositionMissing));
-        let nameless = read(b"form-data; filename=\"a\"").expect_err("no name");
-        assert!(matches!(nameless, MultipartError::ContentDispositionNameMissing));
+        assert_eq!(names(b"attachment; name=\"a\""), None);
+        assert_eq!(names(b"form-data; filename=\"a\""), None);
+    }
+
+    const HEAD: &str = "--b\r\nContent-Disposition: form-data; name=a\r\n";
+
+    /// The content of each part.
+    async fn contents(chunks: impl Iterator<Item = Bytes>) -> Result<Vec<Vec<u8>>, FormError> {
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("multipart/form-data; boundary=b"));
+        let mut form = Form::new(&headers, stream::iter(chunks.map(Ok)))?;
+        let mut contents = Vec::new();
+        while form.next_part().await?.is_some() {
+            let mut content = Vec::new();
+            while let Some(chunk) = form.chunk().await? {
+                content.extend(chunk);
+            }
+            contents.push(content);
+        }
+        Ok(contents)
+    }
+
+    #[tokio::test]
+    async fn a_part_ends_at_its_boundary_however_the_body_arrives() {
+        let mail = "--c\r\nContent-Type: text/plain\r\n\r\nx\r\n--c--\r\n";
+        let parts = [
+            ("Content-Length: 5", "Grüße"),
+            ("Content-Length: 500", "\r\r\n-\r\n--"),
+            ("Content-Length: none", ""),
+            ("Content-Type: multipart/mixed; boundary=c", mail),
+        ];
+        let body = parts.map(|(header, content)| format!("{HEAD}{header}\r\n\r\n{content}\r\n"));
+        let body = format!("preamble\r\n{}--b--", body.concat());
+        for size in 1..=body.len() {
+            let chunks = body.as_bytes().chunks(size).map(Bytes::copy_from_slice);
+            assert_eq!(contents(chunks).await.unwrap(), parts.map(|part| part.1.as_bytes()));
+            let cut = Bytes::copy_from_slice(&body.as_bytes()[..size - 1]);
+            assert!(contents([cut].into_iter()).await.is_err(), "{size}");
+        }
+    }
+
+    #[tokio::test]
+    async fn headers_are_buffered_only_up_to_their_limit() {
+        for beginning in ["", HEAD] {
+            let mut taken = 0;
+            let endless = std::iter::repeat(Bytes::from(vec![b'x'; 1024])).inspect(|_| taken += 1);
+            let read = contents([Bytes::from(beginning)].into_iter().chain(endless)).await;
+            assert!(matches!(read, Err(FormError::HeadersTooLarge)), "{read:?}");
+            assert!(taken <= 129, "{taken}");
+        }
+        for (length, fits) in [(HEADERS_MAX, true), (HEADERS_MAX + 1, false)] {
+            let value = "x".repeat(length - "form-data; name=a".len());
+            let body = format!("{HEAD}Other: {value}\r\n\r\n\r\n--b--");
+            let chunks = body.as_bytes().chunks(1024).map(Bytes::copy_from_slice);
+            assert_eq!(contents(chunks).await.is_ok(), fits);
+        }
     }
 }

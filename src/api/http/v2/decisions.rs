@@ -42,7 +42,8 @@ pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
 
 /// `decisionEvaluationKey` is what 8.8 calls `decisionInstanceKey`.
 pub(super) fn evaluated(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
-    let record = DecisionEvaluationRecord::from_bytes(&reply.value)?;
+    let mut record = DecisionEvaluationRecord::from_bytes(&reply.value)?;
+    record.add_instance_keys(reply.key);
     out.key("decisionDefinitionKey", record.decision_key);
     out.string("decisionDefinitionId", &record.decision_id);
     out.string("decisionDefinitionName", &record.decision_name);
@@ -56,24 +57,14 @@ pub(super) fn evaluated(reply: &Reply, out: &mut Object<'_>) -> Result<(), Decod
     out.key("decisionInstanceKey", reply.key.0);
     out.newer_key("decisionEvaluationKey", reply.key.0);
     out.array("evaluatedDecisions", |decisions| {
-        record.evaluated_decisions.iter().zip(1..).try_for_each(|(decision, position)| {
-            // Brokers before 8.8 do not send it.
-            let key = match decision.evaluation_instance_key.as_str() {
-                "" => format!("{}-{position}", reply.key.0),
-                key => key.to_owned(),
-            };
-            decisions.object(|o| evaluated_decision(o, decision, &key))
-        })
+        let mut evaluated = record.evaluated_decisions.iter();
+        evaluated.try_for_each(|decision| decisions.object(|o| evaluated_decision(o, decision)))
     })
 }
 
-fn evaluated_decision(
-    o: &mut Object<'_>,
-    decision: &EvaluatedDecision,
-    key: &str,
-) -> Result<(), DecodeError> {
+fn evaluated_decision(o: &mut Object<'_>, decision: &EvaluatedDecision) -> Result<(), DecodeError> {
     if o.all() {
-        o.string("decisionEvaluationInstanceKey", key);
+        o.string("decisionEvaluationInstanceKey", &decision.evaluation_instance_key);
         o.string("decisionDefinitionType", &decision.decision_type);
     }
     o.key("decisionDefinitionKey", decision.decision_key);

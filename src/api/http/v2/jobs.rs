@@ -280,7 +280,7 @@ fn job_result(result: ResultRequest<'_>) -> Result<JobResult, Problem> {
         activate_elements: elements.collect::<Result<_, Problem>>()?,
         is_completion_condition_fulfilled: result.is_completion_condition_fulfilled == Some(true),
         is_cancel_remaining_instances: result.is_cancel_remaining_instances == Some(true),
-        ..corrections.into_result()
+        ..corrections.into_result()?
     })
 }
 

@@ -3,7 +3,8 @@
 use super::super::input::Input;
 use super::super::json::{Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Command, CommandKind, UtcTime};
+use crate::call::user_task::check_dates;
+use beegate_model::{Command, CommandKind};
 use beegate_wire::record::UserTaskRecord;
 
 request! {
@@ -78,14 +79,9 @@ pub(super) fn unassign(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(input.keyed(&record))
 }
 
-/// Whether `value` is a date and time with offset, or empty, which clears the date.
-fn is_date(value: &str) -> bool {
-    value.is_empty() || UtcTime::parse(value).is_some()
-}
-
 pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     let request: UpdateRequest<'_> = input.optional()?;
-    let changes = request.changeset.unwrap_or_default();
+    let mut changes = request.changeset.unwrap_or_default();
     let empty = changes.candidate_groups.is_none()
         && changes.candidate_users.is_none()
         && changes.due_date.is_none()
@@ -98,15 +94,8 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
              supported attribute in the \"changeset\"",
         );
     }
-    for (name, date) in
-        [("due date", &changes.due_date), ("follow-up date", &changes.follow_up_date)]
-    {
-        if let Some(date) = date.as_deref().filter(|date| !is_date(date)) {
-            violations.add(format!(
-                "The provided {name} '{date}' cannot be parsed as a date according to RFC 3339, \
-                 section 5.6"
-            ));
-        }
+    for violation in check_dates(&mut changes.due_date, &mut changes.follow_up_date) {
+        violations.add(violation);
     }
     if let Some(priority) = changes.priority.filter(|p| !(0..=100).contains(p)) {
         violations.value("priority", priority, "within the [0,100] range");

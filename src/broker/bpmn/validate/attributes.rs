@@ -2,8 +2,8 @@
 //!
 //! They apply wherever an extension appears, even on an element that ignores it.
 
-use beegate_feel::{Expression, Value, lacks_offset, parse_due_date};
-use beegate_model::{Behaviour, Release};
+use beegate_feel::Expression;
+use beegate_model::{Behaviour, JavaTime, Release};
 use roxmltree::Node;
 
 use super::extensions::is_known;
@@ -189,9 +189,7 @@ fn static_values(node: Node<'_, '_>, report: Report<'_>) {
         }
         "taskSchedule" => {
             let dates = ["dueDate", "followUpDate"].into_iter().filter_map(fixed);
-            let is_invalid =
-                |text: &&str| lacks_offset(text) || parse_due_date(&Value::string(text)).is_err();
-            for text in dates.filter(is_invalid) {
+            for text in dates.filter(|text| JavaTime::parse(text).is_none()) {
                 report(format!(
                     "Expected static value to be a valid DateTime String with an offset, but \
                      found '{text}'."

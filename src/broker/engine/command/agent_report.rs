@@ -6,8 +6,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
 use crate::state::JsonFields;
-use beegate_feel::{Value, parse_due_date};
-use beegate_model::Key;
+use beegate_model::{JavaTime, Key};
 
 /// The metrics of an item that its agent sums up.
 const TOKENS: [&str; 5] = [
@@ -159,8 +158,8 @@ impl Item {
 
     /// Adds the nested fields that the API always returns.
     fn complete(self, element_instance: Key) -> Result<ReportedItem, String> {
-        let produced_at = parse_due_date(&Value::string(&self.produced_at));
-        let produced_at = produced_at.map_err(|_| "producedAt is not a date and time")?;
+        let produced_at = JavaTime::parse_without_zone(&self.produced_at);
+        let produced_at = produced_at.ok_or("producedAt is not a date and time")?.utc().millis();
         let with = |object: &Object, names: &[&str], default: Json| -> Json {
             names
                 .iter()

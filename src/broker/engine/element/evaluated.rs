@@ -3,8 +3,8 @@
 
 use super::context::Failure;
 use crate::state::IncidentKind;
-use beegate_feel::{Expression, Number, Value, Warning, lacks_offset, parse_due_date};
-use beegate_model::Millis;
+use beegate_feel::{Expression, Number, Value, Warning, parse_due_date};
+use beegate_model::{JavaTime, Millis};
 
 /// An expression with its result.
 pub struct Evaluated<'e> {
@@ -132,8 +132,10 @@ impl Evaluated<'_> {
     /// A date and time, or ISO 8601 text with an offset. `types` is for the message.
     pub fn instant(&self, types: &str) -> Result<Millis, Failure> {
         match &self.value {
-            // Static text was checked at deployment, and stored definitions may lack the offset.
-            Value::String(text) if !self.expression.is_static() && lacks_offset(text) => {
+            // Static text was checked at deployment, and stored definitions may have other forms.
+            Value::String(text)
+                if !self.expression.is_static() && JavaTime::parse(text).is_none() =>
+            {
                 Err(self.invalid("date-time"))
             }
             Value::String(_) | Value::DateTime(..) => {

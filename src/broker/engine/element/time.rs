@@ -82,8 +82,8 @@ fn schedule(
 ) -> Result<(Schedule, Firing), Failure> {
     let result = expression::evaluate(tx, scope, source)?;
     let text = result.string()?;
-    // Static text was checked at deployment, and stored definitions may lack the offset.
-    let is_valid = |cycle: &Cycle| source.is_static() || !cycle.lacks_offset();
+    // Static text was checked at deployment, and stored definitions may have other forms.
+    let is_valid = |cycle: &Cycle| source.is_static() || cycle.has_valid_start;
     let repeating = || Cycle::parse(text.trim()).ok().filter(is_valid).map(Schedule::Repeating);
     let schedule = Cron::parse(text).map(Schedule::Cron).or_else(repeating);
     let first = schedule.as_ref().and_then(|schedule| schedule.first(tx.now));

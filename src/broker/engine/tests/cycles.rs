@@ -45,6 +45,20 @@ fn jump(cluster: &mut Cluster, to: Millis) -> usize {
 }
 
 #[test]
+fn the_start_of_a_cycle_is_read_as_by_java() {
+    for (start, expected) in [
+        ("2031-07-02T10:00+02", Some("2031-07-02T08:00:00Z")),
+        ("2031-07-02t10:00:00z[Europe/Berlin]", Some("2031-07-02T10:00:00Z")),
+        ("2031-07-02T10:00:00Z[UTC+02:00]", Some("2031-07-02T10:00:00Z")),
+        ("2031-07-02T10:00:00+18:30", None),
+        ("2031-07-02T10:00:00-05:00[EST]", None),
+    ] {
+        let (cluster, _) = reminding("2031-01-01T00:00:00Z", &format!("R/{start}/P1D"));
+        assert_eq!(due(&cluster), expected.map(at), "{start}");
+    }
+}
+
+#[test]
 fn missed_rounds_fire_once_and_the_cycle_continues_from_then() {
     for (cycle, next) in [
         ("R/P1D", "2031-01-12T06:30:00Z"),

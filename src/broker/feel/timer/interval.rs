@@ -6,7 +6,7 @@ use jiff::civil;
 use jiff::tz::Offset;
 use jiff::{SignedDuration, Span};
 
-use beegate_model::{Millis, UtcTime};
+use beegate_model::{JavaTime, Millis, UtcTime};
 
 use crate::model::temporal;
 use crate::model::value::Value;
@@ -98,6 +98,8 @@ pub struct Cycle {
     days: i64,
     /// The zone of the start.
     zone: Option<Zone>,
+    /// Whether Java reads the start, or there is none. Only stored models may have another.
+    pub has_valid_start: bool,
 }
 
 impl Cycle {
@@ -115,24 +117,20 @@ impl Cycle {
         };
         // A time zone name may contain a slash too.
         let (start, interval) = rest.rsplit_once('/').unwrap_or(("", rest));
+        let has_valid_start = start.is_empty() || JavaTime::parse(start).is_some();
         let (start, zone) = match start {
             "" => (None, None),
             // Only the ISO 8601 form is allowed here, not FEEL's `@zone`.
             start if start.contains('@') => return Err(error()),
             start => {
-                let zone = temporal::parse_date_time(start).and_then(|(_, zone)| zone);
+                let zone = read(start).and_then(|(_, zone)| zone);
                 (Some(parse_date(start)?), zone)
             }
         };
         let calendar = interval.split_once('T').map_or(interval, |(calendar, _)| calendar);
         let days = Interval::parse(calendar).map_or(0, |part| part.exact.as_hours() / 24);
-        Ok(Cycle { repetitions, start, interval: Interval::parse(interval)?, days, zone })
-    }
-
-    /// Whether it has a start without an offset from UTC.
-    #[must_use]
-    pub fn lacks_offset(&self) -> bool {
-        self.start.is_some() && self.zone.is_none()
+        let interval = Interval::parse(interval)?;
+        Ok(Cycle { repetitions, start, interval, days, zone, has_valid_start })
     }
 
     /// The repetition after `last`, or `None` if it is out of range. Months and days count in the
@@ -158,15 +156,19 @@ impl Cycle {
     }
 }
 
-/// Whether a text is a date, or a date and time, that lacks the offset of ISO 8601 (`Z`, `+02:00`).
-#[must_use]
-pub fn lacks_offset(text: &str) -> bool {
-    temporal::parse_date_time(text).is_some_and(|(_, zone)| zone.is_none() || text.contains('@'))
+/// Reads a time as Java does, or else in one of FEEL's forms, which stored models may have.
+fn read(text: &str) -> Option<(civil::DateTime, Option<Zone>)> {
+    let Some(time) = JavaTime::parse(text) else { return temporal::parse_date_time(text) };
+    let fixed = Zone::fixed(time.offset);
+    let (at, zone) = match time.zone {
+        Some(name) => fixed.moved(time.local, name)?,
+        None => (time.local, fixed),
+    };
+    Some((at, Some(zone)))
 }
 
 fn parse_date(text: &str) -> Result<Millis, IntervalError> {
-    let error = || IntervalError::NotADate(text.to_owned());
-    let (at, zone) = temporal::parse_date_time(text).ok_or_else(error)?;
+    let (at, zone) = read(text).ok_or_else(|| IntervalError::NotADate(text.to_owned()))?;
     Ok(instant(at, zone.as_ref()))
 }
 
@@ -179,14 +181,15 @@ fn instant(at: civil::DateTime, zone: Option<&Zone>) -> Millis {
 #[must_use]
 pub fn iso_date_time(value: &Value) -> Option<String> {
     let (at, zone) = match value {
-        Value::String(text) => temporal::parse_date_time(text)?,
+        Value::String(text) => read(text)?,
         Value::DateTime(at, zone) => (*at, zone.clone()),
         _ => return None,
     };
     Value::DateTime(at, Some(zone.unwrap_or_else(|| Zone::fixed(Offset::UTC)))).iso_text()
 }
 
-/// Converts a string or a date and time to the due date of a timer.
+/// Converts a string or a date and time to the due date of a timer. It accepts the forms of stored
+/// models too, so check new text with [`JavaTime`].
 ///
 /// # Errors
 /// If the value has another type, or the string is not a date and time.
