@@ -1,7 +1,7 @@
 //! The published statistics of the idempotency actors.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use serde::Serialize;
 
@@ -20,6 +20,8 @@ pub(super) struct Gauges {
     pub refused: AtomicU64,
     pub relayed: AtomicU64,
     pub recalled: AtomicU64,
+    /// The attempts that count against `limits.in_flight`.
+    pub running: AtomicUsize,
 }
 
 /// The sums over all actors, published by the first.

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::broker::FakeBroker;
+use super::broker::{FakeBroker, view};
 use super::fixture::announce;
 use super::idempotency::{
     all_know, create, joined, joined_with, keys_of_neighbour, number_responses, response_of,
@@ -72,6 +72,51 @@ async fn a_creation_that_outlasts_its_owner_is_not_repeated() {
     all_know(&[&other]).await;
     let retry = response_of(create(&session, key, creation())).await;
     assert!(matches!(retry, Err(GatewayError::OutcomeUnknown { .. })), "{retry:?}");
+    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
+}
+
+#[tokio::test]
+async fn a_lone_gateway_waits_only_for_creations_whose_callers_wait() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    let session = session(&gateway);
+    let gone = create(&session, "gone", creation());
+    let _never_completed = arrived.recv().await.expect("the first creation");
+    gone.abort();
+    let waiting = create(&session, "waiting", creation());
+    let at_broker = arrived.recv().await.expect("the second creation");
+
+    let complete_later = async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        at_broker.complete();
+    };
+    let (cut_off, ()) = tokio::join!(shutdown.stop(TEST_TIMEOUT), complete_later);
+    assert_eq!(cut_off, 0);
+    response_of(waiting).await.expect("created");
+}
+
+#[tokio::test]
+async fn a_stopping_owner_awaits_the_response_for_a_retry_at_another_gateway() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let contact = announce(&broker.address).await;
+    let (owner, owner_stop) = joined("owner", &contact).await;
+    let (other, _other_stop) = joined("other", &contact).await;
+    all_know(&[&owner, &other]).await;
+    let [key] = keys_of_neighbour(&other).await;
+    let session = session(&other);
+    let gone = create(&session, key, creation());
+    let at_broker = arrived.recv().await.expect("the creation");
+    gone.abort();
+
+    let complete_later = async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        at_broker.complete();
+    };
+    tokio::join!(owner_stop.stop(TEST_TIMEOUT), complete_later);
+    all_know(&[&other]).await;
+    response_of(create(&session, key, creation())).await.expect("the first response");
     assert!(arrived.try_recv().is_err(), "the broker saw one creation");
 }
 

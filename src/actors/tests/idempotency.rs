@@ -157,6 +157,15 @@ async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
 }
 
 #[tokio::test]
+async fn a_creation_that_finds_no_leader_is_reported_as_not_executed() {
+    let mut config = config();
+    config.cluster.request_timeout = Duration::from_millis(200);
+    let (gateway, _shutdown) = gateway(config, view(1, &[None]));
+    let error = response_of(create(&session(&gateway), "a", creation())).await.unwrap_err();
+    assert!(error.provably_not_executed(), "{error:?}");
+}
+
+#[tokio::test]
 async fn keys_are_ignored_unless_enabled() {
     let broker = FakeBroker::start(&[1]).await;
     let mut config = config();
