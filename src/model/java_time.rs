@@ -5,7 +5,7 @@
 use jiff::civil;
 use jiff::tz::{Offset, TimeZone};
 
-use crate::UtcTime;
+use crate::time::UtcTime;
 
 /// The names in the time zone database that Java does not have.
 const UNKNOWN_TO_JAVA: [&str; 7] = ["EST", "HST", "MST", "ROC", "GMT+0", "GMT-0", "Factory"];

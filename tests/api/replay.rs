@@ -171,7 +171,7 @@ async fn replay(config: beegate::config::Config, deviations: &'static [&'static 
 async fn validation_and_routing_match_the_recording() {
     let mut config = config();
     // As in front of the recorded brokers.
-    config.rest.keys = beegate::config::Keys::Number;
+    config.broker.camunda_version = beegate::config::CamundaVersion::V8_6;
     replay(config, &[DEVIATIONS, EXACT_MODE_DEVIATIONS]).await;
 }
 

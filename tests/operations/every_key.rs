@@ -85,6 +85,7 @@ fn other_value(key: &str, current: &Value) -> String {
         ("ping_policy", _) => json!("strict"),
         ("provider", _) => json!("generic"),
         ("proxy_protocol", _) => json!("accept"),
+        ("reject_unknown_fields", _) => json!("true"),
         ("topology_addresses", _) => json!("gateways"),
         _ => json!("another-long-text"),
     };

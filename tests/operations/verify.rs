@@ -227,7 +227,13 @@ async fn two_gateways_are_compared() {
     let options = format!("{} --compare {alias} --compare-rest {}", target(&gateway), own.rest);
     verify(&options, "").exits(1).has("run", "fail", "the same gRPC address", "--compare");
 
-    let numeric = [&settings, &reads, "cluster.member_id=numeric", "rest.keys=number"];
+    let numeric = [
+        &settings,
+        &reads,
+        "authentication.mode=none",
+        "cluster.member_id=numeric",
+        "rest.keys=number",
+    ];
     let numeric = Process::start(&numeric).await;
     let verified = compare(&numeric, " --only jobs");
     verified.exits(1).has(
