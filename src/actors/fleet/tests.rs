@@ -10,7 +10,7 @@ use beegate_metrics as metrics;
 use beegate_model::Frontend;
 use beegate_wire::Address;
 
-async fn gateway(cluster_id: &str, rack: &str, contact: &Address) -> (Gateway, Shutdown) {
+async fn gateway(cluster_id: &str, rack: &str, contact: Option<&Address>) -> (Gateway, Shutdown) {
     let mut config = Config::defaults();
     config.threads.data = 1;
     config.fleet.cluster_id = cluster_id.to_owned();
@@ -20,9 +20,11 @@ async fn gateway(cluster_id: &str, rack: &str, contact: &Address) -> (Gateway, S
     config.cluster.membership.gossip_interval = Duration::from_millis(20);
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let metrics = metrics::Registry::default();
-    let started =
-        Gateway::start(config, MemberOptions::for_embedded_broker(contact), metrics, fatal).await;
-    started.expect("starts")
+    let member = MemberOptions {
+        contact_points: contact.into_iter().cloned().collect(),
+        ..MemberOptions::for_embedded_broker(&Address::new("127.0.0.1", 1))
+    };
+    Gateway::start(config, member, metrics, fatal).await.expect("starts")
 }
 
 async fn address(gateway: &Gateway) -> Address {
@@ -46,13 +48,13 @@ fn open(gateway: &Gateway, frontend: Frontend) -> SessionHandle {
 
 #[tokio::test]
 async fn gateways_of_a_fleet_announce_their_load_and_shutdown() {
-    let unreachable = Address::new("127.0.0.1", 1);
-    let (one, one_stop) = gateway("blue", "a", &unreachable).await;
+    // With a contact point, it would admit nobody until that has responded.
+    let (one, one_stop) = gateway("blue", "a", None).await;
     let _panics = harness::panics::PanicCheck::start();
     let contact = address(&one).await;
-    let (two, two_stop) = gateway("blue", "b", &contact).await;
-    let (other, other_stop) = gateway("red", "c", &contact).await;
-    let (alone, alone_stop) = gateway("", "d", &contact).await;
+    let (two, two_stop) = gateway("blue", "b", Some(&contact)).await;
+    let (other, other_stop) = gateway("red", "c", Some(&contact)).await;
+    let (alone, alone_stop) = gateway("", "d", Some(&contact)).await;
     assert_eq!(names(&one), Vec::<String>::new(), "it does not serve yet");
     for (gateway, port) in [(&one, 1001), (&two, 1002), (&other, 1003), (&alone, 1004)] {
         gateway.fleet().serve(port, Some(port + 100));
@@ -94,7 +96,7 @@ async fn gateways_of_a_fleet_announce_their_load_and_shutdown() {
 
 #[tokio::test]
 async fn a_single_gateway_is_idle_until_a_client_connects() {
-    let (alone, _stop) = gateway("", "a", &Address::new("127.0.0.1", 1)).await;
+    let (alone, _stop) = gateway("", "a", Some(&Address::new("127.0.0.1", 1))).await;
     alone.fleet().serve(1001, None);
     let actor = || alone.actors_of(|kind| kind == "fleet").pop().expect("there");
     eventually("at rest", || names(&alone).len() == 1 && actor().idle_ms > 2_000).await;

@@ -51,6 +51,8 @@ impl Endpoint {
             Ok(ip) if ip.is_unspecified() && tls => "localhost".to_owned(),
             Ok(ip) if ip.is_unspecified() => "127.0.0.1".to_owned(),
             Ok(IpAddr::V6(ip)) => format!("[{ip}]"),
+            // Such a listener has this address on every system, and it needs no lookup.
+            Err(_) if host == "localhost" && !tls => "127.0.0.1".to_owned(),
             _ => host.to_owned(),
         };
         Self { tls, host, port, base_path: base_path.to_owned() }
