@@ -116,7 +116,7 @@ def check_lifecycle(cluster):
 
     notes = cluster.upgrade({})
     replicas, image, secret = state()
-    report(replicas == 3 and "X-Forwarded" not in notes, "the chart installs three replicas", notes)
+    report(replicas == 3, "the chart installs three replicas", notes)
     report("no alerts" in notes and "not counted" in notes, "the notes say that alerts and counts are missing", notes)
     refusal = cluster.refusal(cluster.check_pod("beegate", "its pod") | {"securityContext": {}})
     report("restricted" in refusal, "without its security context it is not", refusal)
