@@ -84,6 +84,7 @@ mod tests {
     const LOCAL_GRPC: &str = "BEEGATE_GRPC_HOST=127.0.0.1";
     const LOCAL_REST: &str = "BEEGATE_REST_HOST=::1";
     const NONE: &str = "BEEGATE_AUTHENTICATION_MODE=none";
+    const OLD_NONE: &str = "ZEEBE_GATEWAY_SECURITY_AUTHENTICATION_MODE=none";
 
     fn load(file: &str, variables: &[&str]) -> Loaded {
         let pairs = variables.iter().map(|pair| pair.split_once('=').expect("NAME=value"));
@@ -126,6 +127,30 @@ mod tests {
     }
 
     #[test]
+    fn a_none_from_before_8_8_opens_only_old_brokers() {
+        let unprotected = "CAMUNDA_SECURITY_AUTHENTICATION_UNPROTECTEDAPI=true";
+        let identity = "CAMUNDA_IDENTITY_ISSUERBACKENDURL=http://keycloak";
+        let rows: &[(&[&str], bool)] = &[
+            (&[OLD_POINTS], true),
+            (&[OLD_POINTS, OLD_NONE], true),
+            (&[OLD_POINTS, OLD_NONE, API], true),
+            (&[OLD_POINTS, OLD_NONE, identity, "SPRING_PROFILES_ACTIVE=identity-auth"], true),
+            (&[POINTS, "ZEEBE_BROKER_GATEWAY_SECURITY_AUTHENTICATION_MODE=none"], true),
+            (&[OLD_POINTS, OLD_NONE, NONE], false),
+            (&[OLD_POINTS, OLD_NONE, unprotected], false),
+            (&[OLD_POINTS, OLD_NONE, LOCAL_GRPC, LOCAL_REST], false),
+            (&[OLD_NONE], false),
+        ];
+        for (variables, is_limited) in rows {
+            let config = load("", variables).config;
+            let settings = &config.authentication;
+            assert_eq!(settings.mode, AuthenticationMode::None, "{variables:?}");
+            assert_eq!(settings.is_open_only_to_old_brokers(), *is_limited, "{variables:?}");
+            assert_eq!((config.check_mode(), config.validate()), (Ok(()), Ok(())), "{variables:?}");
+        }
+    }
+
+    #[test]
     fn a_listener_beyond_loopback_needs_a_mode() {
         let rows: &[(&[&str], &str)] = &[
             (&[POINTS], "`grpc.host` is 0.0.0.0"),
@@ -154,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_printed_configuration_is_no_more_open_than_its_source() {
-        for variables in [&[POINTS], &[OLD_POINTS]] {
+        for variables in [&[POINTS][..], &[OLD_POINTS], &[OLD_POINTS, OLD_NONE]] {
             let printed = load("", variables).to_commented_toml();
             assert!(load(&printed, &[]).config.check_mode().is_err(), "{variables:?}");
         }

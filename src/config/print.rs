@@ -17,8 +17,9 @@ impl Loaded {
     pub fn to_commented_toml(&self) -> String {
         let mut table = Table::try_from(&self.config).expect("a configuration is a table");
         let settings = &self.config.authentication;
-        // In a file, `none` would accept everybody without the conditions of an implied `none`.
-        if settings.implied().is_some() && !settings.mode.is_enforced() {
+        // In a file, `none` would accept everybody without the conditions of this one.
+        let has_conditions = settings.implied().is_some() || settings.has_old_none;
+        if has_conditions && !settings.mode.is_enforced() {
             table["authentication"]["mode"] = "".into();
         }
         let mut out = String::new();
