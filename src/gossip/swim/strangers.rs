@@ -64,7 +64,7 @@ impl Swim {
 
     /// Applies a contact point's response to a probe. Without a broker, there is no other evidence.
     pub(super) fn contact_responded(&mut self, now: Millis, contact: &Address, member: Member) {
-        if self.members.ids().any(MemberId::is_of_broker) {
+        if self.knows_broker() {
             self.heard_from(now, member, Source::Reply);
         } else {
             self.strangers.is_ours(contact);
@@ -72,11 +72,33 @@ impl Swim {
         }
     }
 
-    /// Asks a stranger for its member list, unless that was just done. Members ignore an unknown
-    /// caller that is dead, so its cluster does not learn of us.
+    fn knows_broker(&self) -> bool {
+        self.members.ids().any(MemberId::is_of_broker)
+    }
+
+    /// This gateway under its alias. Members ignore an unknown caller that is dead, so their cluster
+    /// does not learn of us, and they give it their whole list.
+    fn visitor(&self) -> Member {
+        Member {
+            id: self.strangers.alias.clone(),
+            state: Some(MemberState::Dead),
+            incarnation: 0,
+            properties: Properties::new(),
+            ..self.own.clone()
+        }
+    }
+
+    /// Who asks in a synchronisation. If the contact point was a gateway, we are still a stranger to
+    /// it. It would leave out its brokers, and any other cluster would then pass for ours.
+    pub(super) fn sync_caller(&self) -> Member {
+        let is_first = self.members.counters.syncs == 0 && self.strangers.has_joined();
+        if is_first && !self.knows_broker() { self.visitor() } else { self.own.clone() }
+    }
+
+    /// Asks a stranger for its member list, unless that was just done.
     pub(super) fn check(&mut self, now: Millis, address: &Address) {
         let timeout = self.check_timeout();
-        let Strangers { contacts, checked, alias, .. } = &mut self.strangers;
+        let Strangers { contacts, checked, .. } = &mut self.strangers;
         checked.retain(|_, stranger| now < stranger.next_check + MEMORY);
         let recent = checked.values().filter(|stranger| now < stranger.next_check).count();
         if recent >= CHECKS_MAX && !contacts.contains_key(address) {
@@ -90,14 +112,7 @@ impl Swim {
         if stranger.verdict == Verdict::Admitted {
             stranger.verdict = Verdict::Open;
         }
-        let visitor = Member {
-            id: alias.clone(),
-            state: Some(MemberState::Dead),
-            incarnation: 0,
-            properties: Properties::new(),
-            ..self.own.clone()
-        };
-        let request = Request::Sync(Box::new(visitor));
+        let request = Request::Sync(Box::new(self.visitor()));
         self.send(now, address.clone(), request, Purpose::Check(address.clone()), timeout);
     }
 

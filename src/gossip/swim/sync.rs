@@ -37,7 +37,7 @@ impl Swim {
         while let Some(id) = self.sync_order.pop() {
             let Some(to) = self.members.address(&id).cloned() else { continue };
             self.syncing = true;
-            let request = Request::Sync(Box::new(self.own.clone()));
+            let request = Request::Sync(Box::new(self.sync_caller()));
             self.send(now, to, request, Purpose::Sync, self.config.probe_timeout);
             return;
         }
@@ -50,7 +50,7 @@ impl Swim {
             let to = candidates[self.extra_syncs % candidates.len()].clone();
             self.extra_syncs += 1;
             self.next_extra_sync = now + EXTRA_SYNC_INTERVAL;
-            let request = Request::Sync(Box::new(self.own.clone()));
+            let request = Request::Sync(Box::new(self.sync_caller()));
             let timeout = self.config.probe_timeout.max(self.config.probe_interval);
             self.send(now, to, request, Purpose::ExtraSync, timeout);
         }

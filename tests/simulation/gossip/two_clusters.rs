@@ -96,6 +96,19 @@ fn contact_points_in_two_clusters_merge_nothing_even_while_one_of_them_is_down()
 }
 
 #[test]
+fn a_gateway_as_the_first_contact_point_shows_its_brokers_at_once() {
+    for seed in 0..SEEDS {
+        let mut world = two_clusters(seed, &[2, 3]);
+        start(&mut world, [6], Millis(100));
+        assert_eq!(known(&world, 6), [0, 1, 2, 6], "seed {seed}");
+        world.run(SETTLED);
+        assert_cluster(&world, &[0, 1, 2, 6]);
+        assert_cluster(&world, &[3, 4, 5]);
+        assert!(has_rivals(&world, 6));
+    }
+}
+
+#[test]
 fn a_cluster_that_comes_up_later_stays_apart() {
     for seed in 0..SEEDS {
         let mut world = two_clusters(seed, &[3, 0]);
