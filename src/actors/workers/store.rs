@@ -75,7 +75,7 @@ impl Store {
         let _saving = self.saving.lock();
         let (revision, stored) = current();
         let is_new = self.revision.swap(revision, Relaxed) != revision;
-        if !is_new || (stored.is_empty() && !self.path.exists()) {
+        if (!is_new && !self.has_failed()) || (stored.is_empty() && !self.path.exists()) {
             return;
         }
         let written = self.write(stored);
@@ -108,8 +108,24 @@ fn decode(bytes: &[u8]) -> Result<StoredRules, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_jobs::job_rules::{Effect, JobRules};
+    use beegate_jobs::job_rules::{Effect, JobRules, Rule, Scope, Source};
     use beegate_model::Millis;
+
+    #[test]
+    fn a_failed_save_is_repeated_without_another_change() {
+        let parent = tempfile::tempdir().unwrap();
+        let folder = parent.path().join("later");
+        let store = Store::new(&folder, &Config::defaults());
+        let scope = Scope { physical_tenant: "default".into(), job_type: "a".into(), tenant: None };
+        let mut rules = JobRules::new(false, Millis(0));
+        rules.set(Rule::new(scope, Effect::Pause, Source::Admin), Millis(0)).unwrap();
+        let current = || (rules.revision(), rules.to_store());
+        store.save(current);
+        assert!(store.has_failed());
+        fs::create_dir(&folder).unwrap();
+        store.save(current);
+        assert!(!store.has_failed() && !store.read().unwrap().is_empty());
+    }
 
     #[test]
     fn version_1_is_read() {

@@ -121,6 +121,11 @@ impl Book {
         self.0.insert(key, Write { rule, at, removed });
     }
 
+    /// Whether the fleet may have ended this stored rule so long ago that it has forgotten it.
+    pub(super) fn may_have_forgotten(&self, stored: &Write, wall: Millis) -> bool {
+        !self.0.contains_key(&stored.rule.key()) && stored.at + RETAIN_ENDED <= wall
+    }
+
     /// Adopts the writes that are newer than ours. Returns whether there was one.
     pub(super) fn merge(&mut self, writes: impl Iterator<Item = Write>) -> bool {
         let mut changed = false;
