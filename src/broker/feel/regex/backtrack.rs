@@ -1,13 +1,15 @@
 //! Searches with `fancy-regex`, charged to the budget.
 //!
 //! The library does not report how much a search backtracked. So a search is tried with a growing
-//! limit, and every attempt is charged its full limit.
+//! limit, and every attempt is charged its full limit. Once a search for the [`Outline`] is cheaper
+//! than the next attempt, it goes first.
 
 use std::cell::OnceCell;
 use std::ops::Range;
 
 use fancy_regex::{Regex, RegexBuilder};
 
+use super::outline::Outline;
 use super::translate::Translated;
 use crate::error::FeelError;
 use crate::model::budget::Budget;
@@ -15,6 +17,8 @@ use crate::model::budget::Budget;
 /// The backtracks of the first attempt. Each further one has four times as many.
 const FIRST_LIMIT: usize = 16;
 const ATTEMPTS: usize = 11;
+/// The steps of an attempt from which it is worth compiling the outline.
+const OUTLINE_FROM_STEPS: usize = 16_384;
 /// Maximum size of a compiled part of a pattern, in bytes.
 const MAX_COMPILED: usize = 1024 * 1024;
 /// Steps charged for compiling one byte of a translated pattern.
@@ -38,11 +42,12 @@ pub(crate) struct Match {
 pub(crate) struct Backtracker {
     pub(super) translated: Translated,
     compiled: [OnceCell<Regex>; ATTEMPTS],
+    outline: OnceCell<Option<Outline>>,
 }
 
 impl Backtracker {
     pub(super) fn new(translated: Translated) -> Backtracker {
-        Backtracker { translated, compiled: Default::default() }
+        Backtracker { translated, compiled: Default::default(), outline: OnceCell::new() }
     }
 
     fn regex(&self, attempt: usize, budget: &mut Budget) -> Result<&Regex, FeelError> {
@@ -50,8 +55,7 @@ impl Backtracker {
             return Ok(regex);
         }
         let Translated { pattern, fold, length, .. } = &self.translated;
-        let unicode_classes = pattern.matches(r"\p").count();
-        budget.steps(pattern.len() * STEPS_PER_BYTE + unicode_classes * UNICODE_CLASS_STEPS)?;
+        budget.steps(compile_steps(pattern))?;
         budget.steps(*length)?;
         let regex = RegexBuilder::new(pattern)
             .optimize(false)
@@ -65,6 +69,15 @@ impl Backtracker {
         Ok(self.compiled[attempt].get_or_init(|| regex))
     }
 
+    fn outline(&self, budget: &mut Budget) -> Result<Option<&Outline>, FeelError> {
+        if let Some(outline) = self.outline.get() {
+            return Ok(outline.as_ref());
+        }
+        budget.steps(compile_steps(&self.translated.outline))?;
+        let outline = Outline::new(&self.translated.outline, budget)?;
+        Ok(self.outline.get_or_init(|| outline).as_ref())
+    }
+
     /// The steps that the work between two backtracks can take.
     fn steps_per_backtrack(&self, text: &str) -> usize {
         let Translated { length, references, fold, .. } = &self.translated;
@@ -76,11 +89,22 @@ impl Backtracker {
     pub(super) fn find(
         &self,
         text: &str,
-        from: usize,
+        mut from: usize,
         budget: &mut Budget,
     ) -> Result<Option<Match>, FeelError> {
+        let mut is_narrowed = false;
         for attempt in 0..ATTEMPTS {
-            budget.steps(limit(attempt).saturating_mul(self.steps_per_backtrack(text)))?;
+            let steps = limit(attempt).saturating_mul(self.steps_per_backtrack(text));
+            if !is_narrowed
+                && steps >= OUTLINE_FROM_STEPS
+                && let Some(outline) = self.outline(budget)?
+                && outline.steps(text.len() - from) <= steps
+            {
+                let Some(start) = outline.first_start(text, from, budget)? else { return Ok(None) };
+                from = start;
+                is_narrowed = true;
+            }
+            budget.steps(steps)?;
             // A search fails only by reaching the limit, or the size of the library's stack.
             let Ok(found) = self.regex(attempt, budget)?.captures_from_pos(text, from) else {
                 continue;
@@ -93,6 +117,10 @@ impl Backtracker {
         let what = "a search that backtracks this much".to_owned();
         Err(FeelError::Unsupported { what })
     }
+}
+
+fn compile_steps(pattern: &str) -> usize {
+    pattern.len() * STEPS_PER_BYTE + pattern.matches(r"\p").count() * UNICODE_CLASS_STEPS
 }
 
 fn limit(attempt: usize) -> usize {

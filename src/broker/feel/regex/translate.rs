@@ -22,11 +22,17 @@ const TERMINATORS: &str = "\n\r\u{85}\u{2028}\u{2029}";
 const LINE_START: &str = r"(?<![^T])(?!\z|(?<=\r)\n)";
 const LINE_END: &str = r"(?![^T])(?!(?<=\r)\n)";
 const LAST_LINE_END: &str = r"(?=(?:\r\n|[T])?\z)(?!(?<=\r)\n)";
+/// The outline of a `$` after which nothing has to match.
+const FINAL_LINE_END: &str = r"(?:(?:\r\n|[T])?\z)";
+/// The outline of what only looks at the text.
+const NOTHING: &str = "(?:)";
 
 /// A pattern for the library.
 #[derive(Default)]
 pub(super) struct Translated {
     pub pattern: String,
+    /// A pattern that needs no backtracking, and matches at least wherever that one does.
+    pub outline: String,
     /// The numbers of the named groups.
     pub names: HashMap<String, usize>,
     /// How many characters it can test between two backtracks, without its back-references.
@@ -41,8 +47,29 @@ pub(super) struct Translated {
 struct Group {
     /// Its offset in the translation.
     start: usize,
+    /// Its offset in the outline.
+    outline_start: usize,
     outer_flags: Flags,
+    is_look_ahead: bool,
     is_look_behind: bool,
+}
+
+/// The translation of a character, a class, an anchor or a back-reference.
+struct Piece {
+    pattern: String,
+    outline: String,
+}
+
+impl Piece {
+    /// A piece that needs no backtracking.
+    fn plain(pattern: String) -> Piece {
+        Piece { outline: pattern.clone(), pattern }
+    }
+
+    /// A piece that looks around, and consumes nothing.
+    fn look(pattern: String) -> Piece {
+        Piece { pattern, outline: NOTHING.to_owned() }
+    }
 }
 
 /// What a quantifier would repeat.
@@ -95,32 +122,48 @@ impl Translator<'_> {
     fn token(&mut self, before: Option<Atom>, budget: &mut Budget) -> Result<Option<Atom>> {
         let start = self.out.pattern.len();
         let flags = self.source.flags;
-        let text = match self.source.take()? {
+        let piece = match self.source.take()? {
             sign @ ('*' | '+' | '?' | '{') => return self.repeat(before, sign).map(|()| None),
             '(' => return self.open_group().map(|()| None),
             ')' => {
                 let group = self.open.pop().ok_or(Problem::Invalid)?;
                 self.source.flags = group.outer_flags;
                 self.out.pattern.push(')');
+                self.out.outline.push(')');
+                if group.is_look_ahead || group.is_look_behind {
+                    self.out.outline.replace_range(group.outline_start.., NOTHING);
+                }
                 return Ok(Some(Atom { start: group.start, is_group: true }));
             }
             '|' => {
                 self.out.pattern.push('|');
+                self.out.outline.push('|');
                 return Ok(None);
             }
-            '.' if flags.dot_matches_all => "(?s:.)".to_owned(),
-            '.' => self.with_terminators("[^T]"),
-            '^' if flags.multiline => self.with_terminators(LINE_START),
-            '^' => r"\A".to_owned(),
-            '$' if flags.multiline => self.with_terminators(LINE_END),
-            '$' => self.with_terminators(LAST_LINE_END),
-            '[' => classes::class(&mut self.source, budget)?,
+            '.' if flags.dot_matches_all => Piece::plain("(?s:.)".to_owned()),
+            '.' => Piece::plain(self.with_terminators("[^T]")),
+            '^' if flags.multiline => Piece::look(self.with_terminators(LINE_START)),
+            '^' => Piece::plain(r"\A".to_owned()),
+            '$' if flags.multiline => Piece::look(self.with_terminators(LINE_END)),
+            '$' => self.last_line_end(),
+            '[' => Piece::plain(classes::class(&mut self.source, budget)?),
             '\\' => self.escape(budget)?,
-            c => classes::literal(c, flags, budget)?,
+            c => Piece::plain(classes::literal(c, flags, budget)?),
         };
-        self.out.pattern.push_str(&text);
+        self.out.pattern.push_str(&piece.pattern);
+        self.out.outline.push_str(&piece.outline);
         self.out.length += 1;
         Ok(Some(Atom { start, is_group: false }))
+    }
+
+    /// Translates `$` or `\Z`. Its outline consumes the terminator, so it must end the pattern.
+    fn last_line_end(&self) -> Piece {
+        let after_groups = self.source.rest.strip_prefix(&")".repeat(self.open.len()));
+        let is_final = after_groups.is_some_and(|rest| rest.is_empty() || rest.starts_with('|'));
+        Piece {
+            pattern: self.with_terminators(LAST_LINE_END),
+            outline: self.with_terminators(if is_final { FINAL_LINE_END } else { NOTHING }),
+        }
     }
 
     fn with_terminators(&self, template: &str) -> String {
@@ -164,6 +207,7 @@ impl Translator<'_> {
         let lazy = if is_lazy { "?" } else { "" };
         let repeated = format!("(?:{tick}{body}){{{min},{max}}}{lazy}");
         self.out.pattern += &if is_possessive { format!("(?>{repeated})") } else { repeated };
+        self.out.outline += &format!("{{{min},{max}}}");
         Ok(())
     }
 
@@ -211,9 +255,15 @@ impl Translator<'_> {
             }
             self.capture()?
         };
-        let is_look_behind = opening.starts_with("(?<");
-        self.open.push(Group { start: self.out.pattern.len(), outer_flags, is_look_behind });
+        self.open.push(Group {
+            start: self.out.pattern.len(),
+            outline_start: self.out.outline.len(),
+            outer_flags,
+            is_look_ahead: matches!(opening, "(?=" | "(?!"),
+            is_look_behind: opening.starts_with("(?<"),
+        });
         self.out.pattern.push_str(opening);
+        self.out.outline.push_str("(?:");
         Ok(())
     }
 
@@ -244,18 +294,18 @@ impl Translator<'_> {
     }
 
     /// Translates an escape after its backslash.
-    fn escape(&mut self, budget: &mut Budget) -> Result<String> {
+    fn escape(&mut self, budget: &mut Budget) -> Result<Piece> {
         let letter = self.source.take_exact()?;
         if let Some(class) = classes::predefined(&mut self.source, letter)? {
-            return Ok(class);
+            return Ok(Piece::plain(class));
         }
         match letter {
-            'A' | 'z' => Ok(format!(r"\{letter}")),
-            'Z' => Ok(self.with_terminators(LAST_LINE_END)),
-            'R' => Ok("(?:\r\n|[\n-\r\u{85}\u{2028}\u{2029}])".to_owned()),
+            'A' | 'z' => Ok(Piece::plain(format!(r"\{letter}"))),
+            'Z' => Ok(self.last_line_end()),
+            'R' => Ok(Piece::plain("(?:\r\n|[\n-\r\u{85}\u{2028}\u{2029}])".to_owned())),
             'b' if self.source.rest.starts_with("{g") => unsupported(r"\b{g}"),
-            'b' => Ok(self.word_boundary()),
-            'B' => Ok(format!("(?!{})", self.word_boundary())),
+            'b' => Ok(Piece::look(self.word_boundary())),
+            'B' => Ok(Piece::look(format!("(?!{})", self.word_boundary()))),
             'G' | 'X' => unsupported(&format!(r"\{letter}")),
             'k' if self.source.skip('<') => {
                 let name = self.name()?;
@@ -270,12 +320,15 @@ impl Translator<'_> {
                 }
                 self.reference(number as usize)
             }
-            _ => classes::literal(self.source.escaped(letter)?, self.source.flags, budget),
+            _ => {
+                let c = self.source.escaped(letter)?;
+                classes::literal(c, self.source.flags, budget).map(Piece::plain)
+            }
         }
     }
 
     /// Java's words consist of `\w`, and of the combining marks after any letter or digit.
-    fn word_boundary(&mut self) -> String {
+    fn word_boundary(&self) -> String {
         if self.source.flags.unicode_classes {
             return r"\b".to_owned();
         }
@@ -288,17 +341,18 @@ impl Translator<'_> {
         format!("(?>(?:{after_word})(?!{before_word})|(?!{after_word})(?:{before_word}))")
     }
 
-    fn reference(&mut self, number: usize) -> Result<String> {
+    fn reference(&mut self, number: usize) -> Result<Piece> {
         if self.is_in_look_behind() {
             return unsupported("a back-reference in a look-behind");
         }
         self.out.references += 1;
+        let outline = "(?s:.*)".to_owned();
         let Flags { ignores_case, unicode_case, .. } = self.source.flags;
         if !ignores_case {
-            return Ok(format!(r"(?:\{number})"));
+            return Ok(Piece { pattern: format!(r"(?:\{number})"), outline });
         }
         self.out.fold = Some(if unicode_case { fold_unicode } else { |c| c.to_ascii_lowercase() });
-        Ok(format!(r"(?i:\{number})"))
+        Ok(Piece { pattern: format!(r"(?i:\{number})"), outline })
     }
 }
 

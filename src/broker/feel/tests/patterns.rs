@@ -28,6 +28,49 @@ fn patterns_match_what_they_match_in_java() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
+/// The expected results are those of Java 25.
+#[test]
+fn ordinary_patterns_that_backtrack_much_have_a_result() {
+    let prose = "Please pay the invoice. ".repeat(200);
+    let mail = r"^\w+([\.-]?\w+)*@\w+([\.-]?\w+)*(\.\w{2,3})+$";
+    let url = r"^(https?://)?([\da-z.-]+)\.([a-z.]{2,6})([/\w .-]*)*/?$";
+    for (input, pattern) in [
+        ("maximilian.mustermann.berlin", mail),
+        ("maximilian.mustermann@example.info", mail),
+        ("https://example.com/orders/2031/invoice.pdf?x=1", url),
+        ("Please pay the invoice within thirty days!\n", r"^(\w+\s?)*$"),
+        ("Maximilian Alexander Mustermann 3", r"(^(\p{L}+ ?)+$)|(^-$)"),
+        (&prose, "(?i).*(urgent|asap).*"),
+        (&prose, "(.*)/(.*)"),
+    ] {
+        assert_eq!(replaced([input, pattern, "_", ""]), Ok(json!(input)), "{pattern}");
+    }
+    let letter = format!("{prose}\nIt is urgent.\n");
+    assert_eq!(replaced([&letter, ".*urgent.*$", "_", ""]), Ok(json!(format!("{prose}\n_\n"))));
+}
+
+/// The first alternative never matches, but backtracks until the outline is searched.
+#[test]
+fn the_outline_rules_out_no_match() {
+    let run = "=".repeat(30);
+    for (text, pattern, expected) in [
+        ("a\n", "a$", "_\n"),
+        ("a\r\n", r"(a\Z)", "_\r\n"),
+        ("a\n", r"a$\n", "_"),
+        ("a\n", r"(a$|b)\n", "_"),
+        ("a\n", r"(?:a$|\n){2}", "_"),
+        ("a\u{85}b", "(?m)a$.?|^b", "_\u{85}_"),
+        ("ab ac", "a(?!b)", "ab _c"),
+        ("ab", "(?<=a)(?=b$)b", "a_"),
+        ("abab!", r"(ab)\1!", "_"),
+        ("aä", r"a\bä", "_"),
+        ("Ä&b", r"(?iu)ä[&-]\p{Lower}++", "_"),
+    ] {
+        let found = replaced([&format!("{run}{text}"), &format!("(?:=*)*#|{pattern}"), "_", ""]);
+        assert_eq!(found, Ok(json!(format!("{run}{expected}"))), "{pattern}");
+    }
+}
+
 #[test]
 fn a_pattern_without_a_translation_fails_instead_of_giving_null() {
     let long = "a?".repeat(501);
