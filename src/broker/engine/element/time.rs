@@ -85,7 +85,8 @@ fn schedule(
     // Static text was checked at deployment, and stored definitions may have other forms.
     let is_valid = |cycle: &Cycle| source.is_static() || cycle.has_valid_start;
     let repeating = || Cycle::parse(text.trim()).ok().filter(is_valid).map(Schedule::Repeating);
-    let schedule = Cron::parse(text).map(Schedule::Cron).or_else(repeating);
+    let cron = Cron::parse(text).filter(|_| source.is_static() || !Cron::is_out_of_range(text));
+    let schedule = cron.map(Schedule::Cron).or_else(repeating);
     let first = schedule.as_ref().and_then(|schedule| schedule.first(tx.now));
     schedule.zip(first).ok_or_else(|| result.invalid("cycle"))
 }

@@ -123,6 +123,17 @@ fn a_changed_variable_changes_the_next_interval_but_not_the_repetitions() {
 }
 
 #[test]
+fn a_computed_cron_expression_has_the_ranges_of_a_written_one() {
+    for cycle in ["0 0 0 7-2 * *", "0 */60 * * * *"] {
+        let (mut cluster, instance) = reminding("2031-01-01T00:00:00Z", cycle);
+        let [(incident, ..)] = cluster.incidents(1)[..] else { panic!("not one incident") };
+        cluster.set_variables(instance, json!({"cycle": "0 0 0 7-31,1-2 * *"}), false);
+        cluster.resolve(incident);
+        assert_eq!(due(&cluster), Some(at("2031-01-02T00:00:00Z")));
+    }
+}
+
+#[test]
 fn a_cycle_that_became_invalid_keeps_its_interval_and_raises_one_incident() {
     let (mut cluster, instance) = reminding("2031-01-01T00:00:00Z", "R/PT1H");
     cluster.set_variables(instance, json!({"cycle": 5}), false);
