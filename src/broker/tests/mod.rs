@@ -10,6 +10,7 @@ mod directory;
 mod encodings;
 mod exports;
 mod extensions;
+mod formats;
 mod groups;
 mod limits;
 mod members;
