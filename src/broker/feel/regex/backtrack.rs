@@ -7,7 +7,7 @@
 use std::cell::OnceCell;
 use std::ops::Range;
 
-use fancy_regex::{Regex, RegexBuilder};
+use fancy_regex::{Error, Regex, RegexBuilder, RuntimeError};
 
 use super::outline::Outline;
 use super::translate::Translated;
@@ -36,6 +36,15 @@ pub(crate) struct Match {
     pub span: Range<usize>,
     /// Group 1 comes first. A group that took no part is empty.
     pub groups: Vec<Range<usize>>,
+}
+
+/// A search met more repetitions in a row than the library's stack holds.
+struct TooLong;
+
+impl From<TooLong> for FeelError {
+    fn from(_: TooLong) -> FeelError {
+        FeelError::Unsupported { what: "a match with this many repetitions".to_owned() }
+    }
 }
 
 /// A translated pattern, which is compiled for each attempt on first use.
@@ -85,13 +94,34 @@ impl Backtracker {
         1 + length / CHARACTERS_PER_STEP + references * text.len() / compared
     }
 
+    /// Whether the text has a match. One that is too long for the library needs an exact outline.
+    pub(super) fn is_match(&self, text: &str, budget: &mut Budget) -> Result<bool, FeelError> {
+        if let Ok(found) = self.search(text, 0, budget)? {
+            return Ok(found.is_some());
+        }
+        if self.translated.is_outline_wider || text.ends_with("\r\n") {
+            return Err(TooLong.into());
+        }
+        let outline = self.outline(budget)?.ok_or(TooLong)?;
+        Ok(outline.first_start(text, 0, budget)?.is_some())
+    }
+
     /// Returns the first match at or after `from`.
     pub(super) fn find(
         &self,
         text: &str,
-        mut from: usize,
+        from: usize,
         budget: &mut Budget,
     ) -> Result<Option<Match>, FeelError> {
+        Ok(self.search(text, from, budget)??)
+    }
+
+    fn search(
+        &self,
+        text: &str,
+        mut from: usize,
+        budget: &mut Budget,
+    ) -> Result<Result<Option<Match>, TooLong>, FeelError> {
         let mut is_narrowed = false;
         for attempt in 0..ATTEMPTS {
             let steps = limit(attempt).saturating_mul(self.steps_per_backtrack(text));
@@ -100,19 +130,23 @@ impl Backtracker {
                 && let Some(outline) = self.outline(budget)?
                 && outline.steps(text.len() - from) <= steps
             {
-                let Some(start) = outline.first_start(text, from, budget)? else { return Ok(None) };
+                let Some(start) = outline.first_start(text, from, budget)? else {
+                    return Ok(Ok(None));
+                };
                 from = start;
                 is_narrowed = true;
             }
             budget.steps(steps)?;
-            // A search fails only by reaching the limit, or the size of the library's stack.
-            let Ok(found) = self.regex(attempt, budget)?.captures_from_pos(text, from) else {
-                continue;
+            let found = match self.regex(attempt, budget)?.captures_from_pos(text, from) {
+                Ok(found) => found,
+                Err(Error::RuntimeError(RuntimeError::StackOverflow)) => return Ok(Err(TooLong)),
+                // Otherwise, a search fails only by reaching the limit.
+                Err(_) => continue,
             };
-            return Ok(found.map(|groups| {
+            return Ok(Ok(found.map(|groups| {
                 let mut spans = groups.iter().map(|group| group.map_or(0..0, |it| it.range()));
                 Match { span: spans.next().unwrap_or_default(), groups: spans.collect() }
-            }));
+            })));
         }
         let what = "a search that backtracks this much".to_owned();
         Err(FeelError::Unsupported { what })

@@ -2,7 +2,8 @@
 //!
 //! Backtracking is slowest where a pattern does not match: quadratic for `.*urgent.*`, and
 //! exponential for `^(\w+\s?)*$`. A pattern's *outline* omits what needs backtracking, such as
-//! look-around. It matches wherever the pattern does, so it can rule text out, but decides no match.
+//! look-around. It matches wherever the pattern does, so it can rule text out. If it omits nothing,
+//! it also decides whether there is a match.
 
 use regex_automata::Input;
 use regex_automata::nfa::thompson::Config;

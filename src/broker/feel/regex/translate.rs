@@ -33,6 +33,8 @@ pub(super) struct Translated {
     pub pattern: String,
     /// A pattern that needs no backtracking, and matches at least wherever that one does.
     pub outline: String,
+    /// Whether the outline also matches elsewhere, other than between a final `\r` and `\n`.
+    pub is_outline_wider: bool,
     /// The numbers of the named groups.
     pub names: HashMap<String, usize>,
     /// How many characters it can test between two backtracks, without its back-references.
@@ -131,6 +133,7 @@ impl Translator<'_> {
                 self.out.pattern.push(')');
                 self.out.outline.push(')');
                 if group.is_look_ahead || group.is_look_behind {
+                    self.out.is_outline_wider = true;
                     self.out.outline.replace_range(group.outline_start.., NOTHING);
                 }
                 return Ok(Some(Atom { start: group.start, is_group: true }));
@@ -152,6 +155,7 @@ impl Translator<'_> {
         };
         self.out.pattern.push_str(&piece.pattern);
         self.out.outline.push_str(&piece.outline);
+        self.out.is_outline_wider |= piece.outline == NOTHING;
         self.out.length += 1;
         Ok(Some(Atom { start, is_group: false }))
     }
@@ -193,6 +197,7 @@ impl Translator<'_> {
         };
         let is_lazy = self.source.skip('?');
         let is_possessive = !is_lazy && self.source.skip('+');
+        self.out.is_outline_wider |= is_possessive;
         let mut tick = TICK;
         if self.is_in_look_behind() {
             let Some(max) = max.filter(|max| *max == 1 || !atom.is_group) else {
@@ -238,6 +243,7 @@ impl Translator<'_> {
         } else if self.source.skip('!') {
             "(?!"
         } else if self.source.skip('>') {
+            self.out.is_outline_wider = true;
             "(?>"
         } else if !self.source.skip('<') {
             if self.set_flags()? == ')' {
@@ -346,6 +352,7 @@ impl Translator<'_> {
             return unsupported("a back-reference in a look-behind");
         }
         self.out.references += 1;
+        self.out.is_outline_wider = true;
         let outline = "(?s:.*)".to_owned();
         let Flags { ignores_case, unicode_case, .. } = self.source.flags;
         if !ignores_case {

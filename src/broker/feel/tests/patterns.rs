@@ -3,7 +3,8 @@
 use serde_json::{Value as Json, json};
 
 use super::run;
-use crate::{Context, FeelError, Value};
+use crate::{Budget, Context, Expression, FeelError, Value};
+use beegate_model::Millis;
 
 /// The result of `replace`, which shows each match and the groups that the replacement names.
 fn replaced([input, pattern, replacement, flags]: [&str; 4]) -> Result<Json, FeelError> {
@@ -90,4 +91,25 @@ fn a_pattern_without_a_translation_fails_instead_of_giving_null() {
         let result = replaced(["ab", pattern, "", ""]);
         assert!(matches!(result, Err(FeelError::Unsupported { .. })), "{pattern}: {result:?}");
     }
+}
+
+/// Java repeats a class in a loop, so it checks a file of any size.
+#[test]
+fn a_large_file_is_checked_for_base64() {
+    let matches = |text: &str, pattern: &str| {
+        let variables = Context::from_iter([
+            ("text".to_owned(), Value::string(text)),
+            ("pattern".to_owned(), Value::string(pattern)),
+        ]);
+        let expression = Expression::parse("=matches(text, pattern)")?;
+        // The broker's default.
+        let mut budget = Budget::new(20_000_000);
+        expression.evaluate_within(&variables, Millis(0), &mut budget).map(|it| it.value)
+    };
+    let file = "QUJD".repeat(300_000);
+    let base64 = "^[A-Za-z0-9+/]+={0,2}$";
+    assert_eq!(matches(&file, base64), Ok(Value::Bool(true)));
+    assert_eq!(matches(&format!("{file}!"), base64), Ok(Value::Bool(false)));
+    // Its outline would match, but Java does not.
+    assert!(matches(&file, "^[A-Z]+$(?<!D)").is_err());
 }
