@@ -1,7 +1,7 @@
 //! What the REST port has only with the embedded broker: MCP, the description of its searches, and
 //! its own errors. `cargo xtask interop --newest` checks the same with the official clients.
 
-use beegate::config::{AuthenticationMode, Config, Keys};
+use beegate::config::{AuthenticationMode, Config, Keys, RejectUnknownFields};
 use serde_json::{Value, json};
 
 use crate::fixture::{Fixture, process, process_with, task_process};
@@ -191,7 +191,9 @@ fn references(value: &Value) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_openapi_document_describes_searches_that_work() {
-    let fixture = embedded(|_| {}).await;
+    // It also has the filters that no release of Camunda has.
+    let fixture =
+        embedded(|config| config.rest.reject_unknown_fields = RejectUnknownFields::False).await;
     let to = fixture.rest;
     deploy(to, &task_process("p", "t")).await;
     let document = get(to, "/v2/openapi.json").await.json();

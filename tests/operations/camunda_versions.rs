@@ -354,3 +354,23 @@ async fn searches_read_times_as_java_does() {
         }
     }
 }
+
+#[tokio::test]
+async fn searches_follow_the_default_release_but_may_leave_anything_unset() {
+    let default = Dev::start(&[]);
+    let chosen = Dev::start(&["--camunda", "8.10"]);
+    let table = [
+        (json!({"filter": {"type": {"$like": "a*"}}, "sort": [{"field": "type"}]}), [200, 200]),
+        (json!({"filter": {"type": {"$gt": "a"}}}), [400, 400]),
+        (json!({"sort": [{"field": "lastUpdateTime"}]}), [400, 400]),
+        (json!({"filter": {"state": {"$eq": "CREATED", "$notIn": []}}}), [200, 400]),
+        (json!({"filter": {"newer": null}}), [200, 400]),
+    ];
+    for (body, statuses) in table {
+        for (dev, expected) in [&default, &chosen].into_iter().zip(statuses) {
+            let request = dev.request("rest", "POST /v2/jobs/search", body.clone());
+            let (status, problem) = response(request).await;
+            assert_eq!(status, expected, "{body} {problem}");
+        }
+    }
+}

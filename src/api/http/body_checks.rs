@@ -55,7 +55,8 @@ pub(super) async fn check(
         && let Some(release) = frontend.unknown_fields.release_of_searches()
         && !request.headers().contains_key(TOOL_HEADER)
     {
-        Box::pin(release_searches::check(release, operation.name, body.clone())).await?;
+        let is_strict = frontend.unknown_fields.is_strict();
+        Box::pin(release_searches::check(release, is_strict, operation.name, body.clone())).await?;
     }
     if !value_types::applies(request, frontend) {
         return Ok(());

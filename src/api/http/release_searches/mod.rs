@@ -30,7 +30,12 @@ const INSTANCES: &str = "/v2/process-instances/search";
 const REMEDY: &str = "`rest.reject_unknown_fields = false` allows it";
 
 /// Checks a request for a route of `forward::ENDPOINTS`. What is malformed is left to the broker.
-pub(super) async fn check(release: Release, route: &str, body: Bytes) -> Result<(), Problem> {
+pub(super) async fn check(
+    release: Release,
+    is_strict: bool,
+    route: &str,
+    body: Bytes,
+) -> Result<(), Problem> {
     let search = SAME_FILTER.iter().find(|(batch, _)| *batch == route).map(|(_, search)| *search);
     let Some(read) = table::find(search.unwrap_or(route)) else { return Ok(()) };
     if release < read.since {
@@ -41,7 +46,8 @@ pub(super) async fn check(release: Release, route: &str, body: Bytes) -> Result<
         return Ok(());
     }
     offload_if_large(body.len(), move || {
-        Search { read, release }.check(&serde_json::from_slice(&body).unwrap_or_default())
+        let request = serde_json::from_slice(&body).unwrap_or_default();
+        Search { read, release, is_strict }.check(&request)
     })
     .await
 }
@@ -50,9 +56,15 @@ pub(super) async fn check(release: Release, route: &str, body: Bytes) -> Result<
 struct Search {
     read: &'static Read,
     release: Release,
+    is_strict: bool,
 }
 
 impl Search {
+    /// Clients of other releases send null or an empty list for what their user has not set.
+    fn ignores(&self, value: &Value) -> bool {
+        !self.is_strict && (value.is_null() || value.as_array().is_some_and(Vec::is_empty))
+    }
+
     fn check(&self, request: &Value) -> Result<(), Problem> {
         let properties = &self.read.properties;
         let orders = request["sort"].as_array().into_iter().flatten();
@@ -73,7 +85,9 @@ impl Search {
 
     fn check_filter(&self, filter: &Map<String, Value>) -> Result<(), Problem> {
         for (name, condition) in filter {
-            self.check_property(name, condition)?;
+            if !self.ignores(condition) {
+                self.check_property(name, condition)?;
+            }
         }
         let alternatives = filter.get("$or").and_then(Value::as_array).into_iter().flatten();
         for alternative in alternatives.filter_map(Value::as_object) {
@@ -92,8 +106,11 @@ impl Search {
         let Some(operators) = condition.as_object() else {
             return self.check_constants(name, condition);
         };
-        // Other members are the user's own names, as in `metadata`.
-        for (operator, operand) in operators.iter().filter(|(it, _)| it.starts_with('$')) {
+        for (operator, operand) in operators {
+            // Other members are the user's own names, as in `metadata`.
+            if !operator.starts_with('$') || self.ignores(operand) {
+                continue;
+            }
             let since = property.and_then(|property| property.operator(operator));
             self.require(&path, &format!("its operator `{operator}`"), since)?;
             self.check_constants(name, operand)?;
