@@ -38,6 +38,9 @@ def metadata_for_cluster(stored: dict[str, Any]) -> dict[str, Any]:
             metadata[name] = json.loads(text)
         else:
             custom[name] = json.loads(text)
+    # Java clients up to 8.7 send a number, which Camunda refuses from 8.8 on.
+    if "processInstanceKey" in metadata:
+        metadata["processInstanceKey"] = str(metadata["processInstanceKey"])
     if custom:
         metadata["customProperties"] = custom | metadata.get("customProperties", {})
     return {name: value for name, value in metadata.items() if value is not None}
@@ -72,12 +75,13 @@ def main() -> int:
     parser.add_argument("--store", help="the id of the cluster's store, instead of its default one")
     arguments = parser.parse_args()
     query = {"storeId": arguments.store} if arguments.store else {}
+    folders = sorted(file.parent for file in arguments.directory.glob("[!.]*/metadata.json"))
+    if not folders:
+        parser.error(f"found no documents in {arguments.directory}, or may not read it")
     uploaded = 0
     expired = 0
     failed = 0
-    for folder in sorted(arguments.directory.iterdir()):
-        if folder.name.startswith(".") or not (folder / "metadata.json").exists():
-            continue
+    for folder in folders:
         name = folder.name
         try:
             document = json.loads((folder / "metadata.json").read_bytes())

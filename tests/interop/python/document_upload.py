@@ -48,7 +48,8 @@ def main(folder):
     contents = {"invoice 1/ü": bytes(range(256)) * 400, "empty": b"", "taken": b"ours"}
     metadata = {"fileName": "Rechnung ü.pdf", "contentType": "application/pdf", "expiresAt": "2999-01-01T00:00Z"}
     with gateway(*files(old)) as source:
-        references = [store(source.rest, *item, metadata | {"order": 7}) for item in contents.items()]
+        more = {"order": 7, "processInstanceKey": 9}
+        references = [store(source.rest, *item, metadata | more) for item in contents.items()]
         expiry = datetime.now(UTC) + timedelta(seconds=1)
         store(source.rest, "expired", b"x", {"expiresAt": expiry.isoformat()})
     time.sleep(max(0, expiry.timestamp() - time.time()))
@@ -59,6 +60,9 @@ def main(folder):
         setup.add_header("Content-Type", "application/json")
         urllib.request.urlopen(setup, timeout=60).close()
         assert step(old, cluster.rest)[:2] == (1, "0 in the cluster, 1 expired, 3 failed")
+        for wrong in (folder, folder / "missing"):
+            code, _, errors = step(wrong, cluster.rest)
+            assert code == 2 and "found no documents" in errors, errors
 
         store(cluster.rest, "taken", b"theirs", {})
         code, summary, errors = step(old, cluster.rest, AUTHORIZATION=AUTHORIZATION)
@@ -78,7 +82,7 @@ def main(folder):
     assert len(stored) == 3
     for found in stored:
         assert [found["file_name"], found["content_type"], found["expires_at"]["text"]] == list(metadata.values())
-        assert found["more"] == [["customProperties", '{"order": 7}']]
+        assert found["more"] == [["processInstanceKey", '"9"'], ["customProperties", '{"order": 7}']]
     print("documents keep their ids, hashes and metadata in the cluster")
 
 
