@@ -89,7 +89,10 @@ impl<S: Stream<Item = Result<Bytes, PayloadError>> + Unpin> Form<S> {
     /// The request's `Content-Type` has no boundary.
     pub(in crate::http) fn new(headers: &HeaderMap, body: S) -> Result<Self, FormError> {
         let content_type = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes);
-        let boundary = multer::parse_boundary(text(content_type.unwrap_or_default()))?;
+        // HTTP allows a space before the semicolon, but the library does not.
+        let content_type = text(content_type.unwrap_or_default());
+        let (media_type, parameters) = content_type.split_once(';').unwrap_or((&content_type, ""));
+        let boundary = multer::parse_boundary(format!("{};{parameters}", media_type.trim_end()))?;
         let (to_parser, chunks) = mpsc::unbounded();
         let parser = multer::Multipart::new(chunks.map(Ok::<_, Infallible>), boundary);
         Ok(Self { parser, current: None, input: Input { body, to_parser } })
@@ -328,6 +331,14 @@ mod tests {
             let cut = Bytes::copy_from_slice(&body.as_bytes()[..size - 1]);
             assert!(contents([cut].into_iter()).await.is_err(), "{size}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_space_may_precede_the_parameters() {
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("multipart/form-data ; boundary=b"));
+        let parts = parts(&headers, format!("{HEAD}\r\nx\r\n--b--").into()).await.unwrap();
+        assert_eq!(parts[0].content, "x");
     }
 
     #[tokio::test]
