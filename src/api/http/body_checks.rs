@@ -22,8 +22,9 @@ pub(super) enum Reader<'a> {
     Upstream(&'a Target),
 }
 
-/// Reads a body for the audit log, and refuses one with too many items, a value of the wrong type or
-/// a filter of another release. Each step is boxed, because most commands need none.
+/// Reads a body for the audit log, and refuses one with too many items, a value of the wrong type, a
+/// filter of another release or a user's unknown field. Each step is boxed, because most commands need
+/// none.
 pub(super) async fn check(
     exchange: &Exchange<'_>,
     reader: Reader<'_>,
@@ -57,6 +58,11 @@ pub(super) async fn check(
     {
         let is_strict = frontend.unknown_fields.is_strict();
         Box::pin(release_searches::check(release, is_strict, operation.name, body.clone())).await?;
+    }
+    if let Reader::Upstream(_) = reader
+        && frontend.unknown_fields.concerns_user(operation.name)
+    {
+        Box::pin(frontend.unknown_fields.check_user(body.clone())).await?;
     }
     if !value_types::applies(request, frontend) {
         return Ok(());

@@ -57,7 +57,8 @@ async fn stored_users_log_in_and_changes_apply_at_once() {
     assert_eq!((pat("one").await, pat("two").await), (200, 401));
     ann.must("PUT /v2/users/pat", json!({"password": "two"})).await;
     assert_eq!((pat("one").await, pat("two").await), (401, 200));
-    ann.must("PUT /v2/users/pat", json!({"name": "Pat", "passwordHash": "x"})).await;
+    assert_eq!(ann.call("PUT /v2/users/pat", json!({"passwordHash": "x"})).await.status, 400);
+    ann.must("PUT /v2/users/pat", json!({"name": "Pat"})).await;
     assert_eq!(pat("two").await, 200);
     ann.must("DELETE /v2/users/pat", "").await;
     assert_eq!(pat("two").await, 401);

@@ -65,6 +65,8 @@ async fn an_unknown_field_passes_if_nothing_is_lost() {
         (&failure, options.to_owned(), 400),
         ("/v2/jobs/activation", format!("{poll},{options}"), 200),
         ("/v2/roles", r#""roleId":"a","name":"a","colour":null"#.to_owned(), 201),
+        ("/v2/process-instances", r#""processDefinitionId":"p","version":-1"#.to_owned(), 200),
+        ("/v2/process-instances", r#""processDefinitionId":"p","version":1"#.to_owned(), 400),
     ] {
         let response = post(cluster.fixture.rest, path, format!("{{{fields}}}")).await;
         assert_eq!(response.status, status, "{fields}: {response:?}");
@@ -77,15 +79,51 @@ async fn a_command_with_an_unknown_field_does_not_wait_for_the_first_broker() {
     let mut config = crate::setup::config();
     config.broker.enabled = false;
     config.cluster.request_timeout = std::time::Duration::from_secs(3600);
+    config.cluster.leader_wait = config.cluster.request_timeout;
     let fixture = Fixture::without_brokers(config);
-    let body = json!({"processDefinitionId": "p", "variable": {"a": 1}});
-    assert_eq!(post(fixture.rest, "/v2/process-instances", body).await.status, 503);
+    // A signal is otherwise held, unlike a creation.
+    let body = json!({"signalName": "s", "variable": {"a": 1}});
+    assert_eq!(soon(post(fixture.rest, "/v2/signals/broadcast", body)).await.status, 503);
+    let signal = pb::BroadcastSignalRequest { signal_name: "s".to_owned(), ..Default::default() };
+    let message = [&signal.encode_to_vec(), TEXT].concat();
+    let status = soon(grpc_error(&fixture, "BroadcastSignal", &message)).await;
+    assert_eq!(status.map(|it| it.code()), Some(tonic::Code::Unavailable));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_embedded_brokers_users_lose_no_field() {
+    let fixture = Fixture::with_searches(transparent).await;
+    for (method, path, fields, status) in [
+        ("POST", "/v2/users", r#""username":"a","password":"b","emial":"a@b.example""#, 400),
+        ("POST", "/v2/setup/user", r#""username":"a","password":"b","nmae":"A""#, 400),
+        // As from Node's SDK 8.6.
+        ("POST", "/v2/users", r#""username":"a","password":"b","id":1,"enabled":true"#, 201),
+        ("PUT", "/v2/users/a", r#""name":"A","pasword":"c""#, 400),
+        ("PUT", "/v2/users/a", r#""name":"A","password":"c","colour":null"#, 200),
+    ] {
+        let request = Request::new(method, path).json(&format!("{{{fields}}}"));
+        let response = request.send(fixture.rest).await;
+        assert_eq!(response.status, status, "{fields}: {response:?}");
+    }
+}
+
+/// Field 40 as a string.
+const TEXT: &[u8] = b"\xc2\x02\x02v1";
+
+/// Sends an encoded gRPC request, and returns its error.
+async fn grpc_error(fixture: &Fixture, rpc: &str, message: &[u8]) -> Option<tonic::Status> {
+    let request = http::Request::post(format!("http://gate/gateway_protocol.Gateway/{rpc}"));
+    let request = request.header("content-type", "application/grpc").body(()).unwrap();
+    let mut connection = http2(fixture.grpc).await;
+    let (response, mut body) = connection.send_request(request, false).unwrap();
+    let frame = [&[0, 0, 0, 0, message.len() as u8], message].concat();
+    body.send_data(Bytes::from(frame), true).unwrap();
+    tonic::Status::from_header_map(response.await.unwrap().headers())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_unknown_grpc_field_with_a_value_is_refused_in_front_of_a_newer_cluster() {
-    // Field 40 as a string and as a number, and field 1 with such a string inside.
-    const TEXT: &[u8] = b"\xc2\x02\x02v1";
+    // Field 40 as an empty string and as zero, and field 1 with `TEXT` inside.
     const EMPTY: &[u8] = b"\xc2\x02\x00\xc0\x02\x00";
     const NESTED: &[u8] = b"\x0a\x05\xc2\x02\x02v1";
     for (version, setting, rpc, unknown, refused) in [
@@ -110,13 +148,7 @@ async fn an_unknown_grpc_field_with_a_value_is_refused_in_front_of_a_newer_clust
         if rpc == "CreateProcessInstance" {
             message.extend(crate::fixture::creation("p", "{}").encode_to_vec());
         }
-        let request = http::Request::post(format!("http://gate/gateway_protocol.Gateway/{rpc}"));
-        let request = request.header("content-type", "application/grpc").body(()).unwrap();
-        let mut connection = http2(cluster.fixture.grpc).await;
-        let (response, mut body) = connection.send_request(request, false).unwrap();
-        let frame = [&[0, 0, 0, 0, message.len() as u8], &message[..]].concat();
-        body.send_data(Bytes::from(frame), true).unwrap();
-        let status = tonic::Status::from_header_map(response.await.unwrap().headers());
+        let status = grpc_error(&cluster.fixture, rpc, &message).await;
         let expected = refused.map(|field| {
             let text = format!(
                 "Expected to handle gRPC request {rpc}, but beegate does not know its field \
