@@ -14,11 +14,11 @@ pub(super) enum Purpose {
     Probe,
     /// A probe of this contact point outside the rounds.
     Search(Address),
-    /// A request for the member list of this stranger.
+    /// A request for the member list of this non-member.
     Check(Address),
-    /// A probe of a broker whose id a stranger's list has at another address.
+    /// A probe of a broker whose id a non-member's list has at another address.
     Witness(Box<Dispute>),
-    /// A probe that introduces us to a stranger that was admitted.
+    /// A probe that introduces us to a non-member that was admitted.
     Greeting,
     /// A request to another member to probe the round's target.
     Indirect,

@@ -1,6 +1,6 @@
 //! The SWIM state machine: request handling, probes and gossip.
 
-mod strangers;
+mod non_members;
 mod sync;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -15,7 +15,7 @@ use super::detector::{Outstanding, Purpose, Round};
 use super::io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 use super::members::{Counters, KnownMember, Members, Source};
 use super::targets::Targets;
-use super::verdicts::Strangers;
+use super::verdicts::NonMembers;
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
 
@@ -32,7 +32,7 @@ pub struct Swim {
     own_changed: bool,
     members: Members,
     targets: Targets,
-    strangers: Strangers,
+    non_members: NonMembers,
     outstanding: Outstanding,
     round: Option<Round>,
     sync_order: Vec<MemberId>,
@@ -78,7 +78,7 @@ impl Swim {
         };
         Self {
             members: Members::new(config.limits.clone(), &own.id),
-            strangers: Strangers::new(&own.id, targets.contact_points()),
+            non_members: NonMembers::new(&own.id, targets.contact_points()),
             rng,
             own,
             own_changed: false,
@@ -196,7 +196,7 @@ impl Swim {
         if self.search_due().is_some_and(|due| now >= due)
             && let Some(contact) = self.targets.next_contact(now)
         {
-            if self.strangers.may_probe(&contact.address) {
+            if self.non_members.may_probe(&contact.address) {
                 self.next_search = None;
                 let purpose = Purpose::Search(contact.address.clone());
                 self.send_probe(now, contact, purpose);
@@ -223,7 +223,7 @@ impl Swim {
                 let is_invited = target.incarnation == INVITED;
                 let source = if is_invited { Source::SecondHand } else { Source::Request };
                 // Without a response, another cluster soon drops us from its members.
-                if !self.heard_from(now, *prober, source) && self.strangers.is_refused(&from) {
+                if !self.heard_from(now, *prober, source) && self.non_members.is_refused(&from) {
                     return self.outputs.push_back(Output::Refuse { token });
                 }
                 Response::Member(Box::new(self.own.clone()))
@@ -232,7 +232,7 @@ impl Swim {
                 let from = member.address.clone();
                 if self.heard_from(now, *member, Source::Request) {
                     Response::Members(self.sync_members())
-                } else if self.strangers.is_refused(&from) {
+                } else if self.non_members.is_refused(&from) {
                     return self.outputs.push_back(Output::Refuse { token });
                 } else {
                     Response::Members(vec![self.own.clone()])
@@ -347,7 +347,7 @@ impl Swim {
             return;
         };
         let contact = target.state.is_none().then(|| target.address.clone());
-        if let Some(contact) = contact.as_ref().filter(|it| !self.strangers.may_probe(it)) {
+        if let Some(contact) = contact.as_ref().filter(|it| !self.non_members.may_probe(it)) {
             self.check(now, contact);
             return self.end_round(now);
         }
@@ -402,7 +402,9 @@ impl Swim {
                 self.next_search = Some(now + self.config.probe_interval);
                 self.contact_responded(now, &contact, *member);
             }
-            (Purpose::Check(stranger), Response::Members(list)) => self.judge(now, stranger, list),
+            (Purpose::Check(non_member), Response::Members(list)) => {
+                self.judge(now, non_member, list)
+            }
             (Purpose::Witness(dispute), response) => self.settle(now, *dispute, Some(response)),
             (Purpose::Greeting, Response::Member(member)) => {
                 self.heard_from(now, *member, Source::Reply);
@@ -570,7 +572,7 @@ impl Swim {
             self.agreed = None;
             if let Event::MemberAdded(member) = &event {
                 self.targets.added(&member.id, &mut self.rng);
-                self.strangers.is_ours(&member.address);
+                self.non_members.is_ours(&member.address);
                 if self.members.len() == 1 && !self.syncing {
                     // Fetch the member list from the first known member right away.
                     self.next_sync = now;

@@ -1,11 +1,11 @@
-//! What a gateway has found out about strangers. `swim/strangers.rs` has the rules.
+//! What a gateway has found out about non-members. `swim/non_members.rs` has the rules.
 
 use std::collections::BTreeMap;
 
 use beegate_model::{MemberId, Millis};
 use beegate_wire::swim::{Address, Member};
 
-/// How long a verdict holds before the stranger's list is read again.
+/// How long a verdict holds before the non-member's list is read again.
 const VERDICT_TIME: Millis = Millis(5_000);
 
 /// A broker that has the id of one of ours, and was running at the same time.
@@ -28,15 +28,15 @@ pub(crate) enum Verdict {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Stranger {
+pub(crate) struct NonMember {
     pub(crate) verdict: Verdict,
     pub(crate) next_check: Millis,
 }
 
-/// A stranger whose list has rivals, while one of our brokers is asked whether it still runs.
+/// A non-member whose list has rivals, while one of our brokers is asked whether it still runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Dispute {
-    pub(crate) stranger: Address,
+    pub(crate) non_member: Address,
     pub(crate) list: Vec<Member>,
     /// The broker that is asked comes first.
     pub(crate) rivals: Vec<Rival>,
@@ -45,16 +45,16 @@ pub(crate) struct Dispute {
 }
 
 #[derive(Debug)]
-pub(crate) struct Strangers {
+pub(crate) struct NonMembers {
     /// The contact points, each with whether it has led to our cluster. Empty at a broker.
     pub(crate) contacts: BTreeMap<Address, bool>,
     pub(crate) alias: MemberId,
-    pub(crate) checked: BTreeMap<Address, Stranger>,
+    pub(crate) checked: BTreeMap<Address, NonMember>,
     /// Each with when a contact point or the rival itself last showed it.
     pub(crate) rivals: BTreeMap<Address, (Rival, Option<Millis>)>,
 }
 
-impl Strangers {
+impl NonMembers {
     pub(crate) fn new(own: &MemberId, contacts: impl Iterator<Item = Address>) -> Self {
         let contacts = contacts.filter(|_| !own.is_of_broker());
         Self {
@@ -76,7 +76,7 @@ impl Strangers {
     }
 
     pub(crate) fn is_refused(&self, address: &Address) -> bool {
-        self.checked.get(address).is_some_and(|stranger| stranger.verdict == Verdict::Refused)
+        self.checked.get(address).is_some_and(|non_member| non_member.verdict == Verdict::Refused)
     }
 
     /// Records that an address belongs to our cluster.
@@ -91,6 +91,6 @@ impl Strangers {
     }
 
     pub(crate) fn decide(&mut self, now: Millis, address: &Address, verdict: Verdict) {
-        self.checked.insert(address.clone(), Stranger { verdict, next_check: now + VERDICT_TIME });
+        self.checked.insert(address.clone(), NonMember { verdict, next_check: now + VERDICT_TIME });
     }
 }

@@ -20,8 +20,16 @@ const MDBOOK_VERSION: &str = "0.5.2";
 const INDEX: &str = "docs/README.md";
 const KEYS: &str = "docs/reference/configuration.md";
 const SETTINGS: &str = "docs/book.toml";
-const INCLUDED: [&str; 7] =
-    ["README.md", "SECURITY.md", "NOTICE", "config.toml", "docs", "deploy", "examples/README.md"];
+const INCLUDED: [&str; 8] = [
+    "README.md",
+    "CHANGELOG.md",
+    "SECURITY.md",
+    "NOTICE",
+    "config.toml",
+    "docs",
+    "deploy",
+    "examples/README.md",
+];
 const EXCLUDED: [&str; 4] = ["docs/development", "deploy/debian", "deploy/npm", SETTINGS];
 
 /// Adds the manual to a package: the site, and the Markdown files that beegate's messages name.

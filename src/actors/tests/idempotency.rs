@@ -77,7 +77,8 @@ async fn creations_with_the_same_key_run_once() {
 #[tokio::test]
 async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
     for (factor, actors) in [(1, 1), (3, 3), (9, 4)] {
-        let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+        let broker = FakeBroker::start(&[1]).await;
+        let mut config = config();
         config.threads.data = 4;
         config.idempotency.keys *= factor;
         config.idempotency.bytes *= factor;
@@ -103,7 +104,8 @@ async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
 
 #[tokio::test]
 async fn an_expired_key_is_evicted_without_new_keys() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = config();
     config.idempotency.ttl = Duration::from_millis(10);
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let keys =

@@ -46,7 +46,8 @@ fn keys_are_scoped_to_their_principal() {
 
 #[test]
 fn a_stored_response_releases_its_read_buffer() {
-    let (mut attempts, buffer) = (Attempts::new(BOUNDS), Bytes::from(vec![7; 16 << 10]));
+    let mut attempts = Attempts::new(BOUNDS);
+    let buffer = Bytes::from(vec![7; 16 << 10]);
     assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)), Decision::Run));
     attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
     assert!(buffer.is_unique());
@@ -225,7 +226,9 @@ proptest! {
     ) {
         let mut attempts = Attempts::new(BOUNDS);
         let mut running = std::collections::BTreeSet::new();
-        let (mut now, mut submitted, mut returned) = (Millis(0), 0, Vec::new());
+        let mut now = Millis(0);
+        let mut submitted = 0;
+        let mut returned = Vec::new();
         for (what, name, fingerprint, pause) in steps {
             now = now + Millis(pause);
             let key = key(&name.to_string());

@@ -83,7 +83,9 @@ async fn a_command_with_an_unknown_field_does_not_wait_for_the_first_broker() {
     let fixture = Fixture::without_brokers(config);
     // A signal is otherwise held, unlike a creation.
     let body = json!({"signalName": "s", "variable": {"a": 1}});
-    assert_eq!(soon(post(fixture.rest, "/v2/signals/broadcast", body)).await.status, 503);
+    let response = soon(post(fixture.rest, "/v2/signals/broadcast", body)).await;
+    assert_eq!(response.status, 503);
+    assert!(response.body.contains("this gateway knows no broker"), "{}", response.body);
     let signal = pb::BroadcastSignalRequest { signal_name: "s".to_owned(), ..Default::default() };
     let message = [&signal.encode_to_vec(), TEXT].concat();
     let status = soon(grpc_error(&fixture, "BroadcastSignal", &message)).await;
