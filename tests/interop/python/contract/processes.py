@@ -225,7 +225,8 @@ def changes(call: Session) -> None:
     batch(call, "delete_process_instances_batch_operation", only)
     call("create_process_instance", body={"processDefinitionId": "missing"}, status=404)
     waiting = {"processDefinitionId": "shipping", "awaitCompletion": True, "requestTimeout": 1}
-    call("create_process_instance", body=waiting, status=504)
+    # These SDKs would start the process again after a 504.
+    call("create_process_instance", body=waiting, status=500 if call.sdk.name in ("Go", "Rust") else 504)
 
 
 def batch_control(call: Session) -> None:
