@@ -56,7 +56,6 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
     ] {
         let cluster = Cluster::start(version, |config| {
             config.broker.enabled = false;
-            config.documents.store = beegate::config::DocumentStore::InMemory;
             // No official field may count as unknown.
             config.rest.reject_unknown_fields = beegate::config::RejectUnknownFields::True;
         })

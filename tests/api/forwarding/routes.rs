@@ -90,6 +90,7 @@ async fn a_request_arrives_with_its_credentials_and_the_gateways_address() {
             .header("TE", "trailers")
     };
     let mut config = forwarding_to(&[cluster.base() + "/"]);
+    config.broker.enabled = false;
     let response = send(config.clone(), request()).await;
     assert_eq!((response.status, response.body.as_str()), (200, r#"{"items":[]}"#));
     assert_eq!(response.header("set-cookie"), Some("a=b"));
