@@ -28,7 +28,10 @@ _LIMIT_NAMED = ("the response names the limit", {"status": 413})
 _IMPOSSIBLE_KEY = "a key that no partition can have is not found, as in patches of 8.6"
 _NO_VERDICT = "an outage of Identity is no verdict on the caller"
 _NO_DECISION = "an unknown decision is not found, as in 8.8"
+_UNKNOWN_FIELD = ("an unknown field is refused, as in 8.8", {"status": 400})
 INTENDED_DIFFERENCES: dict = {
+    "rest/03-process-instances/unknown field is ignored": _UNKNOWN_FIELD,
+    "rest/03-process-instances/8.5-style field names are ignored": _UNKNOWN_FIELD,
     "grpc/12-decision/neither": (_NO_DECISION, {"code": "NOT_FOUND"}),
     "grpc/12-decision/unknown id": (_NO_DECISION, {"code": "NOT_FOUND"}),
     "grpc/12-decision/unknown key": (_NO_DECISION, {"code": "NOT_FOUND"}),
