@@ -90,7 +90,8 @@ async fn a_request_arrives_with_its_credentials_and_the_gateways_address() {
             .header("TE", "trailers")
     };
     let mut config = forwarding_to(&[cluster.base() + "/"]);
-    config.broker.enabled = false;
+    // Only the embedded broker's searches are limited to the filters of its release.
+    config.rest.reject_unknown_fields = beegate::config::RejectUnknownFields::False;
     let response = send(config.clone(), request()).await;
     assert_eq!((response.status, response.body.as_str()), (200, r#"{"items":[]}"#));
     assert_eq!(response.header("set-cookie"), Some("a=b"));
