@@ -15,18 +15,18 @@ use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use beegate::actors::gateway::{Fatal, Gateway, SessionHandle, SessionInfo};
-use beegate::api::grpc::{self, proto as pb};
-use beegate::broker;
 use beegate::config::Config;
-use beegate::model::{Command, CommandKind, Frontend, Key, PartitionId, Route, ValueType};
-use beegate::net::{
+use beegate_actors::gateway::{Fatal, Gateway, SessionHandle, SessionInfo};
+use beegate_api::grpc::{self, proto as pb};
+use beegate_broker as broker;
+use beegate_model::{Command, CommandKind, Frontend, Key, PartitionId, Route, ValueType};
+use beegate_net::{
     Connection, Endpoint, EndpointOptions, Handlers, Listener, Message as Inbound, Responder,
     ServeOptions, Stream,
 };
-use beegate::wire::Address;
-use beegate::wire::record::{AuthInfo, Record};
-use beegate::wire::sbe::{ExecuteCommandRequest, Message};
+use beegate_wire::Address;
+use beegate_wire::record::{AuthInfo, Record};
+use beegate_wire::sbe::{ExecuteCommandRequest, Message};
 use bytes::Bytes;
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main};

@@ -6,8 +6,6 @@
 mod cycles;
 #[path = "architecture/manual.rs"]
 mod manual;
-#[path = "architecture/public_paths.rs"]
-mod public_paths;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

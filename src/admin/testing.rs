@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::management::{is_dry_run, names_default};
 use super::responses::{ACTUATOR, wrong_method};
-use beegate_api::proxies::Proxies;
+use beegate_api::server::proxies::Proxies;
 use beegate_model::Millis;
 
 /// How long a request waits for the engines: as long as an assertion of Camunda Process Test.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::embedded::Development;
+use super::dev::embedded::Development;
 use super::error::RunError;
 use super::{reload, security};
 use beegate_actors::gateway::{FleetHandle, Gateway};
@@ -18,8 +18,8 @@ use beegate_api::grpc::{self, GrpcServer};
 use beegate_api::http::{self, DocumentStore, Listening};
 use beegate_api::server::ServerHandle;
 use beegate_auth::Authenticator;
+use beegate_cli::dev::Addresses;
 use beegate_config::{Config, LiveConfig};
-use beegate_tools::dev::Addresses;
 
 /// Everything that listens for clients and operators.
 pub(super) struct Frontends {

@@ -1,10 +1,10 @@
 //! The command line, and the commands other than serving.
 //!
-//! A command is a module of `commands` and a variant of [`cli::Task`]. It reads files through
+//! A command is a module of `commands` and a variant of [`arguments::Task`]. It reads files through
 //! `project`, reaches the gateway through `client` and prints through [`output`]: results to
 //! standard output, errors to standard error.
 
-pub mod cli;
+pub mod arguments;
 mod client;
 mod commands;
 pub mod dev_cluster;

@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use beegate::actors::gateway::SessionInfo;
 use beegate::config::Config;
-use beegate::model::{ActivateJobs, Frontend};
+use beegate_actors::gateway::SessionInfo;
+use beegate_model::{ActivateJobs, Frontend};
 use harness::Retry;
 use harness::views::one_broker;
 use serde_json::Value;

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use ::http::Request;
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::config::{AuthenticationMode, Config};
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use futures::future::join_all;
 use harness::certificates::Authority;
 use harness::raw::{self, Raw};

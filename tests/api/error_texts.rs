@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::Config;
-use beegate::error::{GatewayError, Limit};
+use beegate_api::grpc::proto as pb;
+use beegate_error::{GatewayError, Limit};
 use serde_json::json;
 
 use crate::fixture::{Fixture, complete, creation, refused, task_process};
@@ -62,7 +62,7 @@ async fn an_unreadable_body_names_the_position_or_the_field_but_no_value() {
 async fn every_route_with_a_json_body_explains_a_syntax_error() {
     let fixture = gateway(false);
     let mut explained = 0;
-    for (method, path) in beegate::api::http::routes() {
+    for (method, path) in beegate_api::http::routes() {
         let path = path.split('/').map(|part| if part.starts_with('{') { "1" } else { part });
         let path = Vec::from_iter(path).join("/");
         let response = Request::new(method, &path).json("{,").send(fixture.rest).await;
@@ -100,7 +100,7 @@ async fn a_wrong_media_type_names_the_right_one() {
 async fn a_get_of_a_collection_names_only_a_search_that_exists() {
     let fixture = Fixture::with_searches(|_| ()).await;
     let mut named = Vec::new();
-    for (_, route) in beegate::api::http::routes() {
+    for (_, route) in beegate_api::http::routes() {
         let search = route.split('/').map(|part| if part.starts_with('{') { "1" } else { part });
         let search = Vec::from_iter(search).join("/");
         let Some(collection) = search.strip_suffix("/search") else { continue };

@@ -1,6 +1,6 @@
 //! Tests of the embedded broker's explanations: gateways, decisions, variables, timers and messages.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::Retry;
 use serde_json::{Value, json};
 

@@ -13,8 +13,8 @@ mod walk;
 
 use std::collections::BTreeSet;
 
-use beegate::api::grpc::proto as pb;
-use beegate::model::{ClusterView, MemberId, MemberState, MemberView, Millis};
+use beegate_api::grpc::proto as pb;
+use beegate_model::{ClusterView, MemberId, MemberState, MemberView, Millis};
 use harness::{openapi, soon};
 use prost_reflect::Kind;
 use serde_json::{Value, json};

@@ -6,14 +6,14 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use beegate::actors::gateway::{Gateway, Shutdown};
-use beegate::api::admin::{serve_admin, serve_monitoring};
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::broker::BrokerHandle;
 use beegate::config::Config;
-use beegate::metrics::Exposition;
-use beegate::model::ClusterView;
+use beegate_actors::gateway::{Gateway, Shutdown};
+use beegate_admin::{serve_admin, serve_monitoring};
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
+use beegate_broker::BrokerHandle;
+use beegate_metrics::Exposition;
+use beegate_model::ClusterView;
 use bytes::Bytes;
 use harness::metrics::Metrics;
 pub use harness::models::one_task as task_process;

@@ -1,10 +1,10 @@
 //! Tests of the fleet information that gateways report to clients and operators.
 
-use beegate::actors::Gateway;
-use beegate::actors::gateway::{Effect, RuleRequest, Scope};
-use beegate::broker::BrokerHandle;
 use beegate::config::{Config, TopologyAddresses};
-use beegate::model::DEFAULT_GROUP;
+use beegate_actors::Gateway;
+use beegate_actors::gateway::{Effect, RuleRequest, Scope};
+use beegate_broker::BrokerHandle;
+use beegate_model::DEFAULT_GROUP;
 use harness::eventually;
 use harness::views::one_broker;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Tests of instance creation with an idempotency key, on both frontends.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use tonic::{Code, Request as Call};
 
 use crate::fixture::{Fixture, creation, empty_process, poll, task_process};

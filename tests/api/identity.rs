@@ -15,10 +15,10 @@ mod streams;
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::api::grpc::proto::{self as pb};
-use beegate::auth::Authenticator;
 use beegate::config::Config;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
+use beegate_api::grpc::proto::{self as pb};
+use beegate_auth::Authenticator;
 use harness::tokens::{self, RSA_1, RSA_2, Signer};
 use serde_json::{Value, json};
 use tonic::transport::Channel;

@@ -1,8 +1,8 @@
 //! The frontends' limits at their boundaries: the largest value passes, and the next one is refused.
 //! The numbers are those of the manual, so that a changed constant is noticed.
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::{AuthenticationMode, Config, DocumentStore};
+use beegate_api::grpc::proto as pb;
 use harness::{eventually, soon};
 use serde_json::{Value, json};
 use tonic::codec::CompressionEncoding;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use beegate::actors::gateway::SessionInfo;
-use beegate::model::Frontend;
+use beegate_actors::gateway::SessionInfo;
+use beegate_model::Frontend;
 use serde_json::Value;
 
 use crate::fixture::Fixture;

@@ -61,7 +61,7 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
     .await;
     let (request_log, metrics) = (fixture.gateway.request_log(), fixture.gateway.metrics());
     let exporter =
-        beegate::otlp::start(&fixture.config.tracing, request_log, metrics).expect("starts");
+        beegate_otlp::start(&fixture.config.tracing, request_log, metrics).expect("starts");
     fixture.deploy(&empty_process("traced")).await.expect("deployed");
     let create = |flags: &str| {
         Request::new("POST", "/v2/process-instances")

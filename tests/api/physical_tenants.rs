@@ -1,8 +1,8 @@
 //! Calls that name a physical tenant, over both frontends: each reaches that tenant or no broker.
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::{AuthenticationMode, Config};
-use beegate::model::ClusterView;
+use beegate_api::grpc::proto as pb;
+use beegate_model::ClusterView;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use tonic::{Code, Request as Call};
@@ -250,7 +250,7 @@ async fn no_physical_tenant_is_said_to_be_absent_before_the_configuration_has_ar
 async fn the_topology_shows_the_recovery_mode_of_a_physical_tenant() {
     let (fixture, _default, billing) = two_tenants(config()).await;
     let mut view = billing.view(2);
-    view.brokers[0].replicas[0].transition = Some(beegate::model::ReplicaTransition::Recovering);
+    view.brokers[0].replicas[0].transition = Some(beegate_model::ReplicaTransition::Recovering);
     fixture.gateway.publish_group(TENANT, view);
     for (tenant, state) in [("default", "active"), (TENANT, "recovering")] {
         let path = format!("/physical-tenants/{tenant}/v2/topology");

@@ -9,17 +9,17 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::broker::BrokerHandle;
 use beegate::config::Keys;
-use beegate::model::{CommandKind, Release};
+use beegate_broker::BrokerHandle;
+use beegate_model::{CommandKind, Release};
 use harness::process::{beegate, run};
 use serde_json::{Value, json};
 
 use crate::fixture::Fixture;
 use relay::{Change, Fault, State};
 
-const CALLS: &str = include_str!("../../src/tools/commands/verify/table/calls.toml");
-const SCENARIOS: &str = include_str!("../../src/tools/commands/verify/table/scenarios.toml");
+const CALLS: &str = include_str!("../../src/cli/commands/verify/table/calls.toml");
+const SCENARIOS: &str = include_str!("../../src/cli/commands/verify/table/scenarios.toml");
 
 /// In place of a scenario's name: the process on every partition, and then all scenarios.
 const WHOLE_RUN: &str = "";

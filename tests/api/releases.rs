@@ -1,8 +1,8 @@
 //! What a call has decided from the cluster's release still holds after it has waited for a leader.
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::{AuthenticationMode, Config, Keys};
-use beegate::model::{BrokerId, ClusterView};
+use beegate_api::grpc::proto as pb;
+use beegate_model::{BrokerId, ClusterView};
 use harness::mock::{self, Response as Reply};
 use harness::{eventually, soon};
 use serde_json::{Value, json};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::config::Config;
-use beegate::model::BrokerId;
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
+use beegate_model::BrokerId;
 use harness::broker::{Arrived, FakeBroker};
 use harness::eventually;
 use prost::Message as _;
@@ -38,7 +38,7 @@ impl Scene {
             &["", "default-"],
             &[1],
             harness::ports::next(),
-            beegate::net::Handlers::new(),
+            beegate_net::Handlers::new(),
         );
         let broker = broker.await;
         let mut config = crate::setup::config();

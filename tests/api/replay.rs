@@ -1,6 +1,6 @@
 //! Replays the recorded requests that the JVM gateway handled without a broker.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use serde_json::Value;
 
 use crate::fixture::Fixture;

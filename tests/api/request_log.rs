@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::LogFormat;
+use beegate_api::grpc::proto as pb;
 use harness::{TEST_TIMEOUT, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt as _, AsyncWriteExt, BufReader};

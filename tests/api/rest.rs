@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use beegate::model::{PartitionHealth, PartitionRole};
+use beegate_model::{PartitionHealth, PartitionRole};
 
 use crate::fixture::Fixture;
 use crate::http::{Request, Response};
@@ -91,7 +91,7 @@ async fn preflights_are_refused() {
         .header("Origin", "http://elsewhere")
         .header("Access-Control-Request-Method", "GET");
     // A program that embeds the gateway starts the frontend like this.
-    let own = beegate::api::http::serve(&config(), fixture.gateway.clone()).expect("listens");
+    let own = beegate_api::http::serve(&config(), fixture.gateway.clone()).expect("listens");
     let response = request.send(own.addresses[0]).await;
     assert_eq!((response.status, response.body.as_str()), (403, "Invalid CORS request"));
 }
@@ -139,7 +139,7 @@ async fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
     config.grpc.port = taken.local_addr().expect("bound").port();
     let shutdown = tokio_util::sync::CancellationToken::new();
     let error =
-        beegate::api::grpc::serve(&config, fixture.gateway.clone(), shutdown).expect_err("taken");
+        beegate_api::grpc::serve(&config, fixture.gateway.clone(), shutdown).expect_err("taken");
     let (text, port) = (error.to_string(), config.grpc.port.to_string());
     assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");
 }

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use beegate::broker::BrokerHandle;
 use beegate::config::Config;
-use beegate::model::ClusterView;
+use beegate_broker::BrokerHandle;
+use beegate_model::ClusterView;
 use harness::TEST_TIMEOUT;
 use harness::broker::FakeBroker;
 use harness::models::{end, flows, process_with, start, task};

@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::Config;
-use beegate::model::{Key, PartitionId};
-use beegate::wire::record::{JobRecord, Record as _};
+use beegate_api::grpc::proto as pb;
+use beegate_model::{Key, PartitionId};
+use beegate_wire::record::{JobRecord, Record as _};
 use futures::future::join3;
 use harness::broker::{FakeBroker, view};
 use harness::{TEST_TIMEOUT, eventually, soon};

@@ -5,17 +5,17 @@ use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use beegate::actors::gateway::{Fatal, Gateway, MemberOptions, Shutdown};
-use beegate::api::lifecycle::Lifecycle;
-use beegate::api::server::ServerHandle;
-use beegate::api::{grpc, http};
-use beegate::auth::Authenticator;
-use beegate::broker::{self, BrokerHandle};
 use beegate::config::{Config, User};
-use beegate::metrics;
-use beegate::model::{ClusterView, PartitionId};
-use beegate::net::{Endpoint, EndpointOptions};
-use beegate::wire::Address;
+use beegate_actors::gateway::{Fatal, Gateway, MemberOptions, Shutdown};
+use beegate_api::lifecycle::Lifecycle;
+use beegate_api::server::ServerHandle;
+use beegate_api::{grpc, http};
+use beegate_auth::Authenticator;
+use beegate_broker::{self as broker, BrokerHandle};
+use beegate_metrics as metrics;
+use beegate_model::{ClusterView, PartitionId};
+use beegate_net::{Endpoint, EndpointOptions};
+use beegate_wire::Address;
 use harness::{TEST_TIMEOUT, eventually, ports};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
@@ -46,7 +46,7 @@ pub fn config() -> Config {
 
 /// The user `demo`, with the password `demo`.
 pub fn demo_user(tenants: &[&str]) -> User {
-    let password_hash = beegate::auth::hashed(b"demo", NonZeroU32::MIN).expect("a hash");
+    let password_hash = beegate_auth::hashed(b"demo", NonZeroU32::MIN).expect("a hash");
     let tenants = tenants.iter().map(|&tenant| tenant.to_owned()).collect();
     User { name: "demo".to_owned(), password_hash, tenants }
 }

@@ -5,9 +5,9 @@ mod stage;
 
 use std::collections::BTreeSet;
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::Config;
-use beegate::model::Frontend;
+use beegate_api::grpc::proto as pb;
+use beegate_model::Frontend;
 use harness::eventually;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};

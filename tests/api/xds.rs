@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::xds::ResourceType;
-use beegate::api::grpc::xds::proto::envoy::config::core::v3 as core;
-use beegate::api::grpc::xds::proto::envoy::config::endpoint::v3 as eds;
-use beegate::api::grpc::xds::proto::envoy::service::discovery::v3 as discovery;
-use beegate::api::grpc::xds::proto::google::rpc;
 use beegate::config::{AuthenticationMode, Config};
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::xds::ResourceType;
+use beegate_api::grpc::xds::proto::envoy::config::core::v3 as core;
+use beegate_api::grpc::xds::proto::envoy::config::endpoint::v3 as eds;
+use beegate_api::grpc::xds::proto::envoy::service::discovery::v3 as discovery;
+use beegate_api::grpc::xds::proto::google::rpc;
 use harness::TEST_TIMEOUT;
 use prost::Message as _;
 use tokio::sync::mpsc;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use ::http::Request;
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use bytes::Bytes;
 use http_body_util::Full;
 use prost::Message as _;

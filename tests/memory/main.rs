@@ -20,7 +20,7 @@ mod setup;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use beegate::config::Keys;
-use beegate::model::{DEFAULT_GROUP, ErrorCode};
+use beegate_model::{DEFAULT_GROUP, ErrorCode};
 use harness::broker::FakeBroker;
 use harness::views::one_broker;
 use peak_alloc::PeakAlloc;

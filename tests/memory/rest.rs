@@ -109,7 +109,7 @@ pub async fn send_all(to: SocketAddr, job: &str, peaks: &mut Peaks) {
     let client = &mut Client { to, peaks, strings: HashSet::new() };
     let document = &get(to, "/v2/openapi.json").await.json();
     let (too_many, mut schemas) = (list("0", ITEMS), HashSet::new());
-    for (method, path) in beegate::api::http::routes() {
+    for (method, path) in beegate_api::http::routes() {
         let operation = &document["paths"][path][method.to_lowercase()];
         let content = &operation["requestBody"]["content"];
         let key = KEY.to_string();

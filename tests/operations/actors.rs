@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use beegate::api::grpc::proto::TopologyRequest;
+use beegate_api::grpc::proto::TopologyRequest;
 use serde_json::{Value, json};
 
 use crate::process::Process;

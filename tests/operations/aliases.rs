@@ -1,6 +1,6 @@
 //! A running gateway serves every alias of `docs/reference/upgrading.md` beside its released name.
 
-use beegate::api::admin::FIELD_ALIASES;
+use beegate_admin::FIELD_ALIASES;
 use serde_json::Value;
 
 use crate::metrics::scraped;

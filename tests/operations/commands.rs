@@ -229,7 +229,7 @@ async fn a_process_runs_from_a_shell() {
         assert_eq!((code, err.as_str()), (0, ""), "{arguments:?}: {out}");
         out
     };
-    let model = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tools/cli/order.bpmn");
+    let model = concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/arguments/order.bpmn");
     let deployed = call(&["deploy", model]);
     assert!(deployed.starts_with("process order, version 1, key "), "{deployed}");
     let started = call(&["start", "order", "--variables", r#"{"orderId":"o-1","amount":20}"#]);

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::process::{Process, Running, address, beegate, logged_url, on_loopback, run, signal};
 
-const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tools/cli/order.bpmn");
+const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/arguments/order.bpmn");
 
 /// A broker seeded with two orders.
 async fn seeded() -> Process {

@@ -1,6 +1,6 @@
 //! Both frontends translate large requests and responses on another thread, and nothing else.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use pb::gateway_client::GatewayClient;
 use serde_json::json;
 use tonic::codec::CompressionEncoding;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use harness::web;
 use serde_json::{Value, json};
 use tonic::transport::Channel;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::Retry;
 use harness::certificates::Authority;
 use harness::metrics::Metrics;

@@ -9,10 +9,10 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::thread::JoinHandle;
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::bootstrap::{self, RunError};
 use beegate::config::{Layers, LiveConfig};
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use harness::{Retry, eventually, models, ports, web};
 use rlimit::Resource;
 use serde_json::{Value, json};

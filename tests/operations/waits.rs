@@ -1,6 +1,6 @@
 //! The reason for a job's wait, compared with what a worker gets, and a stopped clock.
 
-use beegate::model::UtcTime;
+use beegate_model::UtcTime;
 use harness::models::{catch, on_timer};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -44,7 +44,7 @@ impl Scene {
             error: None,
             timeouts: 0,
         };
-        scene.pin(beegate::clock::wall().0).await;
+        scene.pin(beegate_runtime::clock::wall().0).await;
         scene
     }
 

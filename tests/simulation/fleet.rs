@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use beegate::fleet::{self, Announcement, Fleet, FleetMember, Load, PROPERTY, Pace, Peer};
-use beegate::model::{BrokerView, ClusterView, MemberId, Millis};
+use beegate_fleet::{self as fleet, Announcement, Fleet, FleetMember, Load, PROPERTY, Pace, Peer};
+use beegate_model::{BrokerView, ClusterView, MemberId, Millis};
 use rand::RngExt as _;
 
 use crate::gossip::world::{Network, World};

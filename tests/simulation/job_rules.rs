@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use beegate::model::{DEFAULT_GROUP, Millis, PartitionId};
-use beegate::routing::job_rules::{Effect, Exchange, JobRules, Rule, Scope, Source};
-use beegate::routing::long_poll::{
+use beegate_jobs::job_rules::{Effect, Exchange, JobRules, Rule, Scope, Source};
+use beegate_jobs::long_poll::{
     ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Wait,
 };
+use beegate_model::{DEFAULT_GROUP, Millis, PartitionId};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use beegate::actors::gateway::{SessionHandle, SessionInfo};
 use beegate::config::Config;
-use beegate::model::Frontend;
+use beegate_actors::gateway::{SessionHandle, SessionInfo};
+use beegate_model::Frontend;
 use futures::future::try_join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -34,7 +34,7 @@ fn a_higher_limit_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Res
 }
 
 fn run(config: Config, most_jobs: usize, most_ticks: usize) -> turmoil::Result {
-    beegate::random::seed(1);
+    beegate_runtime::random::seed(1);
     let mut sim = turmoil::Builder::new()
         .rng_seed(1)
         .simulation_duration(Duration::from_secs(60))

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use beegate::model::{
+use beegate_model::{
     ActivateJobs, Command, CommandKind, DEFAULT_TENANT, Frontend, Key, PartitionId, Route,
     StreamJobs,
 };
-use beegate::wire::record::{
+use beegate_wire::record::{
     AuthInfo, Binary, DeploymentRecord, DeploymentResource, Document, JobRecord,
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record,
 };

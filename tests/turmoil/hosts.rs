@@ -4,15 +4,17 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::actors::gateway::{
+use beegate::config::Config;
+use beegate_actors::Gateway;
+use beegate_actors::gateway::{
     Fatal, JobDeliveries, JobDelivery, MemberOptions, SessionHandle, SessionInfo, Shutdown,
 };
-use beegate::config::Config;
-use beegate::error::{ErrorClass, GatewayError};
-use beegate::model::{Command, CommandKind, Frontend, Key, Reply};
-use beegate::wire::record::{ProcessInstanceCreationRecord, Record as _};
-use beegate::{broker, metrics, random};
+use beegate_broker as broker;
+use beegate_error::{ErrorClass, GatewayError};
+use beegate_metrics as metrics;
+use beegate_model::{Command, CommandKind, Frontend, Key, Reply};
+use beegate_runtime::random;
+use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 use rand::RngExt as _;
 
 use crate::commands;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::Duration;
 
-use beegate::error::{ErrorClass, GatewayError};
-use beegate::model::CommandKind;
+use beegate_error::{ErrorClass, GatewayError};
+use beegate_model::CommandKind;
 
 use crate::hosts::REQUEST_TIMEOUT;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use beegate::clock;
-use beegate::model::Millis;
+use beegate_model::Millis;
+use beegate_runtime::clock;
 use tokio::time::{sleep, timeout};
 
 use crate::hosts::WORK;

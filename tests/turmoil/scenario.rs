@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Once;
 use std::time::{Duration, SystemTime};
 
-use beegate::model::PartitionId;
-use beegate::random;
+use beegate_model::PartitionId;
+use beegate_runtime::random;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;
@@ -208,7 +208,7 @@ impl World {
     }
 
     fn knows_leaders(&self) -> bool {
-        let leads = |gateway: &beegate::actors::Gateway| {
+        let leads = |gateway: &beegate_actors::Gateway| {
             let view = gateway.view();
             (1..=PARTITIONS).all(|partition| view.has_leader(PartitionId(partition)))
         };

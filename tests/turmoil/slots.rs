@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use beegate::actors::gateway::{Effect, RuleRequest, Scope};
-use beegate::model::Key;
+use beegate_actors::gateway::{Effect, RuleRequest, Scope};
+use beegate_model::Key;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::commands;

@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::actors::gateway::{Fatal, MemberOptions, SessionHandle, SessionInfo, Shutdown};
-use beegate::metrics;
-use beegate::model::Frontend;
+use beegate_actors::Gateway;
+use beegate_actors::gateway::{Fatal, MemberOptions, SessionHandle, SessionInfo, Shutdown};
+use beegate_metrics as metrics;
+use beegate_model::Frontend;
 use tokio::time::sleep;
 
 use crate::commands;

@@ -8,12 +8,12 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::actors::gateway::{Fatal, LeaderStatus, MemberOptions, SessionHandle, SessionInfo};
-use beegate::gossip::SwimConfig;
-use beegate::metrics;
-use beegate::model::{Command, CommandKind, Frontend, Key, PartitionId, ValueType};
-use beegate::wire::Address;
+use beegate_actors::Gateway;
+use beegate_actors::gateway::{Fatal, LeaderStatus, MemberOptions, SessionHandle, SessionInfo};
+use beegate_gossip::SwimConfig;
+use beegate_metrics as metrics;
+use beegate_model::{Command, CommandKind, Frontend, Key, PartitionId, ValueType};
+use beegate_wire::Address;
 use harness::broker::{Arrived, CLUSTER, FakeBroker, Member, info};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;

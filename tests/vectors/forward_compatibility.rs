@@ -6,18 +6,18 @@
 
 use std::collections::BTreeMap;
 
-use beegate::gossip::{BrokerDirectory, Event};
-use beegate::model::{
+use beegate_gossip::{BrokerDirectory, Event};
+use beegate_model::{
     MemberState, Millis, PartitionHealth, PartitionId, PartitionRole, RecordType, RejectionType,
     ValueType,
 };
-use beegate::wire::broker_info::{self, BrokerInfo};
-use beegate::wire::configuration as config;
-use beegate::wire::record::{JobPush, Record as _};
-use beegate::wire::sbe::admin::AdminResponse;
-use beegate::wire::sbe::stream::{AddStreamResponse, PushStreamRequest, StreamError};
-use beegate::wire::sbe::{ExecuteCommandResponse, ExecuteQueryResponse, Message, Reply};
-use beegate::wire::swim::{Member, decode_gossip, encode_gossip};
+use beegate_wire::broker_info::{self, BrokerInfo};
+use beegate_wire::configuration as config;
+use beegate_wire::record::{JobPush, Record as _};
+use beegate_wire::sbe::admin::AdminResponse;
+use beegate_wire::sbe::stream::{AddStreamResponse, PushStreamRequest, StreamError};
+use beegate_wire::sbe::{ExecuteCommandResponse, ExecuteQueryResponse, Message, Reply};
+use beegate_wire::swim::{Member, decode_gossip, encode_gossip};
 use bytes::{BufMut as _, Bytes};
 use serde_json::{Value, json};
 

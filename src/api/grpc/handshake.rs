@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
 
 use super::transport::{ClientIo, ClientSocket, SocketIo};
-use crate::handshakes::{self, ClientCertificate};
+use crate::server::handshakes::{self, ClientCertificate};
 use beegate_config::Config;
 use beegate_metrics::Registry;
 use beegate_metrics::tls::Surface;

@@ -26,7 +26,7 @@ use crate::call::{Caller, Guard, NameLimit};
 use crate::cross_origin::CrossOrigin;
 use crate::fleet::Fleet;
 use crate::lifecycle::Lifecycle;
-use crate::proxies::Proxies;
+use crate::server::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
 use beegate_config::{BasePath, Config, DocumentStore, IdPattern, KeyForm, Keys};

@@ -28,15 +28,15 @@ const HTTP_1: &[u8] = b"http/1.1";
 const HTTP_2: &[u8] = b"h2";
 
 /// The certificate that a connection's client has presented.
-pub(super) struct ClientCertificate {
-    pub(super) principal: Principal,
+pub(crate) struct ClientCertificate {
+    pub(crate) principal: Principal,
     /// Resolves when a reload has withdrawn it.
-    pub(super) withdrawn: BoxFuture<'static, ()>,
+    pub(crate) withdrawn: BoxFuture<'static, ()>,
 }
 
 impl ClientCertificate {
     /// That of a handshake which has just finished, if there is one.
-    pub(super) fn of(
+    pub(crate) fn of(
         connection: &ServerConnection,
         tls: &ServerTls,
         surface: &Surface,
@@ -58,7 +58,7 @@ impl ClientCertificate {
     }
 
     /// Ends the session when the certificate is withdrawn, unless the result is dropped before.
-    pub(super) fn watch(self, session: &SessionHandle, gateway: &Gateway) -> AbortOnDropHandle<()> {
+    pub(crate) fn watch(self, session: &SessionHandle, gateway: &Gateway) -> AbortOnDropHandle<()> {
         let id = session.id();
         let gateway = gateway.clone();
         AbortOnDropHandle::new(task::spawn(async move {
@@ -93,7 +93,7 @@ impl HttpTls {
 
     /// Loads `[rest.tls]`. That port prefers HTTP/1.1: over HTTP/2, Java's client fails a call that
     /// crosses a GOAWAY, and never ends one that is refused during its upload.
-    pub(super) fn for_rest(
+    pub(crate) fn for_rest(
         tls: &config::ServerTls,
         metrics: &Registry,
     ) -> io::Result<Option<Self>> {
@@ -117,12 +117,12 @@ impl HttpTls {
     }
 
     /// The client's certificate, right after [`Self::accept`].
-    pub(super) fn certificate<S>(&self, stream: &TlsStream<S>) -> Option<ClientCertificate> {
+    pub(crate) fn certificate<S>(&self, stream: &TlsStream<S>) -> Option<ClientCertificate> {
         ClientCertificate::of(stream.get_ref().1, &self.tls, &self.surface)
     }
 
     /// Performs the handshake, and returns the stream and the negotiated HTTP version.
-    pub(super) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
+    pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
         peer: Option<SocketAddr>,
@@ -142,12 +142,12 @@ impl HttpTls {
 }
 
 /// When a handshake that begins now must be complete.
-pub(super) fn deadline() -> Instant {
+pub(crate) fn deadline() -> Instant {
     Instant::now() + HANDSHAKE_TIMEOUT
 }
 
 /// Records a handshake that failed with this error or timed out.
-pub(super) fn failed(surface: &Surface, peer: Option<SocketAddr>, error: Option<&io::Error>) {
+pub(crate) fn failed(surface: &Surface, peer: Option<SocketAddr>, error: Option<&io::Error>) {
     let Some(error) = error else {
         let cause = format!("no handshake within {HANDSHAKE_TIMEOUT:?}");
         return surface.refused(Refusal::Timeout, peer, &cause);

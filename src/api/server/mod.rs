@@ -3,6 +3,27 @@
 //! A thread gets a service instance with its first connection. A connection is assigned to the
 //! thread with the fewest and stays there. Clients that connected before the shutdown are served,
 //! even if they had not been accepted yet.
+//!
+//! The modules below serve the connections of all ports. A new one meets them in about this order:
+//!
+//! | module | subject |
+//! |---|---|
+//! | `listeners` | binding, accepting and closing a port |
+//! | [`descriptors`] | the reserve of file descriptors |
+//! | [`proxies`] | the PROXY protocol, and the client addresses that trusted proxies report |
+//! | `addresses` | the limit on connections per client address |
+//! | [`handshakes`] | TLS handshakes |
+//! | [`limits`] | HTTP/2 frames: flood protection and GOAWAY |
+//! | [`operator_port`] | the server of the admin and monitoring ports, whose endpoints are in `beegate-admin` |
+
+pub(crate) mod addresses;
+pub mod descriptors;
+pub mod handshakes;
+pub mod limits;
+pub(crate) mod listeners;
+pub mod operator_port;
+pub(crate) mod protocols;
+pub mod proxies;
 
 use std::fmt;
 use std::io;
@@ -18,18 +39,17 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
-use super::descriptors::{self, Peer};
-use super::listeners;
 use beegate_actors::gateway::{ConnectionControl, Gateway, ServingThread};
 use beegate_model::event;
 use beegate_runtime::subsystem::Subsystem;
+use descriptors::Peer;
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The threads that serve a port.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Threads {
+pub(crate) enum Threads {
     /// The first n data threads; 0 means all.
     Data(usize),
     /// The admin thread.
@@ -47,26 +67,26 @@ impl Threads {
 
 /// A bound port and its settings.
 #[derive(Debug)]
-pub(super) struct Port {
+pub(crate) struct Port {
     /// What it means if the port stops accepting connections.
-    pub(super) subsystem: Subsystem,
-    pub(super) listeners: Vec<std::net::TcpListener>,
-    pub(super) threads: Threads,
+    pub(crate) subsystem: Subsystem,
+    pub(crate) listeners: Vec<std::net::TcpListener>,
+    pub(crate) threads: Threads,
     /// Maximum number of connections. Further ones wait in the backlog.
-    pub(super) connections: usize,
+    pub(crate) connections: usize,
     /// Grace period for open connections on shutdown.
-    pub(super) grace: Duration,
+    pub(crate) grace: Duration,
 }
 
 /// The context in which a service instance is created.
 #[derive(Clone, Debug)]
-pub(super) struct ServiceContext {
+pub(crate) struct ServiceContext {
     /// The index of its data thread.
-    pub(super) thread: usize,
+    pub(crate) thread: usize,
     /// Signals the shutdown.
-    pub(super) end: CancellationToken,
+    pub(crate) end: CancellationToken,
     /// Signals the end of the grace period, shortly before the connections are aborted.
-    pub(super) overdue: CancellationToken,
+    pub(crate) overdue: CancellationToken,
 }
 
 /// A running server. As a future it resolves when the server has stopped. Dropping it does not stop
@@ -123,7 +143,7 @@ type Accepted = (std::net::TcpStream, ServingThread, OwnedSemaphorePermit);
 
 impl Server {
     /// Serves the port, calling `service` on each thread to create its instance.
-    pub(super) fn start<S>(
+    pub(crate) fn start<S>(
         port: Port,
         gateway: &Gateway,
         service: impl Fn(ServiceContext) -> S + Clone + Send + 'static,

@@ -17,13 +17,13 @@ use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
 use crate::cross_origin::Arrived;
-use crate::handshakes::{self, ClientCertificate, HttpTls};
 use crate::http::{LastBody, Listening, delimit_request};
-use crate::listeners;
-use crate::protocols::{
+use crate::server::handshakes::{self, ClientCertificate, HttpTls};
+use crate::server::listeners;
+use crate::server::protocols::{
     DISCONNECT_TIMEOUT, HEADER_BYTES, Incoming, NO_TIMEOUT, PREFACE, by_protocol,
 };
-use crate::proxies::Early;
+use crate::server::proxies::Early;
 use crate::server::{Port, Server, Threads};
 use beegate_actors::gateway::Gateway;
 use beegate_runtime::subsystem::Subsystem;

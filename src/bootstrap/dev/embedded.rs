@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::dev::{Dev, DevError};
 use super::member::Member;
+use super::project::{Dev, DevError};
 use super::seed::{Seed, SeedError};
 use beegate_actors::gateway::{Gateway, MemberOptions, StartError};
 use beegate_admin::{
@@ -15,9 +15,9 @@ use beegate_admin::{
 use beegate_api::command_path::CommandPath;
 use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
+use beegate_cli::dev::{Addresses, DevArguments};
 use beegate_config::Config;
 use beegate_model::event;
-use beegate_tools::dev::{Addresses, DevArguments};
 
 /// How long the ports stay closed while the gateway looks for the embedded broker.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,7 +38,7 @@ pub enum EmbeddedError {
 
 /// The parts that serve development. In front of a real cluster all are absent, and the methods
 /// add nothing to the start.
-pub(super) struct Development {
+pub(crate) struct Development {
     broker: Option<BrokerHandle>,
     seed: Option<Seed>,
     dev: Option<Dev>,
@@ -48,7 +48,7 @@ pub(super) struct Development {
 
 impl Development {
     /// Starts the broker if the configuration asks for it, and points the configuration at it.
-    pub(super) fn start(
+    pub(crate) fn start(
         config: &mut Config,
         dev: Option<&DevArguments>,
     ) -> Result<Self, EmbeddedError> {
@@ -70,7 +70,7 @@ impl Development {
 
     /// The gateway's membership settings. An embedded broker occupies the well-known ports, so the
     /// gateway then uses a free one.
-    pub(super) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {
+    pub(crate) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {
         match &self.broker {
             Some(broker) => Ok(MemberOptions::for_embedded_broker(broker.internal_address())),
             None => MemberOptions::configured(config),
@@ -79,12 +79,12 @@ impl Development {
 
     /// Whether a cancelled start leaves no half of a seed. A directory that other brokers may
     /// already use cannot be removed, so a signal must then wait for the seed.
-    pub(super) fn can_cancel(&self, config: &Config) -> bool {
+    pub(crate) fn can_cancel(&self, config: &Config) -> bool {
         self.seed.is_none() || config.broker.starts_alone()
     }
 
     /// Applies the seed and deploys the watched models, before any client can connect.
-    pub(super) async fn prepare(
+    pub(crate) async fn prepare(
         &mut self,
         config: &Config,
         gateway: &Gateway,
@@ -104,7 +104,7 @@ impl Development {
     }
 
     /// Starts the background work of `beegate dev`, once the ports are open.
-    pub(super) fn start_background_work(
+    pub(crate) fn start_background_work(
         &mut self,
         config: &Config,
         addresses: Addresses,
@@ -125,7 +125,7 @@ impl Development {
     }
 
     /// The broker's controls for process tests, served on the monitoring port.
-    pub(super) fn test_broker(&self, documents: Option<Arc<DocumentStore>>) -> Option<TestBroker> {
+    pub(crate) fn test_broker(&self, documents: Option<Arc<DocumentStore>>) -> Option<TestBroker> {
         let broker = self.broker.as_ref()?;
         let for_time = broker.controls();
         let for_purge = broker.controls();
@@ -166,7 +166,7 @@ impl Development {
     }
 
     /// What the diagnosis needs to know about the broker.
-    pub(super) fn components(&self, config: &Config) -> Components {
+    pub(crate) fn components(&self, config: &Config) -> Components {
         let Some(broker) = &self.broker else { return Components::default() };
         let controls = broker.controls();
         let status = broker.observer();
@@ -185,7 +185,7 @@ impl Development {
     }
 
     /// The broker's endpoints on the admin port.
-    pub(super) fn observations(&self, config: &Config) -> Vec<Observation> {
+    pub(crate) fn observations(&self, config: &Config) -> Vec<Observation> {
         let Some(broker) = &self.broker else { return Vec::new() };
         let description = "the embedded broker: partitions, their engines, open incidents";
         let mut observations = vec![Observation::new("/broker", description, broker.observer())];
@@ -197,14 +197,14 @@ impl Development {
     }
 
     /// Stops the broker.
-    pub(super) fn stop(self) {
+    pub(crate) fn stop(self) {
         if let Some(broker) = self.broker {
             broker.stop();
         }
     }
 
     /// Stops the broker after a failed start, and removes a data directory that this start created.
-    pub(super) fn abandon(self) {
+    pub(crate) fn abandon(self) {
         if let Some(broker) = self.broker {
             broker.abandon();
         }

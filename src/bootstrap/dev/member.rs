@@ -10,13 +10,13 @@ use tokio::sync::mpsc;
 use beegate_actors::gateway::Gateway;
 use beegate_admin::{ClockNotice, Diagnosis};
 use beegate_broker::Node;
+use beegate_cli::dev::{Addresses, Urls};
+use beegate_cli::dev_cluster::messages::{Order, Report};
+use beegate_cli::output::{print, warn};
 use beegate_config::Config;
 use beegate_model::{BrokerId, PartitionId};
 use beegate_runtime::os;
 use beegate_runtime::subsystem::{Fatal, Subsystem};
-use beegate_tools::dev::{Addresses, Urls};
-use beegate_tools::dev_cluster::messages::{Order, Report};
-use beegate_tools::output::{print, warn};
 
 /// How often the state is compared with the last report.
 const INTERVAL: Duration = Duration::from_millis(50);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use beegate_actors::gateway::{Gateway, MemberOptions, StartError};
 use beegate_admin::{Components, Diagnosis, Lifecycle, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
+use beegate_cli::dev::{Addresses, DevArguments};
 use beegate_config::Config;
-use beegate_tools::dev::{Addresses, DevArguments};
 
 /// The configuration needs the embedded broker.
 #[derive(Debug, thiserror::Error)]
@@ -14,30 +14,30 @@ use beegate_tools::dev::{Addresses, DevArguments};
 pub struct EmbeddedError(String);
 
 /// Does nothing, because there is no broker to start.
-pub(super) struct Development;
+pub(crate) struct Development;
 
 impl Development {
-    pub(super) fn start(
+    pub(crate) fn start(
         config: &mut Config,
         dev: Option<&DevArguments>,
     ) -> Result<Self, EmbeddedError> {
-        beegate_tools::features::check(config, dev.is_some()).map_err(EmbeddedError)?;
+        beegate_cli::features::check(config, dev.is_some()).map_err(EmbeddedError)?;
         Ok(Self)
     }
 
-    pub(super) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {
+    pub(crate) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {
         MemberOptions::configured(config)
     }
 
-    pub(super) fn can_cancel(&self, _: &Config) -> bool {
+    pub(crate) fn can_cancel(&self, _: &Config) -> bool {
         true
     }
 
-    pub(super) async fn prepare(&mut self, _: &Config, _: &Gateway) -> Result<(), EmbeddedError> {
+    pub(crate) async fn prepare(&mut self, _: &Config, _: &Gateway) -> Result<(), EmbeddedError> {
         Ok(())
     }
 
-    pub(super) fn start_background_work(
+    pub(crate) fn start_background_work(
         &mut self,
         _: &Config,
         _: Addresses,
@@ -47,19 +47,19 @@ impl Development {
     ) {
     }
 
-    pub(super) fn test_broker(&self, _: Option<Arc<DocumentStore>>) -> Option<TestBroker> {
+    pub(crate) fn test_broker(&self, _: Option<Arc<DocumentStore>>) -> Option<TestBroker> {
         None
     }
 
-    pub(super) fn components(&self, _: &Config) -> Components {
+    pub(crate) fn components(&self, _: &Config) -> Components {
         Components::default()
     }
 
-    pub(super) fn observations(&self, _: &Config) -> Vec<Observation> {
+    pub(crate) fn observations(&self, _: &Config) -> Vec<Observation> {
         Vec::new()
     }
 
-    pub(super) fn stop(self) {}
+    pub(crate) fn stop(self) {}
 
-    pub(super) fn abandon(self) {}
+    pub(crate) fn abandon(self) {}
 }

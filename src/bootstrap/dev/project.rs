@@ -12,16 +12,16 @@ use super::seed;
 use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_admin::Lifecycle;
 use beegate_broker::BrokerHandle;
+use beegate_cli::dev::{Addresses, DevArguments};
+use beegate_cli::events::describe_incident;
+use beegate_cli::models::{Deployed, Model, ModelError};
+use beegate_cli::output::{print, warn};
+use beegate_cli::watch::{DeployError, Watcher};
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_model::PartitionId;
 use beegate_runtime::os::{Signal, Signals};
 use beegate_runtime::subsystem::{Fatal, Subsystem};
-use beegate_tools::dev::{Addresses, DevArguments};
-use beegate_tools::events::describe_incident;
-use beegate_tools::models::{Deployed, Model, ModelError};
-use beegate_tools::output::{print, warn};
-use beegate_tools::watch::{DeployError, Watcher};
 
 /// How long the gateway may take to find the broker's partitions.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(60);

@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 
 use beegate_actors::gateway::{Gateway, SessionHandle, SessionInfo};
+use beegate_cli::models::{self, Deployed, Model, ModelError};
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_model::{
     Command, CommandKind, DEFAULT_TENANT, Frontend, Key, PartitionId, RejectionType, Reply, Route,
     event,
 };
-use beegate_tools::models::{self, Deployed, Model, ModelError};
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
 use beegate_wire::record::{
     AuthInfo, Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord,

@@ -4,7 +4,7 @@
 //! datagrams and events. The gateway's topology and the embedded broker each drive one.
 //! [`BrokerDirectory`] turns the events into the cluster view that commands are routed by, and
 //! [`Groups`] does so for each non-default partition group. The source is cluster-protocol §3;
-//! `src/gossip/LIFECYCLE.md` lists the states and deviations.
+//! `src/cluster/gossip/LIFECYCLE.md` lists the states and deviations.
 //!
 //! Invariants: the same seed and inputs produce the same outputs; every collection that peers can
 //! grow has a limit; every request gets its response in the call that delivers it, except for

@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_every_limit() {
-        let manual = include_str!("../../docs/reference/limits.md");
+        let manual = include_str!("../../../docs/reference/limits.md");
         for row in LIMITS.iter().filter(|row| row.limit != Limit::KeyOwner) {
             assert!(manual.contains(&format!("\n| `{}` |", row.name)), "{}", row.name);
         }

@@ -23,7 +23,7 @@ mod tests {
     #[test]
     fn agrees_with_the_recorded_table() {
         let recorded =
-            include_str!("../../tests/vectors/command/routing/correlation-key-partition.json");
+            include_str!("../../../tests/vectors/command/routing/correlation-key-partition.json");
         let rows: Vec<serde_json::Value> = serde_json::from_str(recorded).unwrap();
         let counts = [1, 2, 3, 4, 5, 6, 7, 8, 16, 100, 1000];
         assert!(rows.len() > 20);

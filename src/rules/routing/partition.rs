@@ -170,7 +170,7 @@ pub(crate) mod tests {
 
     #[test]
     fn keys_lead_to_their_partition_as_recorded() {
-        let recorded = include_str!("../../tests/vectors/command/routing/key-layout.json");
+        let recorded = include_str!("../../../tests/vectors/command/routing/key-layout.json");
         let rows: Vec<serde_json::Value> = serde_json::from_str(recorded).unwrap();
         let view = led_by(&[Some(0), Some(0), None]);
         for row in rows {

@@ -261,12 +261,14 @@ mod tests {
     /// Fails when a module moves and leaves a listed logger without effect.
     #[test]
     fn listed_loggers_resolve_to_existing_modules() {
-        let sources = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let sources = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         for name in LISTED.into_iter().chain(["beegate.api.grpc"]) {
             let module = module(name).expect("valid");
             // `beegate::slow` is an explicit target, not a module.
             if let Some(path) = module.strip_prefix("beegate::").filter(|path| *path != "slow") {
-                assert!(sources.join(path.replace("::", "/")).is_dir(), "{name}");
+                let folder = path.replace("::", "/");
+                let is_in = |layer| sources.join(layer).join(&folder).is_dir();
+                assert!(["", "cluster", "common", "telemetry"].into_iter().any(is_in), "{name}");
             }
         }
     }

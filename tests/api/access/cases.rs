@@ -290,7 +290,7 @@ pub fn matches(pattern: &str, route: &str) -> bool {
 }
 
 pub fn names() -> Vec<String> {
-    let rest = beegate::api::http::routes().map(|(method, path)| format!("{method} {path}"));
+    let rest = beegate_api::http::routes().map(|(method, path)| format!("{method} {path}"));
     let service = crate::grpc::service();
     let mut names = Vec::new();
     for name in rest.chain(service.methods().map(|rpc| format!("rpc {}", rpc.name()))) {

@@ -1,7 +1,7 @@
 //! A gateway with its embedded broker, started from a configuration file, and clients of both APIs.
 
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::config::{Config, Layers};
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use harness::{TEST_TIMEOUT, eventually, soon, web};
 use prost::Message as _;
 use prost_reflect::DynamicMessage;
@@ -13,7 +13,7 @@ use tonic::{Code, Status, Streaming};
 use crate::fixture::Fixture;
 use crate::grpc::{Raw, service};
 use crate::http::{FORM, form};
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 
 /// The password of every user, and its hash.
 pub const PASSWORD: &str = "s3cret";

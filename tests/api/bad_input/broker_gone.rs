@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
-use beegate::model::{Key, PartitionId};
+use beegate_api::grpc::proto as pb;
+use beegate_model::{Key, PartitionId};
 use harness::{TEST_TIMEOUT, eventually, soon};
 use tonic::{Code, Status};
 

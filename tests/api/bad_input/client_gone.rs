@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::eventually;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;

@@ -1,7 +1,7 @@
 //! Tests of invalid models and expressions, and of unknown processes and keys.
 
-use beegate::api::grpc::proto as pb;
-use beegate::model::{Key, PartitionId};
+use beegate_api::grpc::proto as pb;
+use beegate_model::{Key, PartitionId};
 use harness::eventually;
 use tonic::Code;
 

@@ -1,6 +1,6 @@
 //! Tests that requests over a limit are rejected instead of queued.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::eventually;
 use tonic::Code;
 

@@ -1,11 +1,11 @@
 //! Tests of malformed messages between gateway and broker, in both directions.
 
-use beegate::api::grpc::proto as pb;
-use beegate::model::{CommandKind, ErrorCode, RecordType, RejectionType, ValueType};
-use beegate::net::{Messenger, RequestError};
-use beegate::wire::Address;
-use beegate::wire::record::AuthInfo;
-use beegate::wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
+use beegate_api::grpc::proto as pb;
+use beegate_model::{CommandKind, ErrorCode, RecordType, RejectionType, ValueType};
+use beegate_net::{Messenger, RequestError};
+use beegate_wire::Address;
+use beegate_wire::record::AuthInfo;
+use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
 use bytes::Bytes;
 use harness::broker::{FakeBroker, encoded, messenger};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -249,14 +249,14 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     // Commands that modify an instance are rejected in the same way.
     client.create_process_instance(creation("p", "{}")).await.expect("created");
     let job = crate::fixture::take(&mut client, "large", 1).await.remove(0);
-    let set = beegate::api::grpc::proto::SetVariablesRequest {
+    let set = beegate_api::grpc::proto::SetVariablesRequest {
         element_instance_key: job.process_instance_key,
         variables: variables(3_900_000),
         ..Default::default()
     };
     let (code, message) = refused(client.set_variables(set).await);
     assert_eq!(code, Code::InvalidArgument, "{message}");
-    let complete = beegate::api::grpc::proto::CompleteJobRequest {
+    let complete = beegate_api::grpc::proto::CompleteJobRequest {
         job_key: job.key,
         variables: variables(3_900_000),
         ..Default::default()
@@ -273,7 +273,7 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
 /// The stack is smaller than that of any gateway thread.
 #[test]
 fn nesting_is_accepted_up_to_the_depth_limit() {
-    use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+    use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
     let check = || {
         for (dialect, limit) in [(JsonDialect::Strict, 1_000), (JsonDialect::Lenient, 10_000)] {
             for (open, close, levels) in [("[", "]", 1), ("{\"a\":", "}", 1), ("{\"a\":[", "]}", 2)]

@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::raw::frame;
 use harness::{Retry, TEST_TIMEOUT, eventually, soon};
 use prost::Message as _;

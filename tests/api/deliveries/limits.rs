@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::eventually;
 use serde_json::{Value, json};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
-use beegate::error::Limit;
+use beegate_api::grpc::proto as pb;
+use beegate_error::Limit;
 use futures::TryStreamExt as _;
 use futures::future::join_all;
 use harness::{eventually, soon};

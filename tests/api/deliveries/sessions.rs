@@ -1,7 +1,7 @@
 //! Sessions that an operator ends or that panic, over real connections.
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::LogFormat;
+use beegate_api::grpc::proto as pb;
 use harness::{TEST_TIMEOUT, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

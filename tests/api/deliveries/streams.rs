@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use harness::raw::{DATA, END_HEADERS, END_STREAM, HEADERS, Raw, frame, headers};
 use harness::{TEST_TIMEOUT, eventually};
 use serde_json::json;

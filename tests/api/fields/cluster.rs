@@ -4,15 +4,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use beegate::config::{Config, Keys};
-use beegate::model::{BrokerId, ValueType};
-use beegate::net::Handlers;
-use beegate::wire::msgpack::{Kind, Reader};
-use beegate::wire::record::{
+use beegate_model::{BrokerId, ValueType};
+use beegate_net::Handlers;
+use beegate_wire::msgpack::{Kind, Reader};
+use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, EvaluatedDecision, EvaluatedInput,
     EvaluatedOutput, FormMetadata, JobRecord, MatchedRule, ProcessMetadata, Property,
     ResourceMetadata, SecretReference, StartedProcessInstance, property_bytes, with_properties,
 };
-use beegate::wire::sbe::ExecuteCommandResponse;
+use beegate_wire::sbe::ExecuteCommandResponse;
 use bytes::Bytes;
 use harness::broker::{Arrived, FakeBroker, StreamChange, on_streams};
 use harness::mock::{self, Response};

@@ -159,7 +159,7 @@ async fn a_session_cookie_does_not_forward_the_calls_of_a_worker() {
         config.rest.forward_paths = vec!["/operate".to_owned().try_into().expect("a path")];
     };
     let cluster = Cluster::start("8.10.0", configure).await;
-    for (method, path) in beegate::api::http::routes() {
+    for (method, path) in beegate_api::http::routes() {
         if path.starts_with("/v2/jobs/{jobKey}") || path == "/v2/jobs/activation" {
             let body = match path.rsplit('/').next() {
                 Some("activation") => r#"{"type": "t", "timeout": 60000, "maxJobsToActivate": 1}"#,

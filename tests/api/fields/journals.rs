@@ -4,10 +4,10 @@
 //! `backend/src/test/resources/zeebe-states` at 7d683906 and 92cf553c. Their commands came from gRPC
 //! calls to Camunda's gateway. The content of the deployed file is ours.
 
-use beegate::api::grpc::proto as pb;
-use beegate::model::PartitionId;
-use beegate::wire::configuration::ClusterTopology;
-use beegate::wire::msgpack::json::{JsonDialect, document_from_json};
+use beegate_api::grpc::proto as pb;
+use beegate_model::PartitionId;
+use beegate_wire::configuration::ClusterTopology;
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
 use prost::Message as _;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Fields and paths that beegate does not know, and other differences between releases.
 
-use beegate::api::grpc::proto as pb;
 use beegate::config::{Config, RejectUnknownFields};
-use beegate::metrics::Exposition;
+use beegate_api::grpc::proto as pb;
+use beegate_metrics::Exposition;
 use bytes::Bytes;
 use harness::soon;
 use prost::Message as _;

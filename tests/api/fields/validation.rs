@@ -1,6 +1,6 @@
 //! Values that only the gateway checks. Rules and messages are those of the JVM gateway's validators.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use serde_json::{Value, json};
 
 use super::KEY;

@@ -3,9 +3,9 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use beegate::auth::core::caller_header;
 use beegate::config::{AuthenticationMode, Config};
-use beegate::model::{BrokerCaller, Subject, Tenants};
+use beegate_auth::core::caller_header;
+use beegate_model::{BrokerCaller, Subject, Tenants};
 
 use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send};
 use crate::fixture::{Fixture, creation, empty_process};

@@ -73,7 +73,7 @@ pub fn trust_provider(config: &mut Config, url: &str) {
 }
 
 pub fn bearer() -> String {
-    let expiry = beegate::clock::wall().0 / 1000 + 3600;
+    let expiry = beegate_runtime::clock::wall().0 / 1000 + 3600;
     let claims = json!({"sub": "ann", "aud": "zeebe-api", "iss": ISSUER, "exp": expiry});
     format!("Bearer {}", SIGNER.token(&claims))
 }

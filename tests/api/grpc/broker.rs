@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use beegate::model::{ClusterView, ErrorCode, RecordType, RejectionType, ValueType, intent};
-use beegate::wire::record::{Document, JobBatchRecord, JobRecord, Record as _};
-use beegate::wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message as _};
+use beegate_model::{ClusterView, ErrorCode, RecordType, RejectionType, ValueType, intent};
+use beegate_wire::record::{Document, JobBatchRecord, JobRecord, Record as _};
+use beegate_wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message as _};
 use bytes::Bytes;
 use harness::broker::{Arrived, FakeBroker, Jobs};
 use serde_json::Value;

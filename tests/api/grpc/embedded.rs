@@ -1,6 +1,6 @@
 //! End to end: client, gRPC, actors, gossip, transport and the embedded broker.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::{TEST_TIMEOUT, eventually, soon};
 
 use crate::fixture::{complete, creation, poll};

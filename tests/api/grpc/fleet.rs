@@ -1,8 +1,8 @@
 //! `beegate.fleet.v1.Fleet` with a real client.
 
-use beegate::api::grpc::fleet_proto as fleet;
-use beegate::api::grpc::fleet_proto::fleet_client::FleetClient;
 use beegate::config::TopologyAddresses;
+use beegate_api::grpc::fleet_proto as fleet;
+use beegate_api::grpc::fleet_proto::fleet_client::FleetClient;
 use harness::{Retry, TEST_TIMEOUT};
 
 use super::*;

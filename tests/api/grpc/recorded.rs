@@ -1,8 +1,8 @@
 //! The errors that the JVM gateway produced without a broker, compared with their recordings, and the
 //! tenant and version rules of every rpc.
 
-use beegate::model::ClusterView;
-use beegate::wire::record::JobRecord;
+use beegate_model::ClusterView;
+use beegate_wire::record::JobRecord;
 use prost_reflect::MethodDescriptor;
 use serde_json::json;
 

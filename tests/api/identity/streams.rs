@@ -1,7 +1,7 @@
 //! Job streams and connections that outlive the token with which they were opened.
 
-use beegate::api::grpc::fleet_proto::{self as fleet, fleet_client::FleetClient};
-use beegate::api::grpc::xds::proto::envoy::service::discovery::v3 as ads;
+use beegate_api::grpc::fleet_proto::{self as fleet, fleet_client::FleetClient};
+use beegate_api::grpc::xds::proto::envoy::service::discovery::v3 as ads;
 use harness::TEST_TIMEOUT;
 use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::model::{CommandKind, ValueType};
-use beegate::wire::Address;
-use beegate::wire::frame::{Frame, FrameDecoder, FrameEncoder, Handshake, ProtocolVersion};
-use beegate::wire::msgpack::{Kind, Reader, Writer};
-use beegate::wire::record::from_properties;
-use beegate::wire::sbe::{ExecuteCommandRequest, Message as _};
+use beegate_model::{CommandKind, ValueType};
+use beegate_wire::Address;
+use beegate_wire::frame::{Frame, FrameDecoder, FrameEncoder, Handshake, ProtocolVersion};
+use beegate_wire::msgpack::{Kind, Reader, Writer};
+use beegate_wire::record::from_properties;
+use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};

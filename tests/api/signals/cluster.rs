@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use beegate::model::{ChangeStatus, ConfigurationView, Millis};
-use beegate::model::{MemberId, MemberState, MemberView, PartitionRole};
-use beegate::wire::Address;
+use beegate_model::{ChangeStatus, ConfigurationView, Millis};
+use beegate_model::{MemberId, MemberState, MemberView, PartitionRole};
+use beegate_wire::Address;
 use harness::broker::{FakeBroker, view};
 use harness::events::Events;
 use harness::process::{Running, on_loopback};

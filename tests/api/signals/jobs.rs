@@ -1,7 +1,7 @@
 //! The metrics of job streams that refuse jobs.
 
-use beegate::wire::Address;
-use beegate::wire::record::JobPush;
+use beegate_wire::Address;
+use beegate_wire::record::JobPush;
 use harness::broker::{messenger, push};
 use harness::process::{document, stream};
 use harness::{Retry, ports};

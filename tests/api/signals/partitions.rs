@@ -1,6 +1,6 @@
 //! The metrics of a partition whose leader is slow, lost, unreachable or overloaded.
 
-use beegate::model::ErrorCode;
+use beegate_model::ErrorCode;
 use harness::broker::{FakeBroker, view};
 use harness::views::one_broker;
 use harness::{Retry, TEST_TIMEOUT, ports, soon};

@@ -2,9 +2,9 @@
 
 use std::time::UNIX_EPOCH;
 
-use beegate::net::{DialError, EndpointOptions};
-use beegate::tls::ClusterTls;
-use beegate::wire::Address;
+use beegate_net::{DialError, EndpointOptions};
+use beegate_tls::ClusterTls;
+use beegate_wire::Address;
 
 use super::*;
 
@@ -20,7 +20,7 @@ async fn dial(address: &Address, secured_by: Option<&tempfile::TempDir>) -> Resu
     let options =
         EndpointOptions { connect_timeout: Duration::from_secs(10), frame_bytes_max: 1 << 20 };
     let endpoint =
-        beegate::net::Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", 1), options);
+        beegate_net::Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", 1), options);
     endpoint.with_tls(tls).dial(address).await.map(drop)
 }
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use beegate::config::{AuthenticationMode, Config};
-use beegate::error::ErrorClass;
-use beegate::model::Frontend;
-use beegate::request_log::Entry;
+use beegate_error::ErrorClass;
+use beegate_model::Frontend;
+use beegate_request_log::Entry;
 use harness::{mock, soon};
 use prost::Message as _;
 use prost_reflect::DynamicMessage;

@@ -51,7 +51,7 @@ async function check(caller) {
     },
   });
   const expected = Number(status);
-  const resources = [new File([readFileSync('src/tools/cli/order.bpmn')], 'order.bpmn')];
+  const resources = [new File([readFileSync('src/cli/arguments/order.bpmn')], 'order.bpmn')];
   await expect(expected, client.createDeployment({ resources, tenantId }));
   await expect(expected, client.createProcessInstance({ processDefinitionId: 'order', tenantId }));
   await expect(expected, client.publishMessage({ name: 'm', correlationKey: 'k', tenantId }));

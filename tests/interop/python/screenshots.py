@@ -80,7 +80,7 @@ def admin(page: Page) -> None:
 def main() -> None:
     ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with gateway() as broker, tempfile.TemporaryDirectory() as logs, Browser(Path(logs, "driver.log")) as browser:
-        deploy(broker, ROOT / "src/tools/cli/order.bpmn", CLAIMS / "claim.bpmn", CLAIMS / "claim-check.form")
+        deploy(broker, ROOT / "src/cli/arguments/order.bpmn", CLAIMS / "claim.bpmn", CLAIMS / "claim-check.form")
         browser.prefer(color_scheme="light", reduced_motion="reduce")
         page = Page(browser, "manual")
         # The page of an instance fills the window.

@@ -56,7 +56,7 @@ def check(caller: str) -> None:
     message = models.MessagePublicationRequest(name="m", correlation_key="k", tenant_id=tenant)
     with CamundaClient(configuration=address | credentials(kind, name, secret)) as client:
         for request in (
-            lambda: client.deploy_resources_from_files(["src/tools/cli/order.bpmn"], tenant),
+            lambda: client.deploy_resources_from_files(["src/cli/arguments/order.bpmn"], tenant),
             lambda: client.create_process_instance(data=creation),
             lambda: client.publish_message(data=message),
         ):

@@ -187,7 +187,7 @@ async fn a_clusters_count_says_when_it_is_capped_or_stale() {
     let cluster = JobSearch { jobs, authorization: "Basic dTpw", ..JobSearch::default() };
     let (cluster, gateway) = cluster.start(&["interval=50ms", "user=u", "password=p"]).await;
     let body = until(&gateway, "/job-types/mail", |body| body["open"] == JobSearch::CAP).await;
-    let since_2000 = beegate::clock::wall().0 - 946_684_800_000;
+    let since_2000 = beegate_runtime::clock::wall().0 - 946_684_800_000;
     let oldest = body["oldest_age_ms"].as_i64().unwrap();
     assert!(body["capped"] == true && (oldest - since_2000).abs() < 3_600_000, "{body}");
     let age = gateway.metric(r#"beegate_job_type_oldest_job_age_seconds{type="mail"}"#).await;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::eventually;
 use harness::process::{Process, stream};
 use serde_json::json;

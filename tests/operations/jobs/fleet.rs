@@ -131,7 +131,7 @@ async fn a_stopping_gateway_hands_over_the_job_that_has_the_only_slot() {
 async fn without_a_secret_the_list_covers_the_fleet_and_rules_stay_local() {
     let gateways = fleet(&Broker::start(), 3, "").await;
     gateways[0].deploy("mail").await;
-    let request = beegate::api::grpc::proto::ActivateJobsRequest {
+    let request = beegate_api::grpc::proto::ActivateJobsRequest {
         timeout: 4_000,
         max_jobs_to_activate: 2,
         ..poll("mail", "w")

@@ -1,6 +1,6 @@
 //! `/workers` and the metrics of workers, on one gateway.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::process::{Process, complete, poll, stream};
 use serde_json::json;
 

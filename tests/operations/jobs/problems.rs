@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::eventually;
 use harness::mock::{self, Response};
 use harness::process::{Broker, Process, address, beegate, creation, document, poll, run, take};

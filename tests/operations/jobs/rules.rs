@@ -1,6 +1,6 @@
 //! Pauses and limits on one gateway.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::process::{Process, creation, on_loopback, poll, run, stream, take};
 use harness::{Retry, eventually, web};
 use serde_json::{Value, json};

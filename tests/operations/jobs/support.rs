@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::process::{Process, complete, creation};
 use harness::{Retry, eventually};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! The trace context in a process variable. `job_traces.py` checks the spans with OpenTelemetry.
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::process::{Process, creation, poll, stream};
 use serde_json::{Value, json};
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use beegate_api::grpc::proto as pb;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use harness::{Retry, TEST_TIMEOUT, soon, web};
 use tokio::task::JoinHandle;
 use tonic::transport::Channel;

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use harness::{Retry, TEST_TIMEOUT, soon, web};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use harness::{Retry, mock, soon, web};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -4,7 +4,7 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use beegate::api::grpc::proto as pb;
+use beegate_api::grpc::proto as pb;
 use bytes::Bytes;
 use flate2::{Compress, Compression, FlushCompress};
 use harness::{TEST_TIMEOUT, web};

@@ -9,8 +9,8 @@ mod workers;
 
 use std::process::Command;
 
-use beegate::api::grpc::proto::StreamActivatedJobsRequest;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use beegate_api::grpc::proto::StreamActivatedJobsRequest;
+use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use harness::Retry;
 use harness::models::{collecting, element, for_each, repeated, start};
 use serde_json::{Value, json};

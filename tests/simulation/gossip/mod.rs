@@ -4,8 +4,8 @@
 mod two_clusters;
 pub mod world;
 
-use beegate::gossip::Event;
-use beegate::model::{MemberId, Millis};
+use beegate_gossip::Event;
+use beegate_model::{MemberId, Millis};
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::{pinned_seeds, setting};

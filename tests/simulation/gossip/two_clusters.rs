@@ -1,6 +1,6 @@
 //! A gateway stays in one cluster, and finds all of that cluster in the situations that look alike.
 
-use beegate::model::{MemberId, Millis};
+use beegate_model::{MemberId, Millis};
 
 use super::world::World;
 

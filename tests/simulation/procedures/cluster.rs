@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use beegate::model::{BrokerId, PartitionHealth, PartitionId, PartitionRole};
-use beegate::wire::broker_info::{BrokerInfo, COMMAND_API};
-use beegate::wire::configuration::{
+use beegate_model::{BrokerId, PartitionHealth, PartitionId, PartitionRole};
+use beegate_wire::broker_info::{BrokerInfo, COMMAND_API};
+use beegate_wire::configuration::{
     AllPartitions, ClusterTopology, GlobalConfiguration, GossipState, GroupConfiguration,
     GroupMember, GroupedConfiguration, HashMod, MemberState, MessageCorrelation, PartitionState,
     RequestHandling, RoutingState, State, message_correlation, request_handling,
 };
-use beegate::wire::swim::Address;
+use beegate_wire::swim::Address;
 use prost::Message as _;
 
 /// A physical tenant with the same brokers and partitions as the default one.

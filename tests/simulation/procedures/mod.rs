@@ -8,8 +8,8 @@ mod gateway;
 
 use std::ops::Range;
 
-use beegate::model::{Millis, PartitionId};
-use beegate::wire::broker_info::PROPERTY;
+use beegate_model::{Millis, PartitionId};
+use beegate_wire::broker_info::PROPERTY;
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use beegate::model::Key;
+use beegate_model::Key;
 use tokio::sync::mpsc;
 
 /// The retries of a new job.

@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use beegate::actors::gateway::{CallScope, JobDelivery, SessionHandle};
-use beegate::error::GatewayError;
-use beegate::model::{ActivateJobs, Key, Millis, StreamJobs};
-use beegate::wire::record::{ProcessInstanceCreationRecord, Record as _};
+use beegate_actors::gateway::{CallScope, JobDelivery, SessionHandle};
+use beegate_error::GatewayError;
+use beegate_model::{ActivateJobs, Key, Millis, StreamJobs};
+use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 

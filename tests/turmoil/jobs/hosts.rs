@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use beegate::actors::Gateway;
-use beegate::actors::gateway::{JobDeliveries, RuleRequest, SessionHandle, SessionInfo};
-use beegate::error::ErrorClass;
-use beegate::model::{ActivateJobs, Frontend, Key, Millis, StreamJobs};
-use beegate::{broker, clock};
+use beegate_actors::Gateway;
+use beegate_actors::gateway::{JobDeliveries, RuleRequest, SessionHandle, SessionInfo};
+use beegate_broker as broker;
+use beegate_error::ErrorClass;
+use beegate_model::{ActivateJobs, Frontend, Key, Millis, StreamJobs};
+use beegate_runtime::clock;
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use beegate::actors::gateway::{Effect, RuleRequest, Scope};
-use beegate::model::Millis;
+use beegate_actors::gateway::{Effect, RuleRequest, Scope};
+use beegate_model::Millis;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;

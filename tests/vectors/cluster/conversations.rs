@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use beegate::wire::frame::{
+use beegate_wire::frame::{
     Frame, FrameDecoder, Handshake, ProtocolVersion, Status, cluster_preamble,
 };
-use beegate::wire::sbe::{Message, stream};
-use beegate::wire::swim::{Datagram, GOSSIP_SUBJECT, RequestKind, decode_gossip, encode_gossip};
-use beegate::wire::{configuration, events};
+use beegate_wire::sbe::{Message, stream};
+use beegate_wire::swim::{Datagram, GOSSIP_SUBJECT, RequestKind, decode_gossip, encode_gossip};
+use beegate_wire::{configuration, events};
 use bytes::{Bytes, BytesMut};
 
 use crate::support::{self, hex, unhex};

@@ -1,7 +1,7 @@
 //! Golden tests of the handshake and framing.
 
-use beegate::wire::Address;
-use beegate::wire::frame::{
+use beegate_wire::Address;
+use beegate_wire::frame::{
     Frame, FrameDecoder, FrameEncoder, Handshake, ProtocolVersion, Status, cluster_preamble,
 };
 use bytes::{Bytes, BytesMut};

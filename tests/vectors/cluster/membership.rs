@@ -1,10 +1,10 @@
 //! Golden tests of membership payloads and datagrams.
 
-use beegate::gossip::{Input, Output, Swim, SwimConfig, SwimIdentity};
-use beegate::model::{MemberId, MemberState, Millis};
-use beegate::wire::Address;
-use beegate::wire::frame::cluster_preamble;
-use beegate::wire::swim::{
+use beegate_gossip::{Input, Output, Swim, SwimConfig, SwimIdentity};
+use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::Address;
+use beegate_wire::frame::cluster_preamble;
+use beegate_wire::swim::{
     Datagram, GOSSIP_SUBJECT, Member, Request, RequestKind, Response, Version, decode_gossip,
     encode_gossip,
 };

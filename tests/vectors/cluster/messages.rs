@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use beegate::model::{BrokerId, Millis, PartitionHealth, PartitionId, PartitionRole};
-use beegate::wire::broker_info::BrokerInfo;
-use beegate::wire::configuration::{self as config, ClusterTopology, State};
-use beegate::wire::kryo::Basic;
-use beegate::wire::{events, heartbeat};
+use beegate_model::{BrokerId, Millis, PartitionHealth, PartitionId, PartitionRole};
+use beegate_wire::broker_info::BrokerInfo;
+use beegate_wire::configuration::{self as config, ClusterTopology, State};
+use beegate_wire::kryo::Basic;
+use beegate_wire::{events, heartbeat};
 use prost::Message as _;
 
 use super::{assert_bytes, vector};

@@ -1,6 +1,6 @@
 //! Compares JSON ↔ MsgPack conversion with the output of the JVM gateway's converters.
 
-use beegate::wire::msgpack::json::{
+use beegate_wire::msgpack::json::{
     JsonDialect, document_from_json, json_to_msgpack, msgpack_to_json,
 };
 use bytes::Bytes;

@@ -8,13 +8,13 @@
 use std::collections::BTreeSet;
 
 use allocation_counter::measure;
-use beegate::model::ValueType;
-use beegate::wire::msgpack::Reader;
-use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
-use beegate::wire::record::{
+use beegate_model::ValueType;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+use beegate_wire::record::{
     AuthInfo, DeploymentRecord, JobBatchRecord, JobPush, JobStreamMetadata, Record,
 };
-use beegate::wire::sbe::{
+use beegate_wire::sbe::{
     CommandReply, ExecuteCommandRequest, ExecuteQueryRequest, ExecuteQueryResponse, Header,
     Message, admin, backup, stream,
 };

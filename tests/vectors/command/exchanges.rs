@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use beegate::model::ValueType;
-use beegate::wire::record::AuthInfo;
-use beegate::wire::sbe::admin::{AdminRequest, AdminResponse};
-use beegate::wire::sbe::backup::BackupRequest;
-use beegate::wire::sbe::{
+use beegate_model::ValueType;
+use beegate_wire::record::AuthInfo;
+use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
+use beegate_wire::sbe::backup::BackupRequest;
+use beegate_wire::sbe::{
     ExecuteCommandRequest, ExecuteCommandResponse, ExecuteQueryRequest, ExecuteQueryResponse,
     Header, Message, Reply,
 };

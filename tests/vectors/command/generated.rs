@@ -1,12 +1,12 @@
 //! Rebuilds messages produced by the JVM encoders from their input values.
 
-use beegate::model::{AdminRequestType, BackupRequestType, BackupStatusCode};
-use beegate::wire::record::AuthInfo;
-use beegate::wire::sbe::admin::AdminRequest;
-use beegate::wire::sbe::backup::{
+use beegate_model::{AdminRequestType, BackupRequestType, BackupStatusCode};
+use beegate_wire::record::AuthInfo;
+use beegate_wire::sbe::admin::AdminRequest;
+use beegate_wire::sbe::backup::{
     BackupListEntry, BackupListResponse, BackupRequest, BackupStatusResponse,
 };
-use beegate::wire::sbe::{ExecuteCommandRequest, Message, Reply};
+use beegate_wire::sbe::{ExecuteCommandRequest, Message, Reply};
 use bytes::Bytes;
 
 use super::{assert_round_trip, vector};

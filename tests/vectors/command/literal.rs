@@ -1,9 +1,9 @@
 //! Commands spelled out as literals, to catch fields that are bound to the wrong property.
 
-use beegate::model::CommandKind;
-use beegate::wire::msgpack::json::{JsonDialect, document_from_json};
-use beegate::wire::record::*;
-use beegate::wire::sbe::ExecuteCommandRequest;
+use beegate_model::CommandKind;
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
+use beegate_wire::record::*;
+use beegate_wire::sbe::ExecuteCommandRequest;
 use bytes::Bytes;
 
 use super::{assert_encodes, index};

@@ -12,7 +12,7 @@ pub mod values;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use beegate::wire::sbe::{Message, Reply};
+use beegate_wire::sbe::{Message, Reply};
 use bytes::{Bytes, BytesMut};
 use serde_json::Value;
 

@@ -1,13 +1,13 @@
 //! Property tests that round-trip arbitrary values.
 
-use beegate::model::{
+use beegate_model::{
     AdminRequestType, BackupRequestType, BackupStatusCode, ErrorCode, RecordType, RejectionType,
     StreamErrorCode, ValueType,
 };
-use beegate::wire::msgpack::Writer;
-use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
-use beegate::wire::record::*;
-use beegate::wire::sbe::{self, Message, admin, backup, stream};
+use beegate_wire::msgpack::Writer;
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+use beegate_wire::record::*;
+use beegate_wire::sbe::{self, Message, admin, backup, stream};
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,9 +1,9 @@
 //! Golden tests of job stream messages.
 
-use beegate::model::StreamErrorCode;
-use beegate::wire::record::{JobPush, JobStreamMetadata, Record};
-use beegate::wire::sbe::Message;
-use beegate::wire::sbe::stream::{
+use beegate_model::StreamErrorCode;
+use beegate_wire::record::{JobPush, JobStreamMetadata, Record};
+use beegate_wire::sbe::Message;
+use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
     RemoveStreamRequest, RemoveStreamResponse, StreamError, StreamErrorDetail,
 };

@@ -1,9 +1,9 @@
 //! Helpers for the vectors' value notation, and for decoding records by value type.
 
-use beegate::model::ValueType;
-use beegate::wire::msgpack::{Kind, Reader};
-use beegate::wire::record::*;
-use beegate::wire::{DecodeError, record::Record};
+use beegate_model::ValueType;
+use beegate_wire::msgpack::{Kind, Reader};
+use beegate_wire::record::*;
+use beegate_wire::{DecodeError, record::Record};
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 

@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// A search returns at most 10,000 documents.
 const INSTANCES: usize = 50;
 const MODELS: [&str; 3] = [
-    "src/tools/cli/order.bpmn",
+    "src/cli/arguments/order.bpmn",
     "tests/interop/resources/one_task.bpmn",
     "tests/interop/process-test/resources/order.bpmn",
 ];

@@ -19,7 +19,7 @@ use super::super::request::body::BodyError;
 use super::hop::HopByHop;
 use super::pipe::{Chunks, Sender};
 use super::upstreams::Body;
-use crate::proxies::Proxies;
+use crate::server::proxies::Proxies;
 use beegate_auth::caller_header;
 
 /// Headers that the gateway has evaluated or sets itself, besides `x-forwarded-*`.

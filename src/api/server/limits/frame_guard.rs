@@ -17,7 +17,7 @@ use super::close_wait::CloseWait;
 use super::flood::FloodWatch;
 use super::frames::{FrameHead, Scanner, kind};
 use super::unsent::{SHARES, Unsent};
-use crate::proxies;
+use crate::server::proxies;
 use beegate_actors::gateway::Activity;
 use beegate_metrics::connections::Reason;
 
@@ -242,7 +242,7 @@ mod tests {
     use tokio::task::JoinHandle;
 
     use super::*;
-    use crate::limits::flood::Allowance;
+    use crate::server::limits::flood::Allowance;
     use beegate_config::Config;
 
     #[tokio::test]

@@ -13,7 +13,7 @@ const NOW: Millis = Millis(1_700_000_000_000);
 
 macro_rules! vector {
     ($file:literal) => {
-        harness::unhex(include_str!(concat!("../../../tests/vectors/cluster/", $file)))
+        harness::unhex(include_str!(concat!("../../../../tests/vectors/cluster/", $file)))
     };
 }
 

@@ -79,7 +79,7 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
 
     let deployed = client
         .deploy_resource()
-        .with_resource_file(PathBuf::from("src/tools/cli/order.bpmn"))
+        .with_resource_file(PathBuf::from("src/cli/arguments/order.bpmn"))
         .read_resource_files()?
         .send()
         .await?;

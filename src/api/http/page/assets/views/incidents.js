@@ -21,7 +21,7 @@ const LINKS_MAX = 3;
 const WORD = /(?:[\w-]|(?<=\d)[.:](?=\d))+/g;
 
 /**
- * Replaces each word with four or more digits, by the rule of `rest_model/error_message.rs`.
+ * Replaces each word with four or more digits, by the rule of `common/rest_model/error_message.rs`.
  * @param {string} message
  */
 const withoutIds = (message) => message.replace(WORD, (word) => (word.replace(/\D/g, '').length >= 4 ? '#' : word));

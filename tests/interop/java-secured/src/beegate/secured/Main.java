@@ -44,7 +44,7 @@ public final class Main {
         .defaultTenantId(caller[3])
         .defaultRequestTimeout(Duration.ofSeconds(60))
         .build()) {
-      expect(expected, () -> client.newDeployResourceCommand().addResourceFile("src/tools/cli/order.bpmn").execute());
+      expect(expected, () -> client.newDeployResourceCommand().addResourceFile("src/cli/arguments/order.bpmn").execute());
       expect(expected, () -> client.newCreateInstanceCommand().bpmnProcessId("order").latestVersion().execute());
       expect(expected, () -> client.newPublishMessageCommand().messageName("m").correlationKey("k").execute());
       if (expected == 200) {
