@@ -149,7 +149,8 @@ async fn measure(
     for pair in 0..pairs {
         // Alternate the order to avoid bias.
         for attacked in if pair % 2 == 0 { [false, true] } else { [true, false] } {
-            let (begin, cpu) = (Instant::now(), process.cpu());
+            let begin = Instant::now();
+            let cpu = process.cpu();
             if attacked {
                 attacker.attack(abuse).await;
             }

@@ -116,7 +116,8 @@ async fn through_grpc(
 ) {
     for _ in 0..rounds {
         let calls = (0..depth).map(|_| {
-            let (mut client, request) = (client.clone(), request.clone());
+            let mut client = client.clone();
+            let request = request.clone();
             async move { client.create_process_instance(request).await }
         });
         for response in join_all(calls).await {

@@ -71,8 +71,8 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 fn check(folder: &str, write: impl Fn(&Path)) {
-    let (folder, expected) =
-        (Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), written_by(write));
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+    let expected = written_by(write);
     if env::var_os("BEEGATE_PROTOS").is_some_and(|mode| mode == "write") {
         fs::remove_dir_all(&folder).ok();
         fs::create_dir_all(&folder).expect("a folder");

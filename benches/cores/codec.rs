@@ -66,7 +66,8 @@ fn transcoding(criterion: &mut Criterion) {
         group.throughput(Throughput::BytesDecimal(text.len() as u64));
         let convert = || document_from_json(black_box(&text), JsonDialect::Lenient).expect("JSON");
         group.bench_function("from JSON", |bencher| bencher.iter(convert));
-        let (mut scratch, mut buffers) = (text.clone().into_bytes(), simd_json::Buffers::default());
+        let mut scratch = text.clone().into_bytes();
+        let mut buffers = simd_json::Buffers::default();
         group.bench_function("simd-json reads", |bencher| {
             bencher.iter(|| {
                 scratch.copy_from_slice(text.as_bytes());

@@ -55,7 +55,8 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match words.as_slice() {
         ["run", case, times] => {
-            let (case, times) = (case.parse::<usize>(), times.parse::<u64>());
+            let case = case.parse::<usize>();
+            let times = times.parse::<u64>();
             let (Ok(case), Ok(times)) = (case, times) else { return ExitCode::from(2) };
             let Some((_, run)) = CASES.get(case) else { return ExitCode::from(2) };
             run(times);

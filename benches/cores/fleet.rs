@@ -36,7 +36,8 @@ fn main() {
         cluster.world.bytes = Some(0);
         (0..COUNTED).for_each(|_| cluster.run_a_second());
         let sent = (cluster.world.bytes.take().expect("counted") / COUNTED) as f64;
-        let (id, update) = (MemberId::new("0"), leadership(0, brokers, 2));
+        let id = MemberId::new("0");
+        let update = leadership(0, brokers, 2);
         cluster.world.set_property(0, broker_info::PROPERTY, update.clone());
         let known = cluster.until_all(|swim| {
             let broker = swim.member(&id).map_or(swim.own(), |known| &known.member);
@@ -45,7 +46,8 @@ fn main() {
         let partitions = brokers * LED_BY_EACH;
         let gateway = cluster.world.nodes[members - 1].swim.take().expect("it runs");
         let memory = memory(gateway, partitions) / 1_000;
-        let (each, all) = (sent / members as f64 / 1e3, sent / 1e6);
+        let each = sent / members as f64 / 1e3;
+        let all = sent / 1e6;
         println!(
             "| {gateways} | {brokers} | {partitions} | {each:.1} | {all:.2} | {memory} | {discovered} s | {known} s |"
         );
@@ -54,7 +56,8 @@ fn main() {
 
 /// Memory in bytes of a gateway's member list, broker directory and cluster view.
 fn memory(swim: Swim, partitions: u16) -> i64 {
-    let (mut directory, now) = (BrokerDirectory::new(), swim.own().timestamp);
+    let mut directory = BrokerDirectory::new();
+    let now = swim.own().timestamp;
     for known in swim.members() {
         directory.apply(now, &Event::MemberAdded(known.member.clone())).expect("readable");
     }

@@ -27,12 +27,14 @@ fuzz_target!(|data: (bool, u8, &[u8])| {
     let version = if first_version { ProtocolVersion::V1 } else { ProtocolVersion::V2 };
 
     let mut whole = FrameDecoder::new(version, LIMIT);
-    let (mut input, mut frames) = (BytesMut::from(stream), Vec::new());
+    let mut input = BytesMut::from(stream);
+    let mut frames = Vec::new();
     let outcome = drain(&mut whole, &mut input, &mut frames);
 
     // The frames and the error must not depend on how the stream is split.
     let mut pieces = FrameDecoder::new(version, LIMIT);
-    let (mut input, mut again) = (BytesMut::new(), Vec::new());
+    let mut input = BytesMut::new();
+    let mut again = Vec::new();
     let mut outcome_again = Ok(());
     for piece in stream.chunks(usize::from(cut) + 1) {
         input.extend_from_slice(piece);
@@ -59,7 +61,8 @@ fuzz_target!(|data: (bool, u8, &[u8])| {
         }
         .expect("a decoded frame can be encoded");
     }
-    let (mut decoder, mut back) = (FrameDecoder::new(version, LIMIT), Vec::new());
+    let mut decoder = FrameDecoder::new(version, LIMIT);
+    let mut back = Vec::new();
     drain(&mut decoder, &mut written, &mut back).expect("encoded frames decode");
     assert_eq!(frames, back);
 

@@ -225,7 +225,9 @@ mod tests {
         #[test]
         fn every_request_leaves_exactly_once(steps in steps()) {
             let mut table = RequestTable::default();
-            let (mut now, mut next, mut left) = (0, 0, Vec::new());
+            let mut now = 0;
+            let mut next = 0;
+            let mut left = Vec::new();
             for step in steps {
                 match step {
                     Step::Allocate { life } => {

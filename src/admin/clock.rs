@@ -107,7 +107,8 @@ async fn try_change(
             None => Err(Refused::bad(format!("`{name}` is not a number"))),
         },
     };
-    let (epoch, offset) = (number("epochMilli")?, number("offsetMilli")?);
+    let epoch = number("epochMilli")?;
+    let offset = number("offsetMilli")?;
     Ok(match (operation, epoch, offset) {
         ("pin", None, _) => {
             let message = "Expected pin the clock to the given `epochMilli`, but none given";

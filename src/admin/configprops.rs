@@ -254,7 +254,8 @@ fn input(key: Option<&str>, value: &Value, snapshot: &Value) -> Value {
 }
 
 fn bean((prefix, _, rows): &Bean, config: &Config, snapshot: &Value) -> Value {
-    let (mut properties, mut inputs) = (Map::new(), Map::new());
+    let mut properties = Map::new();
+    let mut inputs = Map::new();
     for (name, key, value) in *rows {
         let mut value = value(config);
         if value.is_null() {
@@ -272,7 +273,8 @@ fn bean((prefix, _, rows): &Bean, config: &Config, snapshot: &Value) -> Value {
 
 /// The beans whose prefix starts with `start`.
 fn properties_of(live: &LiveConfig, start: &str) -> Value {
-    let (config, snapshot) = (live.config(), live.snapshot());
+    let config = live.config();
+    let snapshot = live.snapshot();
     let chosen = BEANS.iter().filter(|(prefix, ..)| prefix.starts_with(start));
     let beans: Map<String, Value> = chosen
         .map(|one| (format!("{}-{}", one.0, one.1), bean(one, &config, &snapshot["keys"])))

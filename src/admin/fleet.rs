@@ -30,7 +30,8 @@ pub(super) fn gateways(request: &HttpRequest, fleet: &Fleet) -> HttpResponse {
 
 /// `/fleet`: the full state, for operators.
 pub(super) fn status(gateway: &Gateway, fleet: &Fleet) -> Value {
-    let (view, now) = (fleet.handle().view(), gateway.now());
+    let view = fleet.handle().view();
+    let now = gateway.now();
     let member = |member: &FleetMember| {
         let announcement = &member.announcement;
         json!({

@@ -285,7 +285,8 @@ fn cluster(view: &ClusterView, out: &mut Exposition) {
                 PartitionRole::Follower => 0,
                 PartitionRole::Inactive | PartitionRole::Unknown(_) => continue,
             };
-            let (partition, broker) = (replica.partition.to_string(), broker.id.to_string());
+            let partition = replica.partition.to_string();
+            let broker = broker.id.to_string();
             out.sample(ROLES, &[("partition", &partition), ("broker", &broker)], role);
         }
     }

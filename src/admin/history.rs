@@ -95,7 +95,8 @@ impl History {
     /// Samples on the operator thread for as long as that runs.
     pub(super) fn start(gateway: &Gateway) -> Self {
         let history = Self::default();
-        let (points, sampled) = (Arc::clone(&history.0), gateway.clone());
+        let points = Arc::clone(&history.0);
+        let sampled = gateway.clone();
         let sampling = Subsystem::optional("the history of calls").run(async move {
             let mut earlier = Totals::of(&sampled);
             loop {

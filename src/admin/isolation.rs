@@ -92,7 +92,8 @@ mod tests {
     /// after each second. A letter stands for the peers' word in it: yes, no, or none.
     fn verdicts(by_gossip: ByGossip, words: &str) -> (String, String) {
         let mut isolation = Isolation { by_gossip, peers: None };
-        let (view, path) = (ClusterView::default(), CommandPath::default());
+        let view = ClusterView::default();
+        let path = CommandPath::default();
         let mark = |holds| if holds { 'x' } else { '.' };
         let second = |(second, word): (i64, char)| {
             let now = Millis(second * 1_000);

@@ -107,7 +107,8 @@ pub fn serve_admin_with(
     let gateway = diagnosis.gateway.clone();
     let registry = gateway.metrics().clone();
     let overview = overview::Overview::new(config, diagnosis.components.is_dev);
-    let (slow_log, tap_payloads) = (config.slow_log.clone(), config.admin.tap_payloads);
+    let slow_log = config.slow_log.clone();
+    let tap_payloads = config.admin.tap_payloads;
     let drain = config.drain.clone();
     let fleet = Fleet::new(config, &gateway);
     let admin = Data::new(Admin {

@@ -34,7 +34,8 @@ pub(super) fn cpu_seconds() -> Option<f64> {
     // The command name may contain spaces; the fields after it do not.
     let (_, rest) = stat.rsplit_once(')')?;
     let mut ticks = rest.split_whitespace().skip(11).map(str::parse::<u64>);
-    let (user, system) = (ticks.next()?.ok()?, ticks.next()?.ok()?);
+    let user = ticks.next()?.ok()?;
+    let system = ticks.next()?.ok()?;
     Some((user + system) as f64 / TICKS_PER_SECOND)
 }
 
@@ -127,7 +128,8 @@ pub(super) fn expose(out: &mut Exposition, started: f64, uptime_seconds: f64, us
         out.family(name, kind, help);
         out.sample(name, &[], value);
     };
-    let (gauge, counter) = (Kind::Gauge, Kind::Counter);
+    let gauge = Kind::Gauge;
+    let counter = Kind::Counter;
     one("process_uptime_seconds", gauge, "The uptime of the process.", uptime_seconds);
     let help = "Start time of the process since the Unix epoch.";
     one("process_start_time_seconds", gauge, help, started);
@@ -165,7 +167,8 @@ pub(super) fn expose(out: &mut Exposition, started: f64, uptime_seconds: f64, us
 /// Memory, also under the names that JVM dashboards use. There is no JVM heap, so resident memory
 /// stands in for the used heap and the memory limit for the maximum.
 fn memory(out: &mut Exposition) {
-    let (used, limit) = (resident_bytes(), memory_limit_bytes());
+    let used = resident_bytes();
+    let limit = memory_limit_bytes();
     if let Some(bytes) = used {
         out.family("process_resident_memory_bytes", Kind::Gauge, "Resident memory.");
         out.sample("process_resident_memory_bytes", &[], bytes);

@@ -13,7 +13,8 @@ pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
         let recent: Vec<Entry> = slow.recent().cloned().collect();
         (slow.count(), slow.slowest(beegate_runtime::clock::wall()).to_vec(), recent)
     };
-    let (enabled, threshold) = (settings.enabled, settings.threshold.as_millis());
+    let enabled = settings.enabled;
+    let threshold = settings.threshold.as_millis();
     let mut body =
         format!("{{\"enabled\":{enabled},\"threshold_ms\":{threshold},\"count\":{count}");
     for (name, entries) in [("slowest", slowest), ("recent", recent)] {

@@ -76,7 +76,8 @@ pub(super) fn of<'a>(
     request: &HttpRequest,
     proxies: &Proxies,
 ) -> Option<&'a TestBroker> {
-    let (peer, headers) = (request.peer_addr(), request.headers());
+    let peer = request.peer_addr();
+    let headers = request.headers();
     let is_local = |address: IpAddr| address.to_canonical().is_loopback();
     let lines = |name| headers.get_all(name).map(HeaderValue::as_bytes).collect();
     let is_direct = !FORWARDING.iter().any(|name| headers.contains_key(*name));
@@ -200,7 +201,8 @@ mod tests {
             let proxies = Proxies::new(&config, ProxyProtocol::Off);
             of(Some(&broker), &request.to_http_request(), &proxies).is_some()
         };
-        let (local, proxy) = ("127.0.0.1:1", &["127.0.0.1", "10.0.0.1"]);
+        let local = "127.0.0.1:1";
+        let proxy = &["127.0.0.1", "10.0.0.1"];
         assert!(controls(&[], local, None) && controls(proxy, local, None));
         assert!(controls(proxy, local, Some(("x-forwarded-for", "::1"))));
         for client in ["203.0.113.9", "127.0.0.1, 203.0.113.9", "unknown"] {

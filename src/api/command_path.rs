@@ -17,7 +17,8 @@ impl CommandPath {
     /// Reads what the leader connections have published.
     #[must_use]
     pub fn of(gateway: &Gateway) -> Self {
-        let (actors, now) = (gateway.statuses::<LeaderStatus>(), gateway.now());
+        let actors = gateway.statuses::<LeaderStatus>();
+        let now = gateway.now();
         let leaders = || actors.iter().map(|actor| &actor.observed);
         Self {
             is_open: leaders().any(|leader| leader.is_reachable(now)),

@@ -135,8 +135,10 @@ fn start_with<P: Processor>(
     let data = open_data(config)?;
     let stop = CancellationToken::new();
     let (ready, started) = mpsc::sync_channel(1);
-    let (config, cluster) = (config.clone(), cluster.clone());
-    let (stopped, opened) = (stop.clone(), data.clone());
+    let config = config.clone();
+    let cluster = cluster.clone();
+    let stopped = stop.clone();
+    let opened = data.clone();
     let run = move || {
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime,
@@ -196,10 +198,12 @@ pub async fn start_here(
     check(config)?;
     let engines = engines(config);
     let sockets = server::Sockets::bind(config).await?;
-    let (limits, data) = (Limits::default(), open_data(config)?);
+    let limits = Limits::default();
+    let data = open_data(config)?;
     let mut server = server::Server::new(sockets, config, cluster, limits, &engines, data.clone())?;
     server.start().await;
-    let (components, stop) = (server.components().clone(), CancellationToken::new());
+    let components = server.components().clone();
+    let stop = CancellationToken::new();
     task::spawn(server.run(stop.clone()));
     Ok(BrokerHandle::new(components, stop, None, None, data))
 }

@@ -105,7 +105,8 @@ impl RecordSink for Sinks {
     fn refusal(&self) -> Option<String> {
         self.exporters.refusal(&self.limits).or_else(|| {
             let search = self.search.as_ref()?;
-            let (limit, cause) = (search.backlog().exceeded(&self.limits)?, search.failure()?);
+            let limit = search.backlog().exceeded(&self.limits)?;
+            let cause = search.failure()?;
             Some(format!("more than {limit} wait for the search database: {cause}"))
         })
     }

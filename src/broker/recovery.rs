@@ -142,11 +142,13 @@ fn check_not_ahead<P: Processor>(
     positions: &BTreeMap<PartitionId, u64>,
     log: &Recovered<P>,
 ) -> Result<(), StoreError> {
-    let (consumed, position) = (positions.get(&log.partition()), log.position());
+    let consumed = positions.get(&log.partition());
+    let position = log.position();
     let Some((path, consumed)) = log.path().zip(consumed.filter(|it| **it > position)) else {
         return Ok(());
     };
-    let (wal, file) = (path.with_extension("db-wal"), file.display());
+    let wal = path.with_extension("db-wal");
+    let file = file.display();
     let problem = format!(
         "ends at event {position}, but {file} has seen event {consumed}: it is an older copy, or {} \
          is missing or incomplete. {WAY_OUT}. To continue without the lost events, remove {file}",

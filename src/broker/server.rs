@@ -140,7 +140,8 @@ impl Components {
             Arc::clone(&authority),
             limits,
         );
-        let (subscribers, limits) = (Subscribers::default(), *limits);
+        let subscribers = Subscribers::default();
+        let limits = *limits;
         let has_closed_search =
             config.cluster_size > 1 && path.is_some_and(|path| path.join(SEARCH).exists());
         if has_closed_search && config.node_id == 0 {

@@ -55,7 +55,8 @@ fn started(layers: &Layers) -> Option<Loaded> {
 
 /// Returns whether the conversion is complete and both gateways start.
 fn compare(documents: &[&str], variables: &[(&str, &str)]) -> bool {
-    let (text, api) = (documents.join("\n---\n"), owned(&[("rest.reads_from", "http://a:8080")]));
+    let text = documents.join("\n---\n");
+    let api = owned(&[("rest.reads_from", "http://a:8080")]);
     let converted = convert_with("a.yaml", &text, &api).expect("it is YAML");
     if !converted.refused.is_empty() || !converted.left_out.is_empty() {
         return false;

@@ -46,7 +46,8 @@ mod tests {
     fn files_are_read_as_editors_save_them() {
         const TEXT: &str = "# ü\n[grpc]\nport = 1\n";
         let units = |order: fn(u16) -> [u8; 2]| TEXT.encode_utf16().flat_map(order).collect();
-        let (little, big): (Vec<u8>, Vec<u8>) = (units(u16::to_le_bytes), units(u16::to_be_bytes));
+        let little: Vec<u8> = units(u16::to_le_bytes);
+        let big: Vec<u8> = units(u16::to_be_bytes);
         for bytes in [
             TEXT.as_bytes().to_vec(),
             [b"\xef\xbb\xbf", TEXT.as_bytes()].concat(),

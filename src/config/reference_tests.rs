@@ -27,8 +27,10 @@ const BREAK: &str = "<br>";
 const LIKE_GRPC_TLS: [&str; 3] = ["rest.tls.", "monitoring.tls.", "admin.tls."];
 
 fn reference() -> String {
-    let (mut page, mut examples) = (format!("{HEADER}{TABLE}"), String::new());
-    let (mut prefix, mut comment) = (String::new(), Vec::new());
+    let mut page = format!("{HEADER}{TABLE}");
+    let mut examples = String::new();
+    let mut prefix = String::new();
+    let mut comment = Vec::new();
     let flush = |page: &mut String, examples: &mut String| {
         if !examples.is_empty() {
             let _ = write!(page, "\n```toml\n{}```\n", std::mem::take(examples));

@@ -65,7 +65,8 @@ fn load(text: &str) -> crate::Loaded {
 #[test]
 fn the_starter_file_is_short_and_behaves_as_the_defaults() {
     assert!(STARTER.lines().count() <= 80);
-    let (starter, defaults) = (load(STARTER), load(""));
+    let starter = load(STARTER);
+    let defaults = load("");
     assert_eq!(starter.config, defaults.config);
     assert_eq!(starter.warnings, defaults.warnings);
     // Setting one of these, even to its default, overrides a choice that beegate would make itself.

@@ -191,7 +191,8 @@ fn text(out: &mut Vec<u8>, text: &str) {
 
 fn read_header(reader: &mut LittleEndian<'_>) -> Result<usize, DecodeError> {
     let block = reader.u16("a header")?;
-    let (template, schema) = (reader.u16("a header")?, reader.u16("a header")?);
+    let template = reader.u16("a header")?;
+    let schema = reader.u16("a header")?;
     reader.u16("a header")?;
     if (template, schema) != (TEMPLATE, SCHEMA) {
         return Err(DecodeError::Invalid { offset: 2, what: "a message that is not broker info" });

@@ -249,7 +249,8 @@ impl Message {
         const WHAT: &str = "a heartbeat message";
         let mut reader = LittleEndian::new(payload);
         let block = reader.u16(WHAT)?;
-        let (template, schema) = (reader.u16(WHAT)?, reader.u16(WHAT)?);
+        let template = reader.u16(WHAT)?;
+        let schema = reader.u16(WHAT)?;
         reader.u16(WHAT)?;
         if schema != SCHEMA {
             return Err(DecodeError::Invalid { offset: 4, what: "a message of another schema" });

@@ -20,7 +20,8 @@ async fn all_paths_are_below_the_base_path() {
     let base = BasePath::try_from("/zeebe".to_owned()).expect("a path");
     (config.rest.base_path, config.monitoring.base_path) = (base.clone(), base);
     let fixture = Fixture::without_brokers(config);
-    let (rest, monitoring) = (fixture.rest, fixture.open_monitoring());
+    let rest = fixture.rest;
+    let monitoring = fixture.open_monitoring();
     fixture.frontends.lifecycle.started();
     assert_eq!(send(rest, "GET", "/zeebe/v2/topology").await.status, 200);
     let described = send(rest, "GET", "/zeebe/v2/openapi.json").await.json();

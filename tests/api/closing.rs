@@ -440,8 +440,8 @@ async fn a_client_that_has_missed_a_ping_finds_its_command_interrupted() {
         let mut gateway = TcpStream::connect(scene.fixture.grpc).await.expect("connects");
         let mut relay = Box::pin(async {
             let (mut client, _) = link.accept().await.expect("the client");
-            let ((mut requests, mut to_client), (mut responses, mut to_gateway)) =
-                (client.split(), gateway.split());
+            let (mut requests, mut to_client) = client.split();
+            let (mut responses, mut to_gateway) = gateway.split();
             // Each direction ends with an error once its receiver has closed.
             let _ended = tokio::join!(
                 tokio::io::copy(&mut responses, &mut to_client),

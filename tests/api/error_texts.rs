@@ -44,7 +44,8 @@ const UNREADABLE: [(&str, &str, &str); 14] = [
 
 #[tokio::test]
 async fn an_unreadable_body_names_the_position_or_the_field_but_no_value() {
-    let (fixture, exact) = (gateway(false), gateway(true));
+    let fixture = gateway(false);
+    let exact = gateway(true);
     for (path, body, explanation) in UNREADABLE {
         let path = format!("/v2/{path}");
         let response = post(fixture.rest, &path, body).await;
@@ -76,7 +77,8 @@ async fn every_route_with_a_json_body_explains_a_syntax_error() {
 
 #[tokio::test]
 async fn a_wrong_media_type_names_the_right_one() {
-    let (fixture, exact) = (gateway(false), gateway(true));
+    let fixture = gateway(false);
+    let exact = gateway(true);
     let as_form = "application/x-www-form-urlencoded";
     for (path, given, advice) in [
         ("/v2/deployments", as_form, "multipart/form-data. With curl, write -F resources=@FILE"),
@@ -192,7 +194,8 @@ async fn the_actors_and_the_metrics_are_directed_to_their_ports() {
 
 #[tokio::test]
 async fn a_part_without_a_file_mentions_the_at_sign() {
-    let (fixture, exact) = (gateway(false), gateway(true));
+    let fixture = gateway(false);
+    let exact = gateway(true);
     let text = form(&[("resources", "", "order.bpmn")]);
     let deployment = Request::new("POST", "/v2/deployments");
     let deployment = deployment.body(FORM, text);
@@ -264,7 +267,8 @@ async fn an_awaited_result_that_times_out_names_the_request_timeout() {
 
 /// The errors that an application meets, each with its status as the manual writes it.
 async fn common_errors() -> Vec<(String, String)> {
-    let (fixture, alone) = (waiting(|it| it.rest.max_body_size = 500).await, gateway(false));
+    let fixture = waiting(|it| it.rest.max_body_size = 500).await;
+    let alone = gateway(false);
     let mut client = fixture.client().await;
     let large = creation("p", &"x".repeat(4 << 20));
     let raised = Fixture::start(|it| it.grpc.max_message_size *= 2).await;
@@ -294,7 +298,8 @@ async fn common_errors() -> Vec<(String, String)> {
         let response = post(fixture.rest, &format!("/v2/{path}"), body).await;
         errors.push((response.status.to_string(), response.body));
     }
-    let (detail, retry_after) = (String::new(), Duration::ZERO);
+    let detail = String::new();
+    let retry_after = Duration::ZERO;
     for error in [
         GatewayError::Interrupted,
         GatewayError::AllPartitionsFailed { attempts: Vec::new() },

@@ -154,7 +154,8 @@ async fn a_variable_has_a_bounded_history_with_origins() {
 #[actix_rt::test]
 async fn one_timer_fires_alone() {
     let loans = Loans::start().await;
-    let (first, second) = (loans.create("l-1").await, loans.create("l-2").await);
+    let first = loans.create("l-1").await;
+    let second = loans.create("l-2").await;
     loans.offer(&first).await;
     loans.offer(&second).await;
     let timer = loans.items("timers", json!({"processInstanceKey": first})).await.remove(0);

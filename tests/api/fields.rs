@@ -91,7 +91,8 @@ fn request_schema<'a>(document: &'a Value, route: &str) -> Option<&'a Value> {
 
 #[tokio::test]
 async fn the_openapi_document_accepts_every_field_of_the_official_commands() {
-    let (table, document) = (Table::rest(), crate::openapi::document().await);
+    let table = Table::rest();
+    let document = crate::openapi::document().await;
     let mut checked = 0;
     for (route, official) in table.operations() {
         let Some(schema) = request_schema(document, route) else { continue };
@@ -110,7 +111,8 @@ async fn the_openapi_document_accepts_every_field_of_the_official_commands() {
 /// The walk encodes requests with beegate's proto, so that has to equal the official one.
 #[test]
 fn the_proto_has_every_rpc_field_and_constant_of_the_official_one() {
-    let (table, service) = (Table::grpc(), crate::grpc::service());
+    let table = Table::grpc();
+    let service = crate::grpc::service();
     let rpcs = service.methods().map(|rpc| {
         let messages = json!({ "request": rpc.input().name(), "response": rpc.output().name() });
         (rpc.name().to_owned(), messages)
@@ -264,7 +266,8 @@ async fn both_topologies_report_version_cluster_id_and_zone() {
             last_seen: Millis(1),
         };
         let other = MemberView { id: MemberId::new("1"), address: "a:1".into(), ..member.clone() };
-        let (members, cluster_id) = (vec![other, member], Some("c-1".into()));
+        let members = vec![other, member];
+        let cluster_id = Some("c-1".into());
         cluster.fixture.gateway.publish(ClusterView { version: 2, members, cluster_id, ..view });
 
         let rest = Request::new("GET", "/v2/topology").send(cluster.fixture.rest).await.json();

@@ -99,23 +99,27 @@ impl Fixture {
     }
 
     fn open(config: Config, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
-        let (shutdown, _panics) = (shutdown.into(), PanicCheck::start());
+        let shutdown = shutdown.into();
+        let _panics = PanicCheck::start();
         gateway.request_log().open_logs(&config).expect("the logs open");
         let frontends = Frontends::open(&config, &gateway);
-        let (grpc, rest) = (frontends.grpc, frontends.rest);
+        let grpc = frontends.grpc;
+        let rest = frontends.rest;
         Self { config, gateway, grpc, rest, frontends, shutdown, broker: None, _panics }
     }
 
     /// Opens the admin port, which closes with the gateway.
     pub fn open_admin(&self) -> SocketAddr {
-        let (gateway, lifecycle) = (self.gateway.clone(), self.frontends.lifecycle.clone());
+        let gateway = self.gateway.clone();
+        let lifecycle = self.frontends.lifecycle.clone();
         let admin = serve_admin(&with_unused_ports(&self.config), gateway, lifecycle, Vec::new());
         admin.expect("the admin port listens").addresses[0]
     }
 
     /// Opens the monitoring port, which closes with the gateway.
     pub fn open_monitoring(&self) -> SocketAddr {
-        let (gateway, lifecycle) = (self.gateway.clone(), self.frontends.lifecycle.clone());
+        let gateway = self.gateway.clone();
+        let lifecycle = self.frontends.lifecycle.clone();
         let monitoring = serve_monitoring(&with_unused_ports(&self.config), gateway, lifecycle);
         monitoring.expect("the monitoring port listens").addresses[0]
     }
@@ -257,7 +261,8 @@ impl Fixture {
     pub async fn wait_until_idle(&self) {
         let mut retry = Retry::default();
         loop {
-            let (work, sessions) = (self.work(), self.sessions());
+            let work = self.work();
+            let sessions = self.sessions();
             if work.is_empty() && sessions == 0 {
                 return;
             }

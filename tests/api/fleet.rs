@@ -29,7 +29,8 @@ async fn start(change: impl FnOnce(&mut Config)) -> Fixture {
 #[tokio::test]
 async fn a_single_gateway_maps_every_partition_to_itself() {
     let fixture = start(|_| {}).await;
-    let (rest, admin) = (fixture.rest, fixture.open_admin());
+    let rest = fixture.rest;
+    let admin = fixture.open_admin();
     let expected = json!({
         "gateways": [{
             "member_id": "one",
@@ -126,7 +127,8 @@ async fn two_members(mut config: Config) -> (Fixture, Fixture, BrokerHandle) {
         member.gateway.fleet().serve(member.grpc.port(), None);
         member
     };
-    let (first, second) = (member("g0").await, member("g1").await);
+    let first = member("g0").await;
+    let second = member("g1").await;
     let sees_both = |gateway: &Gateway| gateway.fleet().view().members.len() == 2;
     eventually("a fleet", || sees_both(&first.gateway) && sees_both(&second.gateway)).await;
     (first, second, broker)
@@ -152,7 +154,8 @@ async fn behind_a_balancer_a_gateway_names_no_other_member() {
 #[tokio::test]
 async fn a_command_that_another_one_undoes_names_it() {
     let members = two_members(config()).await;
-    let (first, second) = (&members.0.gateway, &members.1.gateway);
+    let first = &members.0.gateway;
+    let second = &members.1.gateway;
     let request = |remove| RuleRequest {
         scope: Scope {
             physical_tenant: DEFAULT_GROUP.to_owned(),
@@ -165,7 +168,8 @@ async fn a_command_that_another_one_undoes_names_it() {
         by: None,
         reason: Some("still down".to_owned()),
     };
-    let (first, second) = (first.workers(), second.workers());
+    let first = first.workers();
+    let second = second.workers();
     first.change(request(false)).await.expect("paused");
     eventually("the pause arrives", || !second.rules().is_empty()).await;
     // Without a budget, the resumption takes effect but reads no response until it is polled again.

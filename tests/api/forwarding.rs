@@ -46,10 +46,12 @@ impl Cluster {
     async fn with(respond: impl Fn(&str) -> Option<String> + 'static) -> Self {
         let (listener, address) = listen().await;
         let requests = Rc::new(RefCell::new(Vec::new()));
-        let (log, respond) = (Rc::clone(&requests), Rc::new(respond));
+        let log = Rc::clone(&requests);
+        let respond = Rc::new(respond);
         actix_rt::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                let (log, respond) = (Rc::clone(&log), Rc::clone(&respond));
+                let log = Rc::clone(&log);
+                let respond = Rc::clone(&respond);
                 actix_rt::spawn(async move {
                     let request = read_request(&mut stream).await.to_lowercase();
                     if request.contains("x-forwarded-proto") {
@@ -88,7 +90,8 @@ async fn listen() -> (TcpListener, SocketAddr) {
 
 /// Reads until the received text contains `end`.
 async fn read_until(stream: &mut (impl AsyncRead + Unpin), end: &str) -> String {
-    let (mut received, mut chunk) = (String::new(), [0; 4096]);
+    let mut received = String::new();
+    let mut chunk = [0; 4096];
     while !received.contains(end) {
         let length = soon(stream.read(&mut chunk)).await.expect("reads");
         assert!(length > 0, "closed before {end:?}: {received}");

@@ -139,7 +139,8 @@ async fn options_have_the_recorded_names_and_the_same_defaults() {
         let beans = body["contexts"]["application"]["beans"].as_object().expect("beans");
         beans.iter().next().map(|(name, bean)| (name.clone(), bean.clone())).expect("a bean")
     };
-    let (recorded, ours) = (bean(&step["expect"]["body_json"]), bean(&response.json()));
+    let recorded = bean(&step["expect"]["body_json"]);
+    let ours = bean(&response.json());
     assert_eq!((&ours.0, &ours.1["prefix"]), (&recorded.0, &recorded.1["prefix"]));
     let mut recorded_names = Vec::new();
     names(&recorded.1["properties"], "", &mut recorded_names);
@@ -150,7 +151,8 @@ async fn options_have_the_recorded_names_and_the_same_defaults() {
         {
             continue;
         }
-        let (ours, theirs) = (&ours.1["properties"], &recorded.1["properties"]);
+        let ours = &ours.1["properties"];
+        let theirs = &recorded.1["properties"];
         let reported = ours.pointer(&name).unwrap_or_else(|| panic!("{name} in {ours}"));
         let theirs = theirs.pointer(&name).expect("just found");
         if !theirs.is_object() || theirs.as_object().is_some_and(serde_json::Map::is_empty) {

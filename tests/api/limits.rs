@@ -240,7 +240,8 @@ async fn both_frontends_share_the_limit_on_sessions_and_rest_has_that_on_calls()
         second.send_request(request, false).expect("sends")
     };
     // The first call stays open until its body arrives.
-    let (admitted, surplus) = (signal(), signal());
+    let admitted = signal();
+    let surplus = signal();
     for ((response, mut body), status) in [(surplus, 503), (admitted, 200)] {
         body.send_data(r#"{"signalName":"s"}"#.into(), true).expect("sends");
         assert_eq!(soon(response).await.expect("a response").status(), status);

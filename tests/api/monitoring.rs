@@ -73,7 +73,8 @@ async fn the_clock_responds_as_recorded() {
     let to = fixture.open_monitoring();
     let mut checked = 0;
     for step in steps("monitoring", "02-clock.json") {
-        let (expected, name) = (&step["expect"], &step["name"]);
+        let expected = &step["expect"];
+        let name = &step["name"];
         let response = request(&step).send(to).await;
         assert_eq!(expected["status"], response.status, "{name}: {response:?}");
         let media_type = expected["headers"]["content-type"].as_str();
@@ -102,7 +103,8 @@ async fn job_streams_respond_as_recorded() {
         if !step["path"].as_str().expect("a path").starts_with("/actuator/jobstreams") {
             continue;
         }
-        let (expected, name) = (&step["expect"], &step["name"]);
+        let expected = &step["expect"];
+        let name = &step["name"];
         let response = request(&step).send(to).await;
         assert_eq!(expected["status"], response.status, "{name}: {response:?}");
         let media_type = expected["headers"]["content-type"].as_str();
@@ -116,7 +118,8 @@ async fn job_streams_respond_as_recorded() {
 #[tokio::test]
 async fn metrics_are_well_formed_and_count_requests() {
     let fixture = Fixture::without_brokers(config());
-    let (rest, to) = (fixture.rest, fixture.open_monitoring());
+    let rest = fixture.rest;
+    let to = fixture.open_monitoring();
     assert_eq!(get(rest, "/v2/topology").await.status, 200);
     assert_eq!(get(rest, "/v2/nope").await.status, 404);
     let scrape = get(to, "/actuator/prometheus").await;
@@ -142,7 +145,8 @@ const WORKERS: [&str; 2] = ["beegate_worker_", "beegate_job_type_"];
 #[tokio::test]
 async fn clients_cannot_inflate_metric_cardinality() {
     let fixture = Fixture::without_brokers(config());
-    let (rest, to) = (fixture.rest, fixture.open_monitoring());
+    let rest = fixture.rest;
+    let to = fixture.open_monitoring();
     let body = |name: &str| {
         format!(r#"{{"type":"{name}","timeout":1,"maxJobsToActivate":1,"requestTimeout":-1}}"#)
     };

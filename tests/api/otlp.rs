@@ -59,7 +59,8 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
         config.tracing.otlp_headers = vec!["team=Prüfung".to_owned()];
     })
     .await;
-    let (request_log, metrics) = (fixture.gateway.request_log(), fixture.gateway.metrics());
+    let request_log = fixture.gateway.request_log();
+    let metrics = fixture.gateway.metrics();
     let exporter =
         beegate_otlp::start(&fixture.config.tracing, request_log, metrics).expect("starts");
     fixture.deploy(&empty_process("traced")).await.expect("deployed");
@@ -90,7 +91,8 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
     let time = |span: &Value, name: &str| -> u64 {
         span[name].as_str().and_then(|text| text.parse().ok()).expect("a time")
     };
-    let (begin, end) = ("startTimeUnixNano", "endTimeUnixNano");
+    let begin = "startTimeUnixNano";
+    let end = "endTimeUnixNano";
     for (child, name) in [(queue, "queue"), (broker, "broker")] {
         assert_eq!((&child["name"], &child["traceId"]), (&name.into(), &TRACE.into()));
         assert_eq!(child["parentSpanId"], root["spanId"]);

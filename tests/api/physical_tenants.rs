@@ -20,8 +20,8 @@ const TENANT: &str = "billing";
 /// A gateway in front of two physical tenants: the default one with three partitions, and
 /// [`TENANT`] with two. Returns their brokers in this order.
 async fn two_tenants(config: Config) -> (Fixture, RecordedBroker, RecordedBroker) {
-    let (default, billing) =
-        (RecordedBroker::start().await, RecordedBroker::of_group(TENANT).await);
+    let default = RecordedBroker::start().await;
+    let billing = RecordedBroker::of_group(TENANT).await;
     let fixture = Fixture::detached(config, default.view(3));
     let mut view = ClusterView { partitions_count: 2, ..billing.view(2) };
     view.partitions.truncate(2);

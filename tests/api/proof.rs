@@ -99,8 +99,8 @@ impl Relayed {
 
     /// Waits until the gateway has a connection to the broker again.
     async fn await_broker(&self) {
-        let (path, mut retry) =
-            (format!("jobs/{}/completion", 1_i64 << 51), harness::Retry::default());
+        let path = format!("jobs/{}/completion", 1_i64 << 51);
+        let mut retry = harness::Retry::default();
         while self.post(&path, json!({})).await.status() != 404 {
             retry.pause("the broker is not reached").await;
         }
@@ -160,7 +160,8 @@ async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
     broker.stop();
     let queue = Mutex::new(fields.iter());
     let work = async |_| {
-        let (broker, mut missed) = (start_broker(), Vec::new());
+        let broker = start_broker();
+        let mut missed = Vec::new();
         let gateway = Relayed::start(&broker).await;
         for (field, scenarios) in std::iter::from_fn(|| queue.lock().unwrap().next()) {
             for fault in [Change::Drop, Change::Alter].map(|change| (field.clone(), change)) {
@@ -186,7 +187,8 @@ async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
 async fn no_lost_response_leaves_an_instance_without_its_process() {
     let names = std::env::var("VERIFY_SCENARIOS").unwrap_or("instances,expressions".to_owned());
     let lose_each = async |(scenario, commands): (&str, StepBy<Range<usize>>)| {
-        let (broker, mut leftovers) = (start_broker(), 0);
+        let broker = start_broker();
+        let mut leftovers = 0;
         for lost in commands {
             // A new one each time, because a gateway reconnects ever more slowly.
             let gateway = Relayed::start(&broker).await;

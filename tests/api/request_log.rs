@@ -181,7 +181,8 @@ async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     let body = format!(r#"{{"processDefinitionId":"tapped","variables":{variables}}}"#);
     assert_eq!(fixture.post("/v2/process-instances", body.as_bytes()).await.status, 200);
 
-    let (first, second) = (plain.call("").await, plain.call("").await);
+    let first = plain.call("").await;
+    let second = plain.call("").await;
     assert_eq!((&first["status"], &second["status"]), (&"NOT_FOUND".into(), &"OK".into()));
     assert_eq!((&second["process_id"], &second["payload"]), (&"tapped".into(), &"redacted".into()));
     let entry_summary = with_payloads.call("data: ").await;
@@ -212,10 +213,12 @@ async fn an_idle_tap_gets_a_heartbeat_that_its_format_ignores() {
 #[tokio::test]
 async fn log_levels_change_as_recorded_and_only_on_the_admin_port() {
     let fixture = Fixture::without_brokers(crate::setup::config());
-    let (monitoring_address, to) = (fixture.open_monitoring(), fixture.open_admin());
+    let monitoring_address = fixture.open_monitoring();
+    let to = fixture.open_admin();
     let mut checked = 0;
     for step in steps("monitoring", "07-jobstreams-loggers-configprops.json") {
-        let (path, expected) = (step["path"].as_str().expect("a path"), &step["expect"]);
+        let path = step["path"].as_str().expect("a path");
+        let expected = &step["expect"];
         if !path.starts_with("/actuator/loggers") {
             continue;
         }
@@ -253,7 +256,8 @@ async fn log_levels_change_as_recorded_and_only_on_the_admin_port() {
 async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
     let folder = tempfile::tempdir().expect("a folder");
     let at = |name: &str| folder.path().join(name).display().to_string();
-    let (access, audit) = (at("access.log"), at("audit.log"));
+    let access = at("access.log");
+    let audit = at("audit.log");
     let fixture = Fixture::start(|config| {
         (config.access_log.enabled, config.access_log.file) = (true, access.clone());
         config.access_log.format = LogFormat::Json;
@@ -310,7 +314,8 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
         lines(&access).into_iter().find(|entry| entry["method"] == "POST /v2/jobs/activation");
     assert_eq!(poll.expect("the poll")["job_type"], "never-ever");
     eventually("changes are audited", || lines(&audit).len() == 2).await;
-    let (deploy, create) = (&expected[1], &expected[0]);
+    let deploy = &expected[1];
+    let create = &expected[0];
     assert_eq!(methods(&audit), [deploy.clone(), create.clone()]);
     assert_eq!(lines(&audit)[0]["resource_name"], "p.bpmn");
     drop(client);

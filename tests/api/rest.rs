@@ -140,7 +140,8 @@ async fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
     let shutdown = tokio_util::sync::CancellationToken::new();
     let error =
         beegate_api::grpc::serve(&config, fixture.gateway.clone(), shutdown).expect_err("taken");
-    let (text, port) = (error.to_string(), config.grpc.port.to_string());
+    let text = error.to_string();
+    let port = config.grpc.port.to_string();
     assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");
 }
 

@@ -97,7 +97,8 @@ async fn instances_are_created_awaited_changed_and_cancelled() {
 async fn a_command_too_large_for_the_broker_is_refused_by_name() {
     let config = config();
     let broker = start_broker(&config);
-    let (head, tail) = (r#"{"processDefinitionId":"quick","variables":{"x":""#, r#""}}"#);
+    let head = r#"{"processDefinitionId":"quick","variables":{"x":""#;
+    let tail = r#""}}"#;
     // Fits the gateway's limit, but not the broker's once the rest of the command is added.
     let capacity = config.rest.max_body_size - head.len() - tail.len();
     let body = &[head, &"x".repeat(capacity), tail].concat();

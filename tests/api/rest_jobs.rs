@@ -69,7 +69,8 @@ async fn poll(fixture: &Fixture, max: usize, request_timeout: i64) -> Vec<Value>
 
 /// Polls until `count` jobs have arrived.
 async fn collect(fixture: &Fixture, count: usize) -> Vec<Value> {
-    let (begin, mut jobs) = (Instant::now(), Vec::new());
+    let begin = Instant::now();
+    let mut jobs = Vec::new();
     while jobs.len() < count {
         assert!(begin.elapsed() < TEST_TIMEOUT, "{} of {count} jobs arrived", jobs.len());
         jobs.extend(poll(fixture, count - jobs.len(), 200).await);
@@ -164,7 +165,8 @@ async fn a_half_closed_client_still_receives_jobs() {
     let mut client = tokio::net::TcpStream::connect(fixture.rest).await.expect("connects");
     client.write_all(&activation(1, 60_000).bytes()).await.expect("writes");
     client.shutdown().await.expect("half-closes");
-    let (mut probe, mut response) = ([0; 25], String::new());
+    let mut probe = [0; 25];
+    let mut response = String::new();
     client.read_exact(&mut probe).await.expect("the gateway probes the client");
     assert_eq!(&probe, b"HTTP/1.1 100 Continue\r\n\r\n");
     create(&fixture, 1, &json!({})).await;
@@ -227,7 +229,8 @@ async fn pollers_of_both_frontends_share_the_jobs() {
 
 #[tokio::test]
 async fn a_poll_waits_for_a_partition_that_takes_most_of_the_job_timeout() {
-    let (broker, slow) = (FakeBroker::start(&[1, 2]).await, Duration::from_secs(4));
+    let broker = FakeBroker::start(&[1, 2]).await;
+    let slow = Duration::from_secs(4);
     let mut held = broker.hold();
     let leaders = view(1, &[Some(&broker.address); 2]);
     let fixture = Fixture::detached(crate::setup::config(), leaders);

@@ -142,11 +142,13 @@ impl Frontends {
     pub fn open(config: &Config, gateway: &Gateway) -> Self {
         let authenticator = Authenticator::start(config).expect("starts");
         let config = &with_unused_ports(config);
-        let (stop, lifecycle) = (CancellationToken::new(), Lifecycle::default());
+        let stop = CancellationToken::new();
+        let lifecycle = Lifecycle::default();
         let served =
             grpc::serve_guarded(config, gateway.clone(), authenticator.clone(), stop.clone());
         let served = served.expect("gRPC listens");
-        let (grpc, grpc_ended) = (served.address(), served.stopped());
+        let grpc = served.address();
+        let grpc_ended = served.stopped();
         let listening =
             http::serve_guarded(config, gateway.clone(), authenticator.clone(), lifecycle.clone());
         let listening = listening.expect("REST listens");

@@ -65,7 +65,8 @@ async fn compare(authentication: fn(&mut Config), expected_statuses: &[u16]) {
     for stage in [&grpc, &rest] {
         assert_eq!(start_waiting(stage, &creation("full", 0, true), &mut waiting).await, None);
     }
-    let (mut succeeded, mut statuses) = (BTreeSet::new(), BTreeSet::new());
+    let mut succeeded = BTreeSet::new();
+    let mut statuses = BTreeSet::new();
     for row in ROWS.iter().cycle().take(ROUNDS * ROWS.len()) {
         let pair = Pair::draw(row, &TENANTS, rng);
         let credentials = if rng.random_ratio(9, 10) { DEMO } else { "Basic !" };
@@ -182,7 +183,8 @@ async fn awaited_creations_leave_half_of_the_memory_to_others() {
             config.limits.request_bytes = 550_000;
         })
         .await;
-        let (awaited, mut waiting) = (creation("a", 50_000, true), JoinSet::new());
+        let awaited = creation("a", 50_000, true);
+        let mut waiting = JoinSet::new();
         for _ in 0..5 {
             assert_eq!(start_waiting(&stage, &awaited, &mut waiting).await, None, "{frontend:?}");
         }

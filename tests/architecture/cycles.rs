@@ -137,7 +137,9 @@ fn is_name(word: &str) -> bool {
 
 /// The paths of one `use` declaration, with its braces expanded.
 fn imported<'t>(words: &[&'t str]) -> Vec<Path<'t>> {
-    let (mut found, mut path, mut braces) = (Vec::new(), Path::new(), vec![0]);
+    let mut found = Vec::new();
+    let mut path = Path::new();
+    let mut braces = vec![0];
     let mut add = |path: &mut Path<'t>, open: usize| {
         if path.len() > open {
             found.push(path.clone());

@@ -122,7 +122,8 @@ fn code_spans(page: &str) -> Vec<String> {
 /// The configuration keys that are in a section, as `section.key`.
 fn configuration_keys() -> Vec<String> {
     let defaults = fs::read_to_string("src/config/defaults.toml").expect("the defaults");
-    let (mut section, mut keys) = (None, Vec::new());
+    let mut section = None;
+    let mut keys = Vec::new();
     for line in defaults.lines().filter(|line| !line.starts_with('#')) {
         if let Some(name) = line.strip_prefix('[') {
             section = name.strip_suffix(']');
@@ -135,7 +136,8 @@ fn configuration_keys() -> Vec<String> {
 
 #[test]
 fn the_page_of_limits_names_every_limit_and_no_unknown_key() {
-    let (keys, named) = (configuration_keys(), code_spans("docs/reference/limits.md"));
+    let keys = configuration_keys();
+    let named = code_spans("docs/reference/limits.md");
     let limits: Vec<_> = keys.iter().filter(|key| key.starts_with("limits.")).collect();
     assert!(!limits.is_empty());
     for key in limits {

@@ -61,7 +61,8 @@ pub fn flows(text: &str) -> String {
     for path in text.split(',') {
         let ids: Vec<&str> = path.split('>').map(str::trim).collect();
         for pair in ids.windows(2) {
-            let (from, to) = (pair[0], pair[1]);
+            let from = pair[0];
+            let to = pair[1];
             out.push_str(&format!(
                 r#"<bpmn:sequenceFlow id="{from}-{to}" sourceRef="{from}" targetRef="{to}"/>"#
             ));
@@ -269,7 +270,8 @@ pub fn on_escalation(code: &str) -> String {
 
 /// Moves the associations behind the other elements, as the BPMN schema requires.
 pub fn associations_last(body: &str) -> String {
-    let (mut elements, mut associations) = (String::new(), String::new());
+    let mut elements = String::new();
+    let mut associations = String::new();
     let mut rest = body;
     while let Some((before, after)) = rest.split_once("<bpmn:association") {
         let (association, after) = after.split_once("/>").expect("an association is one tag");

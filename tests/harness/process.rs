@@ -94,7 +94,8 @@ pub fn logged_url(started: &str, port: &str) -> String {
 pub fn run(command: &mut Command) -> (i32, String, String) {
     let Output { status, stdout, stderr } = command.output().expect("runs");
     let text = |bytes| String::from_utf8(bytes).expect("a string");
-    let (out, err) = (text(stdout), text(stderr));
+    let out = text(stdout);
+    let err = text(stderr);
     assert!(!err.lines().any(log::is_panic), "{err}");
     let Some(code) = status.code() else { panic!("{command:?} ended with {status}: {err}") };
     (code, out, err)
@@ -186,7 +187,8 @@ impl Process {
         let started = Started::new(&command, &child);
         let (sender, log) = mpsc::unbounded_channel();
         let _panics = log::read(errors, move |line| drop(sender.send(line)));
-        let (log, (grpc, rest, admin, monitoring)) = (Mutex::new(log), Default::default());
+        let log = Mutex::new(log);
+        let (grpc, rest, admin, monitoring) = Default::default();
         let mut process = Self {
             child,
             started,

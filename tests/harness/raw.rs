@@ -109,7 +109,8 @@ pub fn frames(bytes: &[u8]) -> Vec<(u8, u32)> {
 
 /// Like [`frames`], and removes these frames, so that a long response is parsed only once.
 pub fn take_frames(received: &mut Vec<u8>) -> Vec<(u8, u32)> {
-    let (mut bytes, mut found) = (&received[..], Vec::new());
+    let mut bytes = &received[..];
+    let mut found = Vec::new();
     while let Some((head, rest)) = bytes.split_at_checked(9) {
         let length = usize::from(head[0]) << 16 | usize::from(head[1]) << 8 | usize::from(head[2]);
         let Some((_, rest)) = rest.split_at_checked(length) else { break };
@@ -173,7 +174,8 @@ impl Raw {
         let mut bytes = Vec::new();
         let read = tokio::time::timeout(TEST_TIMEOUT, self.stream.read_to_end(&mut bytes)).await;
         let graceful = read.expect("the server closes the connection").is_ok();
-        let (mut rest, mut goaway) = (&bytes[..], None);
+        let mut rest = &bytes[..];
+        let mut goaway = None;
         while let Some((head, tail)) = rest.split_at_checked(9) {
             let length =
                 usize::from(head[0]) << 16 | usize::from(head[1]) << 8 | usize::from(head[2]);

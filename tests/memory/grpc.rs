@@ -96,7 +96,8 @@ async fn call(channel: Channel, rpc: &str, framed: Bytes) -> Option<Status> {
 pub async fn send_all(fixture: &Fixture, peaks: &mut Peaks) {
     let pool = DescriptorPool::decode(pb::FILE_DESCRIPTOR_SET).expect("descriptors");
     let service = pool.get_service_by_name("gateway_protocol.Gateway").expect("the service");
-    let (variables, mut lists) = (dense_variables(), 0);
+    let variables = dense_variables();
+    let mut lists = 0;
     // Strings of the same name are treated alike, and each of them takes long to send.
     let mut strings = HashSet::new();
     for rpc in service.methods() {

@@ -24,8 +24,8 @@ struct Client<'a> {
 
 impl Client<'_> {
     async fn send(&mut self, what: &str, request: Request) -> Response {
-        let (what, bytes) =
-            (format!("{} {} {what}", request.method, request.path), request.bytes());
+        let what = format!("{} {} {what}", request.method, request.path);
+        let bytes = request.bytes();
         self.peaks.measure(&what, exchange(self.to, &bytes)).await
     }
 
@@ -108,7 +108,8 @@ pub async fn waiting_job(to: SocketAddr) -> String {
 pub async fn send_all(to: SocketAddr, job: &str, peaks: &mut Peaks) {
     let client = &mut Client { to, peaks, strings: HashSet::new() };
     let document = &get(to, "/v2/openapi.json").await.json();
-    let (too_many, mut schemas) = (list("0", ITEMS), HashSet::new());
+    let too_many = list("0", ITEMS);
+    let mut schemas = HashSet::new();
     for (method, path) in beegate_api::http::routes() {
         let operation = &document["paths"][path][method.to_lowercase()];
         let content = &operation["requestBody"]["content"];

@@ -215,7 +215,8 @@ async fn the_job_search_shows_only_the_states_of_the_chosen_release() {
 
 #[test]
 fn stored_definitions_run_under_a_release_that_would_reject_them() {
-    let (folder, data) = (Folder::new(), Folder::new());
+    let folder = Folder::new();
+    let data = Folder::new();
     let listens = folder.write("listens.bpmn", &with_task_listener());
     let start = |version: &str| {
         let mut command = on_free_ports();

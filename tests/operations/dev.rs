@@ -28,7 +28,8 @@ async fn ephemeral_brokers_are_isolated_and_end_with_their_input() {
         command.env("BEEGATE_GRPC_PORT", "1").env("BEEGATE_BROKER_DATA", folder.path());
         Dev::of(command.current_dir(folder.path()).args(["dev", "--ephemeral"]))
     };
-    let (mut first, second) = (start(), start());
+    let mut first = start();
+    let second = start();
     first.ok(&format!("deploy {}", folder.write("a.bpmn", &service("a"))));
     first.ok("start a");
     assert_eq!(second.json("instances"), json!([]));
@@ -168,7 +169,8 @@ fn both_loopback_addresses_are_served_and_a_moved_rest_port_is_found() {
 
 #[tokio::test]
 async fn first_attempts_with_curl_get_a_hint() {
-    let (dev, client) = (Dev::start(&[]), harness::web::client());
+    let dev = Dev::start(&[]);
+    let client = harness::web::client();
     let url = |path| format!("{}{path}", dev.address("rest"));
     let form = client.post(url("/v2/process-instances")).body("{}");
     for (request, status, hint) in [

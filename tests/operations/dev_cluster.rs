@@ -56,11 +56,13 @@ fn fixed_ports() -> [String; 2] {
 
 #[tokio::test]
 async fn acknowledged_instances_survive_every_fault_and_a_smaller_cluster() {
-    let (models, data) = (Folder::new(), Folder::new());
+    let models = Folder::new();
+    let data = Folder::new();
     models.write("pay.bpmn", &service("pay"));
     models.write("seed.json", r#"{"start": [{"process": "pay", "times": 6}]}"#);
     let [command, internal] = fixed_ports();
-    let (seed, data) = (format!("--seed={}", models.path()), format!("--data={}", data.path()));
+    let seed = format!("--seed={}", models.path());
+    let data = format!("--data={}", data.path());
     let mut dev = Dev::start(&["--brokers=3", &seed, &data, &command, &internal]);
     assert_eq!(leaders(&fault(&dev, "status")), json!([[1], [2], [3]]));
     dev.instance("pay", "{}");
@@ -340,7 +342,8 @@ async fn a_folder_that_several_brokers_cannot_share_is_refused_unchanged() {
 
 #[tokio::test]
 async fn history_documents_and_tenants_are_the_same_with_one_broker_and_with_several() {
-    let (models, folder) = (Folder::new(), Folder::new());
+    let models = Folder::new();
+    let folder = Folder::new();
     let data = format!("--data={}", folder.path());
     let single = [&data, "--partitions=1", "--set=multi_tenancy.enabled=true"];
     let run = format!("run --tenant sales {}", models.write("sum.bpmn", &script("sum", "1")));
@@ -427,7 +430,8 @@ fn text_stays_masked_if_several_brokers_have_a_secret() {
 
 #[test]
 fn run_deploys_nothing_if_it_cannot_follow_the_instance() {
-    let (dev, models) = (Dev::start(&["--set=broker.finished_instances=0"]), Folder::new());
+    let dev = Dev::start(&["--set=broker.finished_instances=0"]);
+    let models = Folder::new();
     let run = format!("run {}", models.write("pay.bpmn", &service("pay")));
     assert_has(&dev.fails(&run, 2), "use `deploy` and `start --wait`");
     dev.fails("start pay", 2);

@@ -118,7 +118,8 @@ impl Folder {
 
     /// Writes a file atomically, so that a watcher never sees a part of it. Returns its path.
     pub fn write(&self, name: &str, content: &str) -> String {
-        let (new, path) = (self.0.path().join(".new"), self.0.path().join(name));
+        let new = self.0.path().join(".new");
+        let path = self.0.path().join(name);
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
         std::fs::write(&new, content).expect("written");
         std::fs::rename(new, &path).expect("renamed");

@@ -64,7 +64,8 @@ async fn events_are_printed_as_text_and_as_records() {
 #[test]
 fn a_failed_first_start_with_a_seed_leaves_nothing_behind() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (seed, data) = (folder.path().join("seed.json"), folder.path().join("data"));
+    let seed = folder.path().join("seed.json");
+    let data = folder.path().join("data");
     let list = serde_json::json!({
         "deploy": [MODEL],
         "start": [{"process": "order"}, {"process": "unknown"}],

@@ -4,7 +4,8 @@ use crate::dev_process::{Dev, Folder, assert_has, loan, model};
 
 #[test]
 fn a_description_explains_the_instance() {
-    let (dev, folder) = (Dev::start(&[]), Folder::new());
+    let dev = Dev::start(&[]);
+    let folder = Folder::new();
     loan().iter().for_each(|(name, content)| drop(folder.write(name, content)));
     dev.ok(&format!("deploy {}", folder.path()));
     let key = dev.ok(r#"start loan --variables {"loanId":"l-1","amount":200}"#);

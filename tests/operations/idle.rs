@@ -26,7 +26,8 @@ async fn threads_sleep_after_http_requests_and_serve_the_next() {
         assert!(gateway.get(&gateway.rest, "/v2/topology").await.contains("brokers"));
         assert!(gateway.get(&gateway.monitoring, "/live").await.contains("status"));
         assert!(gateway.get(&gateway.admin, "/actors").await.contains("dispatcher"));
-        let (began, mut before) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut before = 0;
         while std::mem::replace(&mut before, sleeps(&gateway)) != before {
             assert!(began.elapsed() < TEST_TIMEOUT, "a thread wakes up every second");
             tokio::time::sleep(Duration::from_millis(1_100)).await;

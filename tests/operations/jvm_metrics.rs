@@ -61,7 +61,8 @@ fn matches(pattern: &str, name: &str) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(target_os = "linux"), ignore = "the process's metrics come from /proc")]
 async fn jvm_metrics_are_exported_or_documented_as_different() {
-    let (recorded, excused) = (recorded(), excused());
+    let recorded = recorded();
+    let excused = excused();
     assert!(recorded.len() > 100, "{recorded:?}");
     let families = scraped("[compatibility]\nexact = true\n").await;
     let differs = |name: &str, (kind, labels): &Shape| match families.get(name).map(shape) {

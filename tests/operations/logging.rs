@@ -92,7 +92,8 @@ async fn json_lines_account_for_every_suppressed_warning() {
         let response = client.get(&url).bearer_auth("wrong").send().await.expect("responds");
         assert_eq!(response.status(), 401);
     }
-    let (mut written, mut suppressed) = (0, 0);
+    let mut written = 0;
+    let mut suppressed = 0;
     while written + suppressed < REQUESTS {
         let line = parse(gateway.err.find(""));
         let message = line["message"].as_str().expect("a message");

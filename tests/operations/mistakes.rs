@@ -41,7 +41,8 @@ fn jobs_says_why_it_did_nothing() {
 #[tokio::test]
 async fn every_command_suggests_the_job_type_that_was_misspelt() {
     let (dev, _folder) = Dev::with(&[("a.bpmn", service("charge"))]);
-    let (instance, admin) = (dev.instance("charge", "{}"), dev.address("admin"));
+    let instance = dev.instance("charge", "{}");
+    let admin = dev.address("admin");
     let is_listed = || dev.ok(&format!("workers --json --address {admin}")).contains("charge");
     harness::eventually("the broker has announced the job", is_listed).await;
     for command in [
@@ -115,7 +116,8 @@ fn publish_says_where_the_message_went() {
 #[test]
 fn errors_name_the_cause_and_the_next_step() {
     let (dev, _folder) = Dev::with(&loan());
-    let (grpc, rest) = (dev.address("grpc"), dev.address("rest"));
+    let grpc = dev.address("grpc");
+    let rest = dev.address("rest");
     // The first keys name no partition, and the last names one.
     for key in ["123", "92251799813685249", "2251799813689999"] {
         for (command, what) in [
@@ -182,7 +184,8 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
     let commands = move || {
         let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
         dev.instance("a", "{}");
-        let (job, grpc) = (dev.first("jobs", "jobKey"), dev.address("grpc"));
+        let job = dev.first("jobs", "jobKey");
+        let grpc = dev.address("grpc");
         let throw = format!("jobs a --throw E --address {grpc} --rest-address {rest}");
         let publish = throw.replace("jobs a --throw E", "publish m");
         assert_has(&dev.fails(&publish, 0), "has reached: the gateway returned 500");

@@ -19,7 +19,8 @@ fn fields(items: &Value, name: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn run_follows_an_instance_to_its_end() {
-    let (dev, folder) = (Dev::start(&[]), Folder::new());
+    let dev = Dev::start(&[]);
+    let folder = Folder::new();
     let file = folder.write("a.bpmn", &service("a"));
     let mut running =
         Running::start(&mut dev.command(&format!("run {file} --variables {{\"x\":1}}")));
@@ -133,7 +134,8 @@ async fn a_job_stays_listed_whatever_happens_to_it_before_its_end() {
     let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
     dev.ok("start a");
     let key = dev.json("jobs a --hold 1h")["key"].as_str().expect("a key").to_owned();
-    let (client, job) = (web::client(), format!("{}/v2/jobs/{key}", dev.address("rest")));
+    let client = web::client();
+    let job = format!("{}/v2/jobs/{key}", dev.address("rest"));
     for request in [
         client.patch(&job).json(&json!({"changeset": {"timeout": 7_200_000}})),
         client.post(format!("{job}/failure")).json(&json!({"retries": 0})),
@@ -145,7 +147,8 @@ async fn a_job_stays_listed_whatever_happens_to_it_before_its_end() {
 
 #[test]
 fn deploy_and_check_take_the_same_folders_and_locate_errors() {
-    let (dev, folder) = (Dev::start(&[]), Folder::new());
+    let dev = Dev::start(&[]);
+    let folder = Folder::new();
     for (name, id) in [("a.bpmn", "a"), ("x/y/B.BPMN", "b"), ("target/a.bpmn", "a")] {
         folder.write(name, &service(id));
     }
@@ -156,8 +159,8 @@ fn deploy_and_check_take_the_same_folders_and_locate_errors() {
     assert_eq!(fields(&dev.json(&deploy)["deployments"], "id"), ["a", "b"]);
 
     let broken = folder.write("x/a.bpmn", &script("c", "(("));
-    let (checked, deployed) =
-        (run(beegate().args(["check", folder.path()])), run(&mut dev.command(&deploy)));
+    let checked = run(beegate().args(["check", folder.path()]));
+    let deployed = run(&mut dev.command(&deploy));
     assert_eq!((checked.0, deployed.0), (1, 2));
     for output in [checked.1, deployed.2] {
         let mut lines = output.lines().map(str::trim).skip_while(|line| !line.contains("Element"));
@@ -248,7 +251,9 @@ fn one_address_from_any_source_is_enough() {
         "here/config.toml",
         &format!("grpc.port = {}\nrest.port = {}", port("grpc"), port("rest")),
     );
-    let (grpc, rest, closed) = (dev.address("grpc"), dev.address("rest"), "127.0.0.1:1");
+    let grpc = dev.address("grpc");
+    let rest = dev.address("rest");
+    let closed = "127.0.0.1:1";
     let base = format!("{rest}/v2");
     for (flags, variables, directory) in [
         (
@@ -272,8 +277,10 @@ fn one_address_from_any_source_is_enough() {
 
 #[test]
 fn commands_use_tls_client_certificates_and_credentials() {
-    let (folder, authority) = (Folder::new(), Authority::new("test"));
-    let (server, client) = (authority.issue("gateway"), authority.issue("client"));
+    let folder = Folder::new();
+    let authority = Authority::new("test");
+    let server = authority.issue("gateway");
+    let client = authority.issue("client");
     let ca = folder.write("ca", &authority.certificate);
     let tls = format!(
         "{{ enabled = true, certificate_chain_file = '{}', private_key_file = '{}', \

@@ -135,8 +135,8 @@ async fn the_admin_token_and_the_limit_per_address_change_without_a_restart() {
             retry.pause(&format!("{status} from {url}")).await;
         }
     };
-    let (admin, topology) =
-        (format!("{}/gateway", gateway.admin), format!("{}/v2/topology", gateway.rest));
+    let admin = format!("{}/gateway", gateway.admin);
+    let topology = format!("{}/v2/topology", gateway.rest);
     // This connection stays open, and counts although it is older than the limit.
     let earlier = web::client();
     earlier.get(&topology).send().await.unwrap().text().await.unwrap();
@@ -190,7 +190,8 @@ async fn a_new_admin_token_ends_open_streams_and_another_change_does_not() {
         gateway.rewrite_with_token(token, lines);
         gateway.signal("HUP");
     };
-    let (mut tap, events) = (open("/requests/tap").await, open("/broker/events").await);
+    let mut tap = open("/requests/tap").await;
+    let events = open("/broker/events").await;
 
     reload(token, "[limits]\nin_flight = 77");
     let mut retry = Retry::default();
@@ -211,7 +212,8 @@ async fn a_new_admin_token_ends_open_streams_and_another_change_does_not() {
 #[tokio::test]
 async fn sighup_reopens_rotated_logs() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (log, old) = (folder.path().join("access.log"), folder.path().join("access.log.1"));
+    let log = folder.path().join("access.log");
+    let old = folder.path().join("access.log.1");
     let gateway =
         Process::embedded(&format!("[access_log]\nenabled = true\nfile = {:?}\n", log.display()))
             .await;

@@ -14,7 +14,8 @@ pub fn request(url: &str, line: &str, body: Value) -> RequestBuilder {
 /// Sends a request, and returns the status and the body, which is null unless it is JSON.
 pub async fn response(request: RequestBuilder) -> (u16, Value) {
     let response = request.send().await.expect("a response");
-    let (status, body) = (response.status().as_u16(), response.bytes().await.expect("a body"));
+    let status = response.status().as_u16();
+    let body = response.bytes().await.expect("a body");
     (status, serde_json::from_slice(&body).unwrap_or_default())
 }
 

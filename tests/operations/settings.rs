@@ -83,7 +83,8 @@ fn dev_ignores_the_variables_of_an_application() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_commands_do_not_get_a_gateways_refusals() {
-    let (gateway, folder) = (Process::embedded("").await, Folder::new());
+    let gateway = Process::embedded("").await;
+    let folder = Folder::new();
     let ports = [("GRPC", &gateway.grpc), ("MONITORING", &gateway.monitoring)];
     let [grpc, monitoring] = ports.map(|(name, url)| {
         format!("BEEGATE_{name}_PORT={}", url.rsplit(':').next().expect("a port"))

@@ -96,7 +96,8 @@ fn a_response_for_an_instance_goes_to_the_tool_and_not_to_its_agent() {
 
 #[test]
 fn a_refused_answer_leaves_the_job_open() {
-    let (dev, folder) = (Dev::start(&[]), Folder::new());
+    let dev = Dev::start(&[]);
+    let folder = Folder::new();
     for (model, action, reason) in [
         (connector(HTTP, &[("resultExpression", "=1")]), "--response {}", "a context, not 1"),
         (connector(HTTP, &[("errorExpression", "=1+")]), "--response {}", "expression '=1+'"),

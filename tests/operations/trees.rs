@@ -76,7 +76,8 @@ struct Shop {
 impl Shop {
     /// One partition, so that subscriptions open in the transaction of their instance.
     fn start() -> Self {
-        let (dev, folder) = (Dev::start(&["--set", "broker.partitions=1"]), Folder::new());
+        let dev = Dev::start(&["--set", "broker.partitions=1"]);
+        let folder = Folder::new();
         folder.write("order.bpmn", &order());
         folder.write("pay.bpmn", &pay());
         folder.write("discount.dmn", DISCOUNT);
@@ -289,8 +290,8 @@ async fn a_job_type_says_why_its_jobs_wait() {
 #[tokio::test]
 async fn a_missed_message_keeps_the_key_of_a_wait_that_has_ended() {
     let shop = Shop::start();
-    let (order, _) =
-        (shop.waiting_for_shipment("r-1").await, shop.waiting_for_shipment("a-2").await);
+    let order = shop.waiting_for_shipment("r-1").await;
+    shop.waiting_for_shipment("a-2").await;
     shop.send("monitoring", "POST /actuator/clock/add", json!({"offsetMilli": 1000})).await;
     shop.dev.post("messages/publication", json!({"name": "shipped", "correlationKey": "r1"})).await;
     shop.act(&order, "receive", "timers trigger", Value::Null).await;

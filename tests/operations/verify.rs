@@ -90,7 +90,8 @@ struct Secured {
 
 impl Secured {
     fn start(config: &str) -> Self {
-        let (folder, mut command) = (Folder::new(), on_loopback());
+        let folder = Folder::new();
+        let mut command = on_loopback();
         command.args(["--config", &folder.write("config.toml", config)]);
         command.args(["--set=authentication.timeout=60s", "--set=limits.max_queue_time=0s"]);
         let process = Running::start(&mut command);
@@ -447,10 +448,12 @@ async fn a_failed_step_is_reported_and_its_instances_are_cancelled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn basic_credentials_work_over_tls() {
-    let (folder, authority) = (Folder::new(), certificates::Authority::new("test"));
+    let folder = Folder::new();
+    let authority = certificates::Authority::new("test");
     let issued = authority.issue("gateway");
     let ca = folder.write("ca", &authority.certificate);
-    let (chain, key) = (folder.write("chain", &issued.chain), folder.write("key", &issued.key));
+    let chain = folder.write("chain", &issued.chain);
+    let key = folder.write("key", &issued.key);
     let tls = format!(
         "{{ enabled = true, certificate_chain_file = '{chain}', private_key_file = '{key}' }}"
     );
@@ -483,7 +486,8 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     let claims =
         json!({"iss": "https://id.test", "aud": "zeebe-api", "sub": "worker", "exp": now + 3600});
-    let (token, keys) = (signer.token(&claims), tokens::jwks(&[&signer]));
+    let token = signer.token(&claims);
+    let keys = tokens::jwks(&[&signer]);
     let granted = json!({"access_token": token}).to_string();
     let provider = mock(move |request| match str::from_utf8(&request.body).ok() {
         _ if request.url.path() == "/keys" => (200, keys.clone()),
@@ -543,7 +547,8 @@ async fn a_run_continues_with_a_new_token() {
         json!({"access_token": signer.token(&claims)}).to_string()
     };
     // Only the second token is refused, so its use shows on a machine of any speed.
-    let (first, second) = (std::sync::Mutex::new(Some(grant("zeebe-api"))), grant("other"));
+    let first = std::sync::Mutex::new(Some(grant("zeebe-api")));
+    let second = grant("other");
     let keys = tokens::jwks(&[&signer]);
     let provider = mock(move |request| match request.url.path() {
         "/keys" => (200, keys.clone()),

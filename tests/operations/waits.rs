@@ -33,7 +33,8 @@ impl Scene {
         if let Some(rule) = protection {
             success(dev.request("admin", "POST /job-types/a/protect", rule)).await;
         }
-        let (instance, job) = (dev.instance("a", "{}"), dev.first("jobs", "jobKey"));
+        let instance = dev.instance("a", "{}");
+        let job = dev.first("jobs", "jobKey");
         let scene = Self {
             dev,
             instance,
@@ -49,7 +50,8 @@ impl Scene {
     }
 
     async fn pin(&self, at: i64) {
-        let (dev, time) = (&self.dev, json!({"epochMilli": at}));
+        let dev = &self.dev;
+        let time = json!({"epochMilli": at});
         success(dev.request("monitoring", "POST /actuator/clock/pin", time)).await;
         success(dev.request("monitoring", "GET /actuator/idle", Value::Null)).await;
     }
@@ -174,7 +176,8 @@ async fn the_reason_for_a_wait_predicts_what_a_worker_gets() {
     let seed = std::env::var("SIM_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     for (protection, expected) in runs {
         println!("seed {seed}, rule {protection:?}");
-        let (mut scene, mut rng) = (Scene::start(protection).await, StdRng::seed_from_u64(seed));
+        let mut scene = Scene::start(protection).await;
+        let mut rng = StdRng::seed_from_u64(seed);
         let mut reasons = scene.check().await;
         for _ in 0..STEPS {
             scene.step(&mut rng).await;
@@ -204,7 +207,8 @@ async fn a_delayed_job_is_described_with_its_error_retries_and_next_attempt() {
 
 #[tokio::test]
 async fn a_stopped_clock_is_named_with_the_way_to_start_it() {
-    let (models, data) = (Folder::new(), Folder::new());
+    let models = Folder::new();
+    let data = Folder::new();
     models.write("t.bpmn", &one_step("t", &catch("step", &on_timer("timeDuration", "PT1H"))));
     let mut dev = Dev::start(&["--data", data.path(), "--seed", models.path()]);
     dev.ok("clock pin 2100-01-01T00:00:00Z");

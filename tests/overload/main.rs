@@ -86,13 +86,16 @@ async fn commands_that_queue_too_long_are_rejected_except_completions() {
     }
 
     starve_actors(&process);
-    let (hogs, refused) = (CpuHogs::start(), Arc::new(AtomicU64::new(0)));
+    let hogs = CpuHogs::start();
+    let refused = Arc::new(AtomicU64::new(0));
     let stop = Arc::new(AtomicBool::new(false));
     let mut callers = tokio::task::JoinSet::new();
     for _ in 0..CONNECTIONS {
         let client = process.client().await;
         for _ in 0..CALLERS {
-            let (mut client, refused, stop) = (client.clone(), refused.clone(), stop.clone());
+            let mut client = client.clone();
+            let refused = refused.clone();
+            let stop = stop.clone();
             callers.spawn(async move {
                 while !stop.load(Relaxed) {
                     let call = client.create_process_instance(creation("late", String::new()));

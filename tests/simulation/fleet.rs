@@ -30,7 +30,8 @@ struct Gateway {
 
 impl Gateway {
     fn new(node: usize) -> Self {
-        let (fleet, pace) = (Fleet::new("blue"), Pace::new(Millis(5_000)));
+        let fleet = Fleet::new("blue");
+        let pace = Pace::new(Millis(5_000));
         Self { node, fleet, pace, announced: None, draining: false, connections: 0, started: 0 }
     }
 

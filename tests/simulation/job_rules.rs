@@ -45,7 +45,8 @@ impl Gateway {
         let probe_interval = Millis(10_000);
         let settings =
             Settings { probe_interval, polls_per_queue: 100, overload_ends_polls: false };
-        let (mut polls, now) = (LongPolls::new(settings), Millis(now + skew));
+        let mut polls = LongPolls::new(settings);
+        let now = Millis(now + skew);
         let rules = JobRules::new(true, now);
         polls.set_partitions((1..=3).map(PartitionId).collect(), now, &mut Vec::new());
         polls.set_gate(Arc::new(rules.gate(DEFAULT_GROUP)), now, &mut Vec::new());
@@ -72,7 +73,8 @@ struct Fleet {
 }
 
 fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
-    let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
+    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let job_type = "t".to_owned();
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         effect: jobs_per_second.map_or(Effect::Pause, Effect::Limit),
@@ -125,7 +127,8 @@ impl Fleet {
     }
 
     fn tick(&mut self, index: usize) {
-        let (now, mut out) = (self.clock(index), Vec::new());
+        let now = self.clock(index);
+        let mut out = Vec::new();
         if self.now % 50 == 0 {
             let names: Vec<_> = (0..self.gateways.len()).map(|it| it.to_string()).collect();
             let others = names.iter().filter(|name| **name != names[index]);
@@ -195,8 +198,8 @@ impl Fleet {
         for output in out {
             match output {
                 Output::Activate { activation, poll, max_jobs, .. } => {
-                    let (worker, count) =
-                        (self.gateways[gateway].workers[&poll], max_jobs as usize);
+                    let worker = self.gateways[gateway].workers[&poll];
+                    let count = max_jobs as usize;
                     let at = self.now + self.random.random_range(1..15);
                     self.events.push((at, Event::Jobs { gateway, activation, worker, count }));
                 }

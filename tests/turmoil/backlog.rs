@@ -74,8 +74,10 @@ async fn create_backlog(session: &SessionHandle) -> turmoil::Result {
 async fn drain(session: &SessionHandle) -> turmoil::Result<usize> {
     let mut stream = session.stream_jobs(commands::stream(WORK, 60_000));
     let mut ticks = tokio::time::interval(TICK);
-    let (mut waiting, mut completions) = (VecDeque::new(), JoinSet::new());
-    let (mut completed, mut most) = (0, 0);
+    let mut waiting = VecDeque::new();
+    let mut completions = JoinSet::new();
+    let mut completed = 0;
+    let mut most = 0;
     while completed < JOBS {
         tokio::select! {
             biased;
@@ -90,7 +92,8 @@ async fn drain(session: &SessionHandle) -> turmoil::Result<usize> {
             }
             _ = ticks.tick() => {
                 for key in waiting.drain(..SPEED.min(waiting.len())) {
-                    let (session, command) = (session.clone(), commands::complete(key));
+                    let session = session.clone();
+                    let command = commands::complete(key);
                     completions.spawn_local(async move { session.execute(command).await });
                 }
             }

@@ -251,7 +251,8 @@ impl Client {
             let execution = (tag, job.record.process_instance_key);
             let deadline = job.record.deadline;
             self.state.ledger.borrow_mut().activated(self.gateway, n, execution, deadline);
-            let (client, key) = (self.clone(), job.key);
+            let client = self.clone();
+            let key = job.key;
             tokio::task::spawn_local(async move {
                 client.pause(0..300).await;
                 client.finish(generation, key).await;

@@ -143,7 +143,8 @@ impl World {
             let shared = Rc::clone(&state);
             sim.host(gateway_name(number), move || hosts::gateway(Rc::clone(&shared), number));
         }
-        let (rng, panics) = (StdRng::seed_from_u64(seed), PANICS.get());
+        let rng = StdRng::seed_from_u64(seed);
+        let panics = PANICS.get();
         Self { seed, rng, sim, state, events: Vec::new(), panics }
     }
 

@@ -148,7 +148,8 @@ impl Cluster {
 
     /// What a broker has logged so far.
     pub fn broker_log(&self, node: u16) -> Result<String> {
-        let (log, prefix) = (fs::read_to_string(&self.log)?, format!("broker {node}: "));
+        let log = fs::read_to_string(&self.log)?;
+        let prefix = format!("broker {node}: ");
         Ok(log.split_inclusive('\n').filter(|line| line.starts_with(&prefix)).collect())
     }
 

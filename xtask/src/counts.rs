@@ -44,7 +44,8 @@ pub fn run(Options { guard, keep, calls: only_calls }: Options) -> Result<()> {
     let path = root().join(BASELINE);
     let baseline = std::fs::read_to_string(&path).unwrap_or_default();
     let baseline: Vec<_> = baseline.lines().filter_map(parse_count).collect();
-    let (mut report, mut grown) = (String::new(), Vec::new());
+    let mut report = String::new();
+    let mut grown = Vec::new();
     let mut per_call = calls::count(&gateway::build()?)?;
     if !guard && !only_calls {
         // Valgrind intercepts `memcpy` only in a shared C library, which `release` uses.

@@ -29,7 +29,8 @@ pub fn run(all: bool) -> Result<()> {
     if skipped(java::home_since(JAVA).and(require_program("mvn", "--version")))? {
         return Ok(());
     }
-    let (home, binary) = (java::home_since(JAVA)?, gateway::build()?);
+    let home = java::home_since(JAVA)?;
+    let binary = gateway::build()?;
     let mut runs = Vec::new();
     for (release, versions) in RELEASES {
         runs.push((release, reference(release, versions, &home)?));

@@ -18,7 +18,8 @@ pub fn run_suite(folder: Option<PathBuf>) -> Result<()> {
         return Ok(());
     }
     let Some(references) = npm_project("page-reference")? else { return Ok(()) };
-    let (artifacts, python) = (page::artifacts()?, python()?);
+    let artifacts = page::artifacts()?;
+    let python = python()?;
     let log = cache()?.join("page-forms.log");
     let gateway = Gateway::start(&gateway::build()?, Backend::Embedded, &[], log)?;
     let command = |name: &str| -> Command {

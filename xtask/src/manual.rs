@@ -43,7 +43,8 @@ pub fn build(out: &Path) -> Result<()> {
     // mdBook empties its destination.
     let is_empty = !out.exists() || fs::read_dir(out)?.next().is_none();
     ensure!(is_empty || out.join("toc.html").exists(), "{} has other files", out.display());
-    let (out, book) = (std::path::absolute(out)?, tempfile::tempdir()?);
+    let out = std::path::absolute(out)?;
+    let book = tempfile::tempdir()?;
     let sources = book.path().join("src");
     copy_sources(&sources)?;
     for entry in WalkDir::new(&sources) {
@@ -133,7 +134,8 @@ fn relink(page: &Path, mut text: String) -> Result<String> {
 ///
 /// An event is then found without `event=`, and a key's definition ranks above its mentions.
 fn with_search_terms(text: &str, defines_keys: bool) -> String {
-    let (mut page, mut copied) = (String::new(), 0);
+    let mut page = String::new();
+    let mut copied = 0;
     for (event, range) in Parser::new_ext(text, Options::ENABLE_TABLES).into_offset_iter() {
         let Event::Code(code) = event else { continue };
         let code: &str = &code;

@@ -144,7 +144,8 @@ fn checksums(out: &Path, files: &[String]) -> Result<()> {
 mod tests {
     #[test]
     fn a_dynamically_linked_binary_is_refused() {
-        let (this_test, out) = (std::env::current_exe().unwrap(), tempfile::tempdir().unwrap());
+        let this_test = std::env::current_exe().unwrap();
+        let out = tempfile::tempdir().unwrap();
         let error = super::build(&this_test, "x86_64-unknown-linux-musl", out.path()).unwrap_err();
         assert!(error.to_string().contains("is linked dynamically"), "{error}");
     }

@@ -222,7 +222,8 @@ fn jobs_are_pushed(peers: &mut Peers, client: &Client, job_type: &str) -> Result
     ensure!(added[2] == "ACCEPTED", "the stream was registered as {added:?}");
     // A broker repeats a push that was not accepted. Here each attempt has its own key, so that
     // one that arrives late cannot hide the loss of another.
-    let (mut delivered, mut unanswered) = (0, Vec::new());
+    let mut delivered = 0;
+    let mut unanswered = Vec::new();
     for key in 1..=PUSHES + PUSHES_REPEATED_MAX {
         let before = peers.mark();
         peers.control(&format!("push {job_type} {key}"))?;

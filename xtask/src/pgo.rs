@@ -15,7 +15,8 @@ pub fn build() -> Result<PathBuf> {
     ensure!(cfg!(target_os = "linux"), "the training needs Linux");
     let mut merge = Command::new(profdata()?);
     let folder = root().join(target_folder()).join("pgo");
-    let (raw, merged) = (folder.join("raw"), folder.join("merged.profdata"));
+    let raw = folder.join("raw");
+    let merged = folder.join("merged.profdata");
     if raw.exists() {
         std::fs::remove_dir_all(&raw)?;
     }

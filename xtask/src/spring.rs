@@ -16,7 +16,8 @@ pub fn run(seeds: &RangeInclusive<u64>) -> Result<()> {
     if skipped(java::home().and(require_program("mvn", "--version")))? {
         return Ok(());
     }
-    let (home, binary) = (java::home()?, gateway::build()?);
+    let home = java::home()?;
+    let binary = gateway::build()?;
     let oracle = compiled(&format!("{SOURCES}/oracle"), "spring-oracle", &[], None)?;
     let mut script = Command::new("python3");
     script.args(["-B", &format!("{SOURCES}/compare.py")]).arg("--beegate").arg(binary);

@@ -17,7 +17,8 @@ pub fn updated(blocks: &[(&str, String)]) -> Result<String> {
 }
 
 fn replace(page: &str, name: &str, text: &str) -> Result<String> {
-    let (begin, end) = (format!("<!-- bench: {name} -->"), "<!-- end -->");
+    let begin = format!("<!-- bench: {name} -->");
+    let end = "<!-- end -->";
     let (before, rest) =
         page.split_once(&begin).with_context(|| format!("no {begin} in the page"))?;
     let (_, after) = rest.split_once(end).with_context(|| format!("no {end} after {begin}"))?;

@@ -50,7 +50,9 @@ impl PlainGateway {
         max_jobs: usize,
         wait: Duration,
     ) -> Vec<(i64, Instant)> {
-        let (mut wake_ups, mut deadline, mut jobs) = (self.wake_ups.subscribe(), None, Vec::new());
+        let mut wake_ups = self.wake_ups.subscribe();
+        let mut deadline = None;
+        let mut jobs = Vec::new();
         loop {
             let start = self.cursor.fetch_add(1, Relaxed);
             for partition in

@@ -86,7 +86,8 @@ impl Reference {
 
     /// Like beegate, nginx uses every core, keeps its connections open, and logs no requests.
     fn nginx(upstream: u16, listen: &str, server: &str, tls: Option<&Security>) -> Result<Self> {
-        let (folder, port) = (TempDir::new()?, xtask::ports::free(1)?[0]);
+        let folder = TempDir::new()?;
+        let port = xtask::ports::free(1)?[0];
         let workers = std::thread::available_parallelism()?.get();
         let config = format!(
             "daemon off; pid nginx.pid; error_log stderr error; worker_processes {workers};

@@ -15,7 +15,8 @@ const NO_SHEDDING: &str = "limits.max_queue_time=0s";
 
 /// Makes each kind of call, and then gives the embedded broker each kind of work.
 pub fn run(run: &Run) -> Result<()> {
-    let (cluster, oidc) = (Security::new(Mode::Cluster)?, Security::new(Mode::Oidc)?);
+    let cluster = Security::new(Mode::Cluster)?;
+    let oidc = Security::new(Mode::Oidc)?;
     calls(run, Setup { security: Some(&cluster), ..Setup::default() })?;
     // Otherwise the paths of other modes, releases and clients would be compiled as cold.
     // Together, these two weigh as much as production's calls.

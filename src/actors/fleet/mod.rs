@@ -86,7 +86,8 @@ pub fn start(
     let cell = shared.register(KIND, &[], observed);
     let supervision = shared.supervision(FLEET);
     let started = shared.clock().now();
-    let (actor_board, actor_shared) = (Arc::clone(&board), shared.clone());
+    let actor_board = Arc::clone(&board);
+    let actor_shared = shared.clone();
     let mailbox = supervise::start(shared.spawner().control(), cell, supervision, move |mailbox| {
         let secret = secret(&actor_shared.config().fleet);
         let parts = FleetParts {

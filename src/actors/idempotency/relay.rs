@@ -94,7 +94,8 @@ impl RelayRequest {
             value: &command.value,
             authorization,
         });
-        let (key, fingerprint) = (*self.key.bytes(), *self.fingerprint.bytes());
+        let key = *self.key.bytes();
+        let fingerprint = *self.fingerprint.bytes();
         write(RequestForm { key, fingerprint, command })
     }
 
@@ -482,7 +483,8 @@ mod tests {
                 *first = VERSION;
             }
             let bytes = Bytes::from(bytes);
-            let (request, response) = (RelayRequest::decode(&bytes), decode_response(&bytes, "CREATE"));
+            let request = RelayRequest::decode(&bytes);
+            let response = decode_response(&bytes, "CREATE");
             if bytes.first() != Some(&VERSION) {
                 prop_assert!(request.is_err() && response.is_err());
             }

@@ -56,7 +56,8 @@ impl DeliveryQueue {
     /// `change` returns them and they are dropped outside the lock.
     fn update<T>(&self, change: impl FnOnce(&mut Inner) -> T) -> T {
         let mut inner = self.0.lock();
-        let (result, receiver) = (change(&mut inner), inner.receiver.take());
+        let result = change(&mut inner);
+        let receiver = inner.receiver.take();
         drop(inner);
         receiver.into_iter().for_each(Waker::wake);
         result
@@ -236,7 +237,8 @@ mod tests {
 
     /// A queue with capacity for one delivery, after two were sent, and their outcomes.
     fn overfilled() -> (DeliveryQueue, JobCaller, mpsc::Receiver<Delivered>) {
-        let (queue, (report, outcomes)) = (DeliveryQueue::default(), mpsc::channel());
+        let queue = DeliveryQueue::default();
+        let (report, outcomes) = mpsc::channel();
         let caller = JobCaller::new(queue.clone(), 1, "test");
         for report in [report.clone(), report] {
             let on_delivered = Box::new(move |outcome| report.send(outcome).unwrap());
@@ -280,7 +282,8 @@ mod tests {
         for (is_cancelled_early, is_completed, expected) in
             [(false, false, 1), (true, false, 1), (false, true, 0)]
         {
-            let (queue, (notify, notified)) = (DeliveryQueue::default(), mpsc::channel());
+            let queue = DeliveryQueue::default();
+            let (notify, notified) = mpsc::channel();
             let caller = JobCaller::new(queue.clone(), 1, "test");
             if is_cancelled_early {
                 queue.cancel(None);

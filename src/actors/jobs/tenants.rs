@@ -33,7 +33,8 @@ mod tests {
 
     #[test]
     fn a_tenant_filter_stands_for_the_tenants_of_the_caller() {
-        let (requested, filter) = (["x".to_owned()], [(TENANT_FILTER, Bytes::new())]);
+        let requested = ["x".to_owned()];
+        let filter = [(TENANT_FILTER, Bytes::new())];
         let caller = |tenants: &[&str]| AuthInfo::of(&Subject::user("demo"), tenants);
         assert_eq!(*effective(&requested, &[], &caller(&["a", "b"])), ["x"]);
         assert_eq!(*effective(&requested, &filter, &caller(&["a", "b"])), ["a", "b"]);

@@ -38,10 +38,11 @@ impl LeaderConnection {
         match result {
             Ok(channel) => {
                 self.partition.gauges.connects.fetch_add(1, Relaxed);
-                let (mailbox, generation) = (self.mailbox.clone(), self.generation);
+                let mailbox = self.mailbox.clone();
+                let generation = self.generation;
                 let lost = move |cause| mailbox.send(ConnectionLost { generation, cause });
-                let (partition, was_silent) =
-                    (&self.partition, std::mem::take(&mut self.was_silent));
+                let partition = &self.partition;
+                let was_silent = std::mem::take(&mut self.was_silent);
                 let connection =
                     OpenConnection::open(partition, generation, target, channel, was_silent, lost);
                 // Time spent connecting does not count as queue time.

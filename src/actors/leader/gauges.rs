@@ -60,7 +60,8 @@ impl Gauges {
 
     /// Adds an attempt's latency to the moving average, with a weight of one sixteenth.
     pub fn took(&self, millis: u64) {
-        let (old, new) = (self.latency_us.load(Relaxed), millis.saturating_mul(1000));
+        let old = self.latency_us.load(Relaxed);
+        let new = millis.saturating_mul(1000);
         let moved = old - old / 16 + new / 16;
         self.latency_us.store(moved, Relaxed);
     }

@@ -69,7 +69,8 @@ impl HealthCheck {
 
     /// Updates the verdict on the partition. Returns whether to send a probe.
     pub fn check_partition(&self, now: Millis) -> bool {
-        let (detector, health) = (&mut self.detector.borrow_mut(), self.partition.health());
+        let detector = &mut self.detector.borrow_mut();
+        let health = self.partition.health();
         !self.retired.get() && self.prober.borrow_mut().check(detector, health, now)
     }
 

@@ -119,7 +119,8 @@ impl Mux {
                 continue;
             }
             let queue = &mut *self.queue.borrow_mut();
-            let (kind, waited) = (request.ticket.command().kind, request.ticket.waited(at));
+            let kind = request.ticket.command().kind;
+            let waited = request.ticket.waited(at);
             let mut admitted = self.partition.shared.leave_queue(queue, kind, waited, now);
             // It may have been queued for an older leader.
             if request.ticket.command().authorization.is_too_old_for(self.target.release) {

@@ -87,7 +87,8 @@ impl Partition {
 
     /// Notifies the topology.
     pub fn hint(&self, target: &Target, evidence: Evidence) {
-        let (group, target) = (Arc::clone(self.shared.group()), target.clone());
+        let group = Arc::clone(self.shared.group());
+        let target = target.clone();
         (self.connector.leader_hint)(LeaderHint { group, target, evidence });
     }
 

@@ -56,7 +56,8 @@ impl Pool {
             return joined;
         }
         entries.retain(|_, entry| entry.join().is_some());
-        let (pool, key) = (self.clone(), address.clone());
+        let pool = self.clone();
+        let key = address.clone();
         let remember = move |dialed: &Dialed| {
             let channel = dialed.as_ref().map(Rc::downgrade).unwrap_or_default();
             pool.0.borrow_mut().insert(key, Entry::Open(channel));

@@ -177,7 +177,8 @@ mod tests {
     #[test]
     fn transport_failures_have_distinct_errors() {
         let read = |status, payload: &'static [u8]| {
-            let (target, payload) = (target(1, "10.0.0.7"), Bytes::from_static(payload));
+            let target = target(1, "10.0.0.7");
+            let payload = Bytes::from_static(payload);
             let kind = CommandKind::CompleteJob;
             let error = interpret(kind, "command-api-1", &target, status, &payload).unwrap_err();
             assert!(error.to_string().contains("partition 1"), "{error}");

@@ -77,7 +77,8 @@ impl LeaderConnection {
         self.pending = remaining;
         for ticket in expired {
             self.partition.gauges.timeouts.fetch_add(1, Relaxed);
-            let (after, partition) = (iso_duration(ticket.timeout()), self.partition.id);
+            let after = iso_duration(ticket.timeout());
+            let partition = self.partition.id;
             let cause = format!("Request timed out after {after} (partition {partition})");
             self.partition.settle(ticket, None, Err(GatewayError::Timeout { cause }));
         }
@@ -128,7 +129,8 @@ impl LeaderConnection {
             self.partition.log_health();
         }
         self.pending.retain(|ticket| !ticket.is_abandoned());
-        let (mut in_flight, mut orphans) = (0, 0);
+        let mut in_flight = 0;
+        let mut orphans = 0;
         for connection in self.retiring.iter().map(|old| &old.connection).chain(self.current()) {
             let (pending, abandoned) = connection.sweep(now);
             in_flight += pending;

@@ -22,7 +22,8 @@ fn ids(ids: &[&str]) -> Vec<MemberId> {
 
 #[test]
 fn requests_about_the_configuration_are_as_recorded() {
-    let (dry_run, id) = (true, |id| MemberId::new(id));
+    let dry_run = true;
+    let id = |id| MemberId::new(id);
     let cases = [
         (R::Query, "topology-query", "query"),
         (
@@ -178,8 +179,8 @@ fn requests_to_partitions_are_as_recorded() {
         (ManagementOperation::ListBackups, "backup-list"),
     ] {
         // The empty pattern for newer brokers follows the recorded bytes.
-        let (expected, found) =
-            (vector(&format!("command/raw/{file}.req.hex")), bytes(operation, zero));
+        let expected = vector(&format!("command/raw/{file}.req.hex"));
+        let found = bytes(operation, zero);
         assert_eq!(found.get(..expected.len()), Some(&expected[..]), "{file}");
         assert_eq!(found.len(), 8 + 11 + 4, "{file}");
     }

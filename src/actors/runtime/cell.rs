@@ -364,7 +364,8 @@ impl Registry {
             return Err(others.iter().map(|cell| cell.kind).collect());
         }
         let crashes = victims.iter().map(async |cell| {
-            let (panics, started) = (cell.panics.load(Relaxed), cell.started.load(Relaxed));
+            let panics = cell.panics.load(Relaxed);
+            let started = cell.started.load(Relaxed);
             let is_over = || match cell.state() {
                 ActorState::Stopped => true,
                 ActorState::Failed => kind == "session",

@@ -107,8 +107,8 @@ impl Session {
     /// Starts the actor on the data thread of its connection.
     pub(super) fn start(shared: &Shared, state: Arc<SessionState>) -> Mailbox<Self> {
         let cell = shared.register(KIND, &[("id", state.id.to_string())], state.clone());
-        let (executor, supervision) =
-            (shared.spawner().nth(state.thread), shared.supervision(Policy::Never));
+        let executor = shared.spawner().nth(state.thread);
+        let supervision = shared.supervision(Policy::Never);
         let shared = shared.clone();
         supervise::start(executor, cell, supervision, move |mailbox| Self {
             state,
@@ -131,7 +131,8 @@ impl Session {
         }
         let config = self.shared.config();
         let valid_for = expires.filter(|_| config.ends_streams_at_expiry()).map(time_until);
-        let (published, usage) = (&self.state.published, self.shared.usage());
+        let published = &self.state.published;
+        let usage = self.shared.usage();
         let queue = call.queue.clone();
         let (total, open) = match request {
             JobRequest::Poll(poll) => {
@@ -205,7 +206,8 @@ impl Session {
     /// Performs `actions` and whatever else is due, and sets the timer for the next deadline.
     fn advance(&mut self, mut actions: Vec<Action>, context: &mut Context<Self>) {
         let activity = &self.state.activity;
-        let (now, incomplete_since) = (activity.age(), activity.incomplete_since());
+        let now = activity.age();
+        let incomplete_since = activity.incomplete_since();
         let observed = Observed { idle_since: activity.idle_since(), incomplete_since };
         if let Some(deadline) = self.lifetime.handle_timeout(now, observed, &mut actions) {
             let clock = self.shared.clock();

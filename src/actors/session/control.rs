@@ -41,7 +41,9 @@ impl ConnectionControl {
     /// `shutdown` resolves when the frontend drains, and `give_up` when it can wait no longer for
     /// the connection. `go_away` asks the client to finish its calls and reconnect.
     pub async fn run(mut self, shutdown: impl Future, give_up: impl Future, go_away: impl Fn()) {
-        let (mut shutdown, mut give_up, mut draining) = (pin!(shutdown), pin!(give_up), false);
+        let mut shutdown = pin!(shutdown);
+        let mut give_up = pin!(give_up);
+        let mut draining = false;
         loop {
             tokio::select! {
                 next = self.go_away.next() => match next {

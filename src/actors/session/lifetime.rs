@@ -241,7 +241,8 @@ mod tests {
         start: u64,
         observed: impl Fn(u64) -> Observed,
     ) -> Vec<(u64, Action)> {
-        let (mut actions, mut next) = (Vec::new(), Some(secs(start)));
+        let mut actions = Vec::new();
+        let mut next = Some(secs(start));
         while let Some(now) = next.filter(|now| now.as_secs() < DAY) {
             let mut out = Vec::new();
             next = lifetime.handle_timeout(now, observed(now.as_secs()), &mut out);
@@ -281,7 +282,8 @@ mod tests {
 
     #[test]
     fn streams_expire_in_order_even_while_the_connection_drains() {
-        let (mut lifetime, mut out) = (lifetime(100, 30, 0), Vec::new());
+        let mut lifetime = lifetime(100, 30, 0);
+        let mut out = Vec::new();
         for (call, at) in [(1, 300), (2, 20), (3, 200), (4, 20)] {
             lifetime.add_expiry(call, secs(at));
         }
@@ -296,7 +298,8 @@ mod tests {
 
     #[test]
     fn termination_shortens_a_running_grace_period_and_is_reported_once() {
-        let (mut lifetime, mut out) = (lifetime(0, 600, 0), Vec::new());
+        let mut lifetime = lifetime(0, 600, 0);
+        let mut out = Vec::new();
         lifetime.go_away(secs(5), Reason::FleetBalance, &mut out);
         assert!(lifetime.accepts_job_calls());
         lifetime.terminate(secs(8), &mut out);

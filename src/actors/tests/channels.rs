@@ -23,7 +23,8 @@ impl Relayed {
         let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
         let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
         let relays = Arc::new(Mutex::new(Vec::new()));
-        let (all, behind) = (Arc::clone(&relays), broker.address.to_string());
+        let all = Arc::clone(&relays);
+        let behind = broker.address.to_string();
         tokio::spawn(async move {
             loop {
                 let (mut near, _) = listener.accept().await.unwrap();
@@ -120,7 +121,8 @@ async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_
 #[tokio::test]
 async fn a_socket_stays_until_its_last_partition_has_moved() {
     let (old, gateway, session, _shutdown) = fixture().await;
-    let (new, mut arrived) = (Relayed::start().await, old.broker.hold());
+    let new = Relayed::start().await;
+    let mut arrived = old.broker.hold();
     let [moved, stayed] = [9, 10].map(|partition| call(&session, unrepeatable(partition, 2)));
     let held = [arrived.recv().await.unwrap(), arrived.recv().await.unwrap()];
     gateway.publish(led_by(1, &new, &old));

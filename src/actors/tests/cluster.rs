@@ -64,7 +64,8 @@ async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
     let calls = Arc::new(AtomicUsize::new(0));
     let load: Vec<_> = (0..16)
         .map(|caller| {
-            let (session, stop) = (session(&gateway), stop_load.clone());
+            let session = session(&gateway);
+            let stop = stop_load.clone();
             let calls = Arc::clone(&calls);
             tokio::spawn(async move {
                 while !stop.is_cancelled() {
@@ -108,7 +109,8 @@ async fn old_streams_are_removed_once_a_broker_has_discovered_the_gateway() {
     let mut members: Vec<Member> = Vec::new();
     for number in 0..4 {
         let (member, mut joining) = Member::bind(CLUSTER).await;
-        let (report, membership) = (report.clone(), member.membership.clone());
+        let report = report.clone();
+        let membership = member.membership.clone();
         joining.handlers.on("stream-remove-all", move |message: Message, responder: Responder| {
             let members = membership.members();
             let knows = members.others.iter().any(|one| one.member.address == message.sender);
@@ -189,7 +191,8 @@ async fn a_change_is_relayed_in_the_bytes_that_arrived() {
 
 #[tokio::test]
 async fn a_held_command_finds_a_leader_whose_announcement_missed_the_gateway() {
-    let (mut config, broker) = (config(), FakeBroker::start(&[1]).await);
+    let mut config = config();
+    let broker = FakeBroker::start(&[1]).await;
     (config.cluster.request_timeout, config.cluster.leader_wait) = (TEST_TIMEOUT, TEST_TIMEOUT);
     // The gateway sends no regular requests, and nothing arrives at its advertised port.
     let timers = &mut config.cluster.membership;

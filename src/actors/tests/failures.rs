@@ -115,7 +115,8 @@ async fn a_refused_connection_fails_at_once_or_is_retried() {
 
 #[tokio::test]
 async fn a_stale_leader_is_retried_until_the_new_one_is_known() {
-    let (stale, new) = (FakeBroker::start(&[2]).await, FakeBroker::start(&[1]).await);
+    let stale = FakeBroker::start(&[2]).await;
+    let new = FakeBroker::start(&[1]).await;
     let (gateway, shutdown) = gateway(exact(), view(1, &[Some(&stale.address)]));
     let session = session(&gateway);
     let rest = Command { transport_retry: false, ..keyed(1, 1) };
@@ -142,7 +143,8 @@ async fn a_command_over_a_limit_is_rejected_at_once() {
     let session = session(&gateway);
     let call = |command| call(&session, command);
     let held = [call(keyed(1, 1)), call(keyed(1, 2))];
-    let (one, two) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
+    let one = arrived.recv().await.unwrap();
+    let two = arrived.recv().await.unwrap();
     let limit = |error: GatewayError| match error {
         GatewayError::Overloaded { limit, .. } => limit.key(),
         other => panic!("{other}"),
@@ -199,9 +201,12 @@ async fn stopping_waits_for_the_grace_period_and_then_fails_commands() {
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let call = |n| call(&session, keyed(1, n));
-    let (responded, stuck) = (call(1), call(2));
-    let (first, _second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
-    let (began, grace) = (std::time::Instant::now(), Duration::from_millis(300));
+    let responded = call(1);
+    let stuck = call(2);
+    let first = arrived.recv().await.unwrap();
+    let _second = arrived.recv().await.unwrap();
+    let began = std::time::Instant::now();
+    let grace = Duration::from_millis(300);
     // It only begins here, so that it cannot give up before the test has responded.
     let mut stopping = std::pin::pin!(shutdown.stop(grace));
     assert!(futures::poll!(&mut stopping).is_pending() && gateway.is_stopping());

@@ -15,7 +15,8 @@ fn brief(command: Command) -> Command {
 
 #[tokio::test]
 async fn creations_avoid_a_stalled_leader_until_it_recovers() {
-    let (stalled, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let stalled = FakeBroker::start(&[1]).await;
+    let well = FakeBroker::start(&[2]).await;
     let mut held = stalled.hold();
     stalled.on_probe(drop);
     let both = view(1, &[Some(&stalled.address), Some(&well.address)]);
@@ -60,7 +61,8 @@ async fn creations_avoid_a_stalled_leader_until_it_recovers() {
 
 #[tokio::test]
 async fn timeouts_name_their_partition_and_do_not_eject_it() {
-    let (slow, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let slow = FakeBroker::start(&[1]).await;
+    let well = FakeBroker::start(&[2]).await;
     slow.on_command(drop);
     let (gateway, shutdown) =
         gateway(config(), view(1, &[Some(&slow.address), Some(&well.address)]));
@@ -120,7 +122,8 @@ async fn no_partition_is_avoided_if_all_are_unresponsive() {
 
 #[tokio::test]
 async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
-    let (old, new) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1]).await);
+    let old = FakeBroker::start(&[1]).await;
+    let new = FakeBroker::start(&[1]).await;
     let other = FakeBroker::start(&[2]).await;
     let mut held = old.hold();
     let with = |term, leader| view(term, &[leader, Some(&other.address)]);
@@ -173,7 +176,8 @@ async fn unsent_commands_go_to_the_new_leader() {
     })
     .await;
     gateway.publish(view(2, &[Some(&new.address)]));
-    let (mut executed, mut unknown) = (0, 0);
+    let mut executed = 0;
+    let mut unknown = 0;
     for call in calls {
         match tokio::time::timeout(TEST_TIMEOUT, call).await.expect("answered").unwrap() {
             Ok(_) => executed += 1,
@@ -187,7 +191,8 @@ async fn unsent_commands_go_to_the_new_leader() {
 
 #[tokio::test]
 async fn a_suspected_leader_that_replies_to_a_ping_is_restored() {
-    let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let first = FakeBroker::start(&[1]).await;
+    let second = FakeBroker::start(&[2]).await;
     let clear = view(1, &[Some(&first.address), Some(&second.address)]);
     let (gateway, shutdown) = gateway(config(), clear.clone());
     connected(&gateway).await;
@@ -213,7 +218,8 @@ async fn a_slow_command_outlasts_a_doubt_about_its_leader_and_a_change_of_its_he
     let broker = FakeBroker::start(&[1]).await;
     let mut held = broker.hold();
     let healthy = view(1, &[Some(&broker.address)]);
-    let (mut doubted, mut unhealthy) = (healthy.clone(), healthy.clone());
+    let mut doubted = healthy.clone();
+    let mut unhealthy = healthy.clone();
     let leader = doubted.partitions[0].leader.take().unwrap();
     doubted.doubted_leaders.insert(PartitionId(1), leader);
     unhealthy.brokers[0].replicas[0].health = beegate_model::PartitionHealth::Unhealthy;

@@ -81,7 +81,8 @@ pub(super) async fn join(config: Config, contact: &Member) -> (Gateway, StopOnDr
 /// Gossips that broker `node` leads partition 1, and takes commands at this address.
 pub(super) fn gossip(joining: Joining, node: i32, command: &Address, contact: Option<Address>) {
     // A busy machine must not make a member suspect.
-    let (gossip_interval, probe_timeout) = (Millis(20), Millis(90_000));
+    let gossip_interval = Millis(20);
+    let probe_timeout = Millis(90_000);
     let config = SwimConfig { gossip_interval, probe_timeout, ..SwimConfig::default() };
     joining.join(&info(node, command, &[1]), config, contact);
 }

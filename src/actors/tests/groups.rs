@@ -47,7 +47,8 @@ impl Fixture {
             cluster_topology: Some(Default::default()),
             grouped: grouped.encode_to_vec(),
         };
-        let (gateway, payload) = (self.gateway_address(), Bytes::from(state.encode_to_vec()));
+        let gateway = self.gateway_address();
+        let payload = Bytes::from(state.encode_to_vec());
         self.member.messenger.request(&gateway, SYNC_SUBJECT, payload, TEST_TIMEOUT).await.unwrap();
     }
 
@@ -97,7 +98,8 @@ fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
 async fn commands_and_polls_reach_the_group_that_they_are_for() {
     let (fixture, billing) = fixture(|_| ()).await;
     assert!(fixture.gateway.for_group(GROUP).is_none(), "it was not announced");
-    let (default, other) = (note(&fixture.broker), note(&billing));
+    let default = note(&fixture.broker);
+    let other = note(&billing);
     let here = session(&fixture.gateway);
     let there = here.for_call(in_group(&fixture.open_group(&billing).await));
     for _ in 0..4 {
@@ -139,7 +141,8 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
 #[tokio::test]
 async fn keys_and_quotas_of_tenants_hold_within_a_group() {
     let (fixture, billing) = fixture(|_| ()).await;
-    let (default, other) = (note(&fixture.broker), note(&billing));
+    let default = note(&fixture.broker);
+    let other = note(&billing);
     let here = session(&fixture.gateway);
     let there = here.for_call(in_group(&fixture.open_group(&billing).await));
     for session in [&here, &there, &here, &there] {
@@ -187,7 +190,8 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
     billing.on_command(|arrived| {
         activate_one(arrived);
     });
-    let (gateway, messenger) = (fixture.gateway_address(), &fixture.member.messenger);
+    let gateway = fixture.gateway_address();
+    let messenger = &fixture.member.messenger;
     let available = Bytes::from(encode_jobs_available("t"));
     let report = messenger.request(&gateway, "billing-jobsAvailable", available, TEST_TIMEOUT);
     report.await.unwrap();
@@ -271,7 +275,8 @@ async fn a_disabled_group_stays_disabled_when_the_topology_restarts() {
     assert!(fixture.gateway.for_group(GROUP).is_none());
     fixture.shutdown.topology().send(crate::test_panic::Panic);
     // The response comes from the restarted actor.
-    let (gateway, messenger) = (fixture.gateway_address(), &fixture.member.messenger);
+    let gateway = fixture.gateway_address();
+    let messenger = &fixture.member.messenger;
     messenger.request(&gateway, SYNC_SUBJECT, Bytes::new(), TEST_TIMEOUT).await.unwrap();
     assert!(fixture.gateway.for_group(GROUP).is_none());
 }

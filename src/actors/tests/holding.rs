@@ -125,7 +125,8 @@ async fn a_partition_that_exists_but_was_not_seen_yet_is_waited_for() {
 
 #[tokio::test]
 async fn the_wait_ends_with_the_setting_or_the_commands_own_timeout() {
-    let (short, long) = (Duration::from_millis(50), Duration::from_secs(3600));
+    let short = Duration::from_millis(50);
+    let long = Duration::from_secs(3600);
     for (leader_wait, timeout) in [(short, long), (long, short), (Duration::ZERO, long)] {
         let mut config = patient();
         config.cluster.leader_wait = leader_wait;
@@ -187,7 +188,8 @@ async fn held_commands_are_released_gradually_and_completions_first() {
 
 #[tokio::test]
 async fn held_results_beyond_their_budget_are_refused_instead_of_stopping_others() {
-    let (broker, mut config) = (FakeBroker::start(&[2]).await, patient());
+    let broker = FakeBroker::start(&[2]).await;
+    let mut config = patient();
     config.limits.request_bytes = crate::ticket::Ticket::bytes_of(&completion());
     let (gateway, _shutdown) = gateway(config, view(1, &[None, Some(&broker.address)]));
     let session = session(&gateway);
@@ -199,14 +201,16 @@ async fn held_results_beyond_their_budget_are_refused_instead_of_stopping_others
 
 #[tokio::test]
 async fn commands_for_an_unresponsive_leader_count_as_held() {
-    let (stalled, healthy) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let stalled = FakeBroker::start(&[1]).await;
+    let healthy = FakeBroker::start(&[2]).await;
     let _unanswered = stalled.hold();
     stalled.on_probe(drop);
     let leaders = [Some(&stalled.address), Some(&healthy.address)];
     let (gateway, _shutdown) = gateway(patient(), view(1, &leaders));
     let session = session(&gateway);
     execute(&session, keyed(2, 1)).await.unwrap();
-    let (mut calls, mut retry) = (Vec::new(), harness::Retry::default());
+    let mut calls = Vec::new();
+    let mut retry = harness::Retry::default();
     while gateway.budget(Limit::HeldCommands).used() == 0 {
         calls.push(call(&session, message()));
         retry.pause("no command counts as held").await;
@@ -246,7 +250,8 @@ async fn held_commands_leave_capacity_for_the_other_partitions() {
 
 #[tokio::test]
 async fn overload_is_rejected_at_once_and_a_rest_creation_tries_every_partition() {
-    let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let first = FakeBroker::start(&[1]).await;
+    let second = FakeBroker::start(&[2]).await;
     let overloaded = |arrived: Arrived| arrived.fail(ErrorCode::ResourceExhausted, "full");
     first.on_command(overloaded);
     let leaders = [Some(&first.address), Some(&second.address), None];

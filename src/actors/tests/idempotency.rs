@@ -39,7 +39,8 @@ async fn creations_with_the_same_key_run_once() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
-    let (session, other) = (session(&gateway), session(&gateway));
+    let other = session(&gateway);
+    let session = session(&gateway);
     let first = create(&session, "order-1", creation());
     let held = arrived.recv().await.expect("the first one");
     let second = create(&other, "order-1", creation());
@@ -377,7 +378,8 @@ async fn an_interrupted_caller_may_retry_unless_its_gateway_loses_the_key() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
-    let (first, second) = (session(&gateway), session(&gateway));
+    let first = session(&gateway);
+    let second = session(&gateway);
     let created = create(&first, "a", creation());
     let at_broker = arrived.recv().await.expect("the creation");
     interrupt(&first).await;
@@ -416,7 +418,8 @@ async fn a_stopping_owner_serves_the_keys_that_it_has_and_takes_no_others() {
     let (relay, _relay_stop) = joined("relay", &contact).await;
     all_know(&[&owner, &relay]).await;
     let [old, new] = keys_of_neighbour(&relay).await;
-    let (created, session) = (number_responses(&broker), session(&relay));
+    let created = number_responses(&broker);
+    let session = session(&relay);
     let first = response_of(create(&session, old, creation())).await.expect("created");
     owner.shared().admission().stop();
     assert_eq!(response_of(create(&session, old, creation())).await, Ok(first));

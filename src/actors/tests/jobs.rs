@@ -38,9 +38,11 @@ async fn fixture() -> StreamFixture {
 }
 
 async fn fixture_with(config: Config) -> StreamFixture {
-    let (added, removed) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
+    let added = Arc::new(Mutex::new(Vec::new()));
+    let removed = Arc::new(Mutex::new(Vec::new()));
     let mut handlers = Handlers::new();
-    let (all_added, all_removed) = (Arc::clone(&added), Arc::clone(&removed));
+    let all_added = Arc::clone(&added);
+    let all_removed = Arc::clone(&removed);
     on_streams(&mut handlers, "", move |change| match change {
         StreamChange::Added(_, stream) => all_added.lock().unwrap().push(stream),
         StreamChange::Removed(stream) => all_removed.lock().unwrap().push(stream),
@@ -123,7 +125,8 @@ impl StreamFixture {
 #[tokio::test]
 async fn equal_clients_share_a_stream_that_brokers_know_while_it_has_clients() {
     let fixture = fixture().await;
-    let (first, second) = (fixture.open("w"), fixture.open("w"));
+    let first = fixture.open("w");
+    let second = fixture.open("w");
     eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
     let added = fixture.added.lock().unwrap()[0].clone();
     assert_eq!(added.stream_type, "t");
@@ -142,7 +145,8 @@ async fn a_broker_that_takes_the_gateway_back_learns_its_streams_again() {
     let _stream = fixture.open("w");
     let id = fixture.only_stream().await;
     fixture.added.lock().unwrap().clear();
-    let (messenger, gateway) = (&fixture.messenger, &fixture.gateway_address);
+    let messenger = &fixture.messenger;
+    let gateway = &fixture.gateway_address;
     messenger.request(gateway, "stream-recreate", Bytes::new(), TEST_TIMEOUT).await.unwrap();
     assert_eq!(fixture.only_stream().await, id);
 }
@@ -251,7 +255,8 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
 
 #[tokio::test]
 async fn an_old_push_is_refused_only_if_a_stall_of_this_gateway_explains_its_age() {
-    let (start, stall) = (std::time::Instant::now(), Duration::from_secs(4));
+    let start = std::time::Instant::now();
+    let stall = Duration::from_secs(4);
     let fixture = fixture().await;
     let mut deliveries = fixture.open("w");
     let id = fixture.only_stream().await;
@@ -306,7 +311,8 @@ async fn pushes_to_unknown_streams_are_refused_and_the_stream_removed() {
 #[tokio::test]
 async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
     let fixture = fixture().await;
-    let (mut reads, mut waits) = (fixture.open("w"), fixture.open("x"));
+    let mut reads = fixture.open("w");
+    let mut waits = fixture.open("x");
     eventually("added", || fixture.added.lock().unwrap().len() == 2).await;
     let added = fixture.added.lock().unwrap().clone();
     let shape = |worker: &str| {
@@ -352,7 +358,8 @@ async fn stream_with_queued_job(
     fixture: &StreamFixture,
     stream: JobDeliveries,
 ) -> (JobDeliveries, i64) {
-    let (id, Key(key)) = (fixture.only_stream().await, Key::new(PartitionId(1), 7));
+    let id = fixture.only_stream().await;
+    let Key(key) = Key::new(PartitionId(1), 7);
     assert!(PushStreamResponse::decode(&fixture.push(id, key).await).is_ok());
     (stream, key)
 }

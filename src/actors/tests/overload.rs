@@ -77,7 +77,8 @@ async fn flood(
     let over = Arc::new(AtomicBool::new(false));
     let mut callers = tokio::task::JoinSet::new();
     let mut call = |command: Command, counts: Arc<Counts>| {
-        let (session, over) = (session(&gateway), over.clone());
+        let session = session(&gateway);
+        let over = over.clone();
         callers.spawn(async move {
             while !over.load(Relaxed) {
                 if let Err(error) = execute(&session, command.clone()).await {
@@ -111,7 +112,8 @@ async fn grows(what: &str, count: &AtomicUsize, more: usize) {
 
 #[tokio::test]
 async fn by_default_only_the_leader_refuses_commands() {
-    let (creations, completions) = (Arc::new(Counts::default()), Arc::new(Counts::default()));
+    let creations = Arc::new(Counts::default());
+    let completions = Arc::new(Counts::default());
     let until = async {
         grows("the leader refuses a completion", &completions.refused_by_leader, 1).await;
         grows("the flood continues", &creations.accepted, CAPACITY * ROUNDS).await;
@@ -125,7 +127,8 @@ async fn by_default_only_the_leader_refuses_commands() {
 async fn completions_pass_an_overloaded_leader() {
     let mut config = config();
     config.limits.adaptive_concurrency = true;
-    let (creations, completions) = (Arc::new(Counts::default()), Arc::new(Counts::default()));
+    let creations = Arc::new(Counts::default());
+    let completions = Arc::new(Counts::default());
     let until = async {
         grows("the gateway refuses a creation", &creations.refused_by_gateway, 1).await;
         grows("completions pass", &completions.accepted, WORKERS * ROUNDS).await;

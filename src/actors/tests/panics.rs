@@ -90,7 +90,8 @@ async fn a_leader_connection_that_panics_comes_back() {
         gateway.dispatcher().send(crate::test_panic::PanicLeaders);
         eventually("both counted and running again", || {
             let leaders = gateway.actors().into_iter().filter(|a| a.kind == "leader-connection");
-            let (mut count, mut back) = (0, 0);
+            let mut count = 0;
+            let mut back = 0;
             for leader in leaders {
                 count += 1;
                 let running = leader.state == ActorState::Running;
@@ -108,7 +109,8 @@ async fn a_leader_connection_that_panics_comes_back() {
 async fn a_session_that_panics_ends_alone() {
     let broker = FakeBroker::start(&[1]).await;
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
-    let (failing, other) = (session(&gateway), session(&gateway));
+    let failing = session(&gateway);
+    let other = session(&gateway);
     assert!(execute(&failing, keyed(1, 1)).await.is_ok());
     let calls: Vec<_> = (0..CALLERS).map(|n| call(&failing, keyed(1, n))).collect();
     assert!(gateway.inject_session_panic(failing.id()));

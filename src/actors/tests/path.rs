@@ -88,7 +88,8 @@ async fn as_in_8_6_a_grpc_command_waits_for_a_leader_and_a_rest_command_does_not
 
 #[tokio::test]
 async fn creation_moves_on_only_when_nothing_was_executed() {
-    let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let first = FakeBroker::start(&[1]).await;
+    let second = FakeBroker::start(&[2]).await;
     first.on_command(|arrived| arrived.fail(ErrorCode::ResourceExhausted, "full"));
     let both = view(1, &[Some(&first.address), Some(&second.address)]);
     let (gateway, shutdown) = gateway(config(), both);

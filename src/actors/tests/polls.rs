@@ -36,7 +36,8 @@ async fn job_types_are_spread_over_the_threads_and_reported_as_one_sum() {
 
 #[tokio::test]
 async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = config();
     broker.on_command(|arrived| arrived.respond(JobBatchRecord::default().to_bytes()));
     config.long_polling.probe_timeout = Duration::from_millis(20);
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
@@ -55,7 +56,8 @@ async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
 
 #[tokio::test]
 async fn a_cancelled_poll_has_left_its_queue_when_the_next_one_arrives() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = config();
     let mut was_asked = broker.hold();
     config.limits.polls_per_job_type = 1;
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
@@ -195,7 +197,8 @@ const AFTER_RETIREMENT: Duration = Duration::from_millis(1_500);
 
 #[tokio::test]
 async fn a_broker_that_takes_the_gateway_back_is_asked_for_the_jobs_that_it_did_not_announce() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = config();
     let mut was_asked = broker.hold();
     config.long_polling.probe_timeout = Duration::from_secs(3_600);
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
@@ -216,7 +219,8 @@ async fn a_broker_that_takes_the_gateway_back_is_asked_for_the_jobs_that_it_did_
 #[tokio::test]
 async fn a_poll_gets_its_job_although_another_thread_could_not_connect() {
     let broker = FakeBroker::start(&[1]).await;
-    let (mut held, mut view) = (broker.hold(), view(1, &[Some(&broker.address)]));
+    let mut held = broker.hold();
+    let mut view = view(1, &[Some(&broker.address)]);
     let (gateway, _shutdown) = gateway(config(), view.clone());
     let session = session(&gateway);
     let mut deliveries = session.activate_jobs(poll());
@@ -232,8 +236,10 @@ async fn a_poll_gets_its_job_although_another_thread_could_not_connect() {
 #[tokio::test]
 async fn jobs_that_a_former_leader_sends_late_go_back_to_the_new_one() {
     for times_out_first in [false, true] {
-        let (old, new) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1]).await);
-        let (mut at_old, mut at_new) = (old.hold(), new.hold());
+        let old = FakeBroker::start(&[1]).await;
+        let new = FakeBroker::start(&[1]).await;
+        let mut at_old = old.hold();
+        let mut at_new = new.hold();
         let mut config = config();
         config.cluster.request_timeout = Duration::from_secs(3);
         let (gateway, _shutdown) = gateway(config, view(1, &[Some(&old.address)]));
@@ -266,7 +272,8 @@ async fn a_job_is_delivered_although_its_broker_took_most_of_the_job_timeout() {
 
 #[tokio::test]
 async fn only_other_polls_count_against_the_quota_of_a_poll() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = config();
     with_endless_jobs(&broker);
     config.quotas.client.concurrency = 1;
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));

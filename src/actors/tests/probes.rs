@@ -71,7 +71,8 @@ async fn delay_each_kind(threads: usize) {
     }
 
     let request = ActivateJobs { max_jobs: 1_000, ..poll() };
-    let (mut served, worker) = (std::collections::BTreeSet::new(), session(&gateway));
+    let mut served = std::collections::BTreeSet::new();
+    let worker = session(&gateway);
     while served.len() < partitions.len() {
         let mut deliveries = worker.activate_jobs(request.clone());
         while let Some(delivery) = soon(deliveries.next()).await {
@@ -96,7 +97,8 @@ async fn no_delayed_response_ejects_its_partition_with_eight_threads() {
 
 #[tokio::test]
 async fn the_probe_is_an_activation_that_a_real_broker_rejected() {
-    let (stalled, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let stalled = FakeBroker::start(&[1]).await;
+    let well = FakeBroker::start(&[2]).await;
     let (sender, mut probes) = mpsc::unbounded_channel();
     stalled.on_probe(move |probe| sender.send(probe).unwrap());
     stalled.on_command(drop);
@@ -128,7 +130,8 @@ async fn the_probe_is_an_activation_that_a_real_broker_rejected() {
 
 #[tokio::test]
 async fn commands_that_wait_for_their_listeners_leave_room_for_the_listeners_polls() {
-    let (broker, mut config) = (FakeBroker::start(&[1]).await, patient());
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = patient();
     let mut withheld = withhold(&broker);
     config.limits.in_flight_per_partition = 8;
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));

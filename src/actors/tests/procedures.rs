@@ -20,7 +20,8 @@ const PAUSES: [(ErrorCode, &str); 3] = [
 #[tokio::test]
 async fn a_paused_partition_holds_its_commands_and_creations_go_elsewhere() {
     for (code, text) in PAUSES {
-        let (paused, other) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+        let paused = FakeBroker::start(&[1]).await;
+        let other = FakeBroker::start(&[2]).await;
         paused.on_command(move |arrived| arrived.fail(code, text));
         let leaders = view(1, &[Some(&paused.address), Some(&other.address)]);
         let (gateway, shutdown) = gateway(patient(), leaders);
@@ -40,8 +41,10 @@ async fn a_paused_partition_holds_its_commands_and_creations_go_elsewhere() {
 async fn only_completions_are_repeated_when_a_leader_steps_down_without_responding() {
     use CommandKind::{CompleteJob, CompleteUserTask, FailJob, ThrowError};
 
-    let (old, new) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1]).await);
-    let (mut dropped, mut repeated) = (old.hold(), new.hold());
+    let old = FakeBroker::start(&[1]).await;
+    let new = FakeBroker::start(&[1]).await;
+    let mut dropped = old.hold();
+    let mut repeated = new.hold();
     let (gateway, shutdown) = gateway(patient(), view(1, &[Some(&old.address)]));
     let session = session(&gateway);
     let mut calls = Vec::new();

@@ -24,7 +24,8 @@ struct Stage {
 
 impl Stage {
     async fn start((threads, connections): (usize, usize)) -> Self {
-        let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1, 2]).await);
+        let first = FakeBroker::start(&[1]).await;
+        let second = FakeBroker::start(&[1, 2]).await;
         let mut config = patient();
         config.threads.data = threads;
         config.limits.max_queue_time = Duration::ZERO;

@@ -44,7 +44,8 @@ impl Topology {
     /// Requests the configuration from a broker, if a request is due.
     pub(super) fn request_configuration(&mut self) {
         let Some((broker, from)) = self.directory.begin_sync(self.now()) else { return };
-        let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
+        let messenger = self.parts.messenger.clone();
+        let mailbox = self.parts.mailbox.clone();
         task::spawn_local(async move {
             let result =
                 messenger.request_fresh(&from, SYNC_SUBJECT, Bytes::new(), SYNC_TIMEOUT).await;

@@ -157,7 +157,9 @@ impl Backlog {
         let is_due = surveys.is_due(self.interval, self.clock.now());
         if is_due && let Ok(running) = Arc::clone(&surveys.running).try_lock_owned() {
             let expected = surveys.types().cloned().collect();
-            let (search, cache, clock) = (Arc::clone(search), Arc::clone(&self.cache), self.clock);
+            let search = Arc::clone(search);
+            let cache = Arc::clone(&self.cache);
+            let clock = self.clock;
             let workers = self.workers.clone();
             actix_web::rt::spawn(async move {
                 let (report, _) = workers.report(false).await;
@@ -201,7 +203,8 @@ impl Backlog {
 
     /// Returns whether the cache can hold this scope. A full one drops outdated single types.
     fn make_room(&self, scope: &Scope) -> bool {
-        let (mut cache, now) = (self.cache.lock(), self.clock.now());
+        let mut cache = self.cache.lock();
+        let now = self.clock.now();
         if cache.len() >= TYPES_MAX {
             cache.retain(|scope, old| scope.job_type.is_none() || !old.is_due(self.interval, now));
         }

@@ -107,7 +107,8 @@ impl OAuthClient {
                 form.extend(utf8_percent_encode(value, NON_ALPHANUMERIC));
             }
         }
-        let (url, ca_file) = (settings.token_url.clone(), config.authentication.ca_file.clone());
+        let url = settings.token_url.clone();
+        let ca_file = config.authentication.ca_file.clone();
         Self { url, form, ca_file, token: Mutex::default() }
     }
 

@@ -46,7 +46,8 @@ mod tests {
 
     #[test]
     fn a_type_with_waiting_jobs_is_never_ok() {
-        let (recent, old) = (Some(59_999), Some(60_000));
+        let recent = Some(59_999);
+        let old = Some(60_000);
         let stale = Count { stale: true, ..count(0, None) };
         for (finished, count, expected) in [
             (None, count(3, old), State::Stalled),

@@ -70,7 +70,8 @@ mod tests {
 
     #[test]
     fn replicas_must_agree_unless_a_change_is_pending() {
-        let (on, off) = ("ENABLED", "DISABLED");
+        let on = "ENABLED";
+        let off = "DISABLED";
         let mut configuration = ClusterConfiguration {
             brokers: vec![
                 broker(0, &[("a", on), ("b", off), ("c", on)]),

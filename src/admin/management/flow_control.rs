@@ -171,14 +171,16 @@ impl Default for Gradient2 {
 /// The JVM gateway drops all fields but `maxConcurrency`; beegate passes them on.
 impl Default for LegacyVegas {
     fn default() -> Self {
-        let (initial_limit, max_concurrency) = (1024, 32_768);
+        let initial_limit = 1024;
+        let max_concurrency = 32_768;
         Self { initial_limit, max_concurrency, alpha_limit: 0.7, beta_limit: 0.95 }
     }
 }
 
 impl Default for Throttling {
     fn default() -> Self {
-        let (acceptable_backlog, minimum_limit) = (100_000, 100);
+        let acceptable_backlog = 100_000;
+        let minimum_limit = 100;
         Self { enabled: false, acceptable_backlog, minimum_limit, resolution: 15.0 }
     }
 }

@@ -257,7 +257,8 @@ impl Resource {
             Self::Changes => Err(Self::CHANGES),
             Self::Brokers => {
                 let brokers = patch::members(&json::<Vec<Integer<i32>>>(body)?);
-                let (replication_factor, dry_run) = (query.replication_factor, query.dry_run);
+                let replication_factor = query.replication_factor;
+                let dry_run = query.dry_run;
                 Ok(if query.force {
                     ConfigurationRequest::ForceScaleDown { brokers, replication_factor, dry_run }
                 } else {

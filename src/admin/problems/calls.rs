@@ -49,7 +49,8 @@ fn percent(count: u64, calls: Calls) -> u64 {
 
 fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
     let Failure { cause, subject, detail, private, count, is_persistent } = failure;
-    let (is_persistent, is_repeated) = (*is_persistent, *is_persistent || *count >= REPEATED);
+    let is_persistent = *is_persistent;
+    let is_repeated = is_persistent || *count >= REPEATED;
     // A busy cluster sheds a few calls, which clients retry.
     let is_frequent = (is_persistent || *count >= 10) && percent(*count, calls) >= 1;
     let (kind, summary) = match cause {

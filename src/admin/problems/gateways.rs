@@ -80,7 +80,8 @@ fn expiring(subject: &str, name: &str, validity: &Range<i64>, now: Millis) -> Op
         return None;
     }
     let verb = if end > now { "expires soon" } else { "has expired" };
-    let (summary, evidence) = (format!("{name} {verb}"), format!("Its end is {}.", iso_time(end)));
+    let summary = format!("{name} {verb}");
+    let evidence = format!("Its end is {}.", iso_time(end));
     let finding = Finding::new(Kind::CertificateExpiring, subject, summary, evidence);
     // Short-lived certificates are renewed after two thirds of their life, or earlier.
     Some(finding.harmful_if((end - now).0 < (end - start).0 / 4))
@@ -149,7 +150,8 @@ fn vanished(VanishedGateway { member_id, grpc, .. }: &VanishedGateway) -> Findin
 /// One finding for the fleet, because no gateway can tell whose clock is right.
 fn skew(gateways: &[MemberOutcome]) -> Option<Finding> {
     let furthest = gateways.iter().max_by_key(|member| member.clock_offset.0.unsigned_abs())?;
-    let (seconds, own) = (furthest.clock_offset.0 / 1_000, &gateways.first()?.member_id);
+    let seconds = furthest.clock_offset.0 / 1_000;
+    let own = &gateways.first()?.member_id;
     let evidence = format!("The clock of {} is {seconds:+} s from {own}'s.", furthest.member_id);
     let finding = Finding::new(Kind::ClockSkew, "", "The gateways' clocks differ".into(), evidence);
     (seconds.abs() >= SKEW_MAX_SECONDS).then_some(finding)

@@ -38,7 +38,8 @@ pub(super) fn call(failures: &Failures, entry: &Entry, now: impl Fn() -> Millis)
     }
     let Some(cause) = cause(entry) else { return };
     let subject = format!("{} {}: {}", note.operation.verb, note.operation.name, status.label());
-    let (subject, example) = (subject.trim_start(), Example(entry));
+    let subject = subject.trim_start();
+    let example = Example(entry);
     match note.error.as_deref() {
         Some(error) if cause == Cause::Other => {
             failures.record(cause, subject, &format_args!("{error}; {example}"), now());

@@ -95,7 +95,8 @@ impl Probe {
 
     /// Probes all addresses, and returns the error that callers of the service would notice.
     async fn round(&self, client: &HttpClient) -> Option<String> {
-        let (mut is_up, mut error) = (false, None);
+        let mut is_up = false;
+        let mut error = None;
         for result in join_all(self.urls.iter().map(|url| self.get(client, url))).await {
             match result {
                 Ok(()) => is_up = true,
@@ -117,7 +118,8 @@ impl Probe {
         *request.uri_mut() = url.clone();
         let response = client.fetch(request, TIMEOUT, RESPONSE_MAX).await;
         let response = response.map_err(|cause| Failure::Down(format!("{address}: {cause}")))?;
-        let (status, path) = (response.status(), url.path());
+        let status = response.status();
+        let path = url.path();
         if status.is_server_error() {
             Err(Failure::Down(format!("{address}: status {status}")))
         } else if self.is_rest_api && is_no_api(&response) {
@@ -166,7 +168,8 @@ mod tests {
 
     #[tokio::test]
     async fn one_wrong_path_is_an_error_but_one_outage_or_a_login_is_not() {
-        let (json, html) = ("application/json", "text/html;charset=UTF-8");
+        let json = "application/json";
+        let html = "text/html;charset=UTF-8";
         for fine in [[(200, json), (503, html)], [(401, html), (302, html)]] {
             assert_eq!(error(&fine).await, None);
         }

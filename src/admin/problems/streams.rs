@@ -19,11 +19,13 @@ pub(super) fn uneven(job_type: &JobType, worker: &WorkerReport) -> Option<String
         return None;
     }
     for client in worker.clients.iter().filter(|client| is_streaming(client)) {
-        let (gateway, tenants) = (&client.gateway, &client.client.tenants);
+        let gateway = &client.gateway;
+        let tenants = &client.client.tenants;
         if !worker.timing_out_at.contains(gateway) {
             continue;
         }
-        let (mut names, mut total) = (0, 0);
+        let mut names = 0;
+        let mut total = 0;
         for other in &job_type.report.workers {
             let count: usize = streams_by_gateway(other, tenants).values().sum();
             names += usize::from(count > 0);

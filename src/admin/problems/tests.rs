@@ -130,7 +130,8 @@ impl Stage<'_> {
     }
 
     fn log(&self, level: Level, significance: Significance, event: &str) {
-        let (is_error, message) = (level == Level::Error, &format!("event={event} cause=disk"));
+        let is_error = level == Level::Error;
+        let message = &format!("event={event} cause=disk");
         let warning = beegate_logging::Warning { is_error, significance, event, message };
         observers::warning(self.failures, &warning, self.facts.now);
     }
@@ -228,13 +229,14 @@ impl Gateway {
 
     /// The problems after a scenario has lasted this long.
     fn after(&mut self, seconds: i64, scenario: Scenario) -> Vec<Problem> {
-        let (mut problems, mut facts) = (Vec::new(), Facts::default());
+        let mut problems = Vec::new();
+        let mut facts = Facts::default();
         for _ in 0..seconds / 5 {
             self.now = self.now + Millis(5_000);
             let mut stage = Stage { facts: healthy(self.now), failures: &self.failures };
             scenario(&mut stage);
-            let (failures, renewed) =
-                (self.failures.recent(self.now), self.failures.renewed(self.now));
+            let failures = self.failures.recent(self.now);
+            let renewed = self.failures.renewed(self.now);
             facts = Facts { failures, renewed, ..stage.facts };
             problems = self.tracker.update(&facts);
         }
@@ -292,7 +294,8 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         });
     }),
     ("quota_exceeded", "shop", |stage| {
-        let (detail, retry_after) = ("client 'shop'".into(), Default::default());
+        let detail = "client 'shop'".into();
+        let retry_after = Default::default();
         stage.fail(GatewayError::QuotaExceeded {
             quota: "quotas.client.rate",
             detail,

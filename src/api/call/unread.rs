@@ -27,7 +27,8 @@ pub(crate) fn charge(gateway: &Gateway, bytes: usize) -> Result<Option<Arc<Charg
 
 /// Resolves when a response must give up its memory. Restart it whenever a piece has left.
 pub(crate) async fn stalled(charge: &Charge, connection: &Activity) {
-    let (mut seconds, mut last_progress) = (0, 0);
+    let mut seconds = 0;
+    let mut last_progress = 0;
     while seconds < SHARED_GRACE.min(last_progress + GRACE) || !charge.is_contended() {
         let before = connection.pieces.load(Relaxed);
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -54,7 +55,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_response_is_stalled_only_while_its_memory_is_needed() {
-        let (memory, connection) = (ResponseBytes::new(1_000), Activity::new());
+        let memory = ResponseBytes::new(1_000);
+        let connection = Activity::new();
         let charge = memory.admit_reply(500).unwrap();
         assert!(timeout(Duration::from_secs(600), stalled(&charge, &connection)).await.is_err());
         let _poll = memory.total.waiter();

@@ -86,7 +86,8 @@ impl Health for HealthService {
             }
             true
         });
-        let (this, mut last) = (self.clone(), None);
+        let this = self.clone();
+        let mut last = None;
         let responses = changes.merge(works).map(move |_| this.response());
         let distinct = responses.filter(move |next| last.replace(next.status) != Some(next.status));
         Ok(Response::new(Box::pin(distinct.map(Ok))))
@@ -99,7 +100,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_gateway_does_not_serve_while_it_is_cut_off() {
-        let (serving, cut_off) = (watch::Sender::new(true), watch::Sender::new(false));
+        let serving = watch::Sender::new(true);
+        let cut_off = watch::Sender::new(false);
         let service = HealthService::new(serving.subscribe(), cut_off.subscribe(), None);
         let request = || Request::new(HealthCheckRequest::default());
         let mut changes = service.watch(request()).await.unwrap().into_inner();

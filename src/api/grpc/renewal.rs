@@ -128,7 +128,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_a_token_or_a_shutdown_ends_the_wait() {
         let owner = || Owner { caller: "worker".to_owned(), address: None };
-        let (renewals, shutdown) = (Renewals::default(), CancellationToken::new());
+        let renewals = Renewals::default();
+        let shutdown = CancellationToken::new();
         let mut tokens = renewals.subscribe(owner());
         {
             let mut next = pin!(next_token(&mut tokens, &shutdown));

@@ -188,7 +188,8 @@ fn cost(byte: u8) -> usize {
 /// Truncates a message, with a marker, so that it has at most `max` bytes on the wire.
 fn truncated(mut text: String, max: usize) -> String {
     let capacity = max.saturating_sub(on_wire(TRUNCATED));
-    let (mut used, mut end) = (0, 0);
+    let mut used = 0;
+    let mut end = 0;
     for (at, char) in text.char_indices() {
         let mut bytes = [0; 4];
         used += on_wire(char.encode_utf8(&mut bytes));

@@ -193,7 +193,8 @@ impl Row {
         if !path.ends_with(self.ending) {
             return None;
         }
-        let (mut variables, mut free) = ([None; 2], 0..);
+        let mut variables = [None; 2];
+        let mut free = 0..;
         for (expected, given) in self.segments.iter().zip(split(path)) {
             match expected {
                 Segment::Literal(literal) if *literal == given => {}

@@ -44,7 +44,8 @@ fn bind_all(addresses: Vec<SocketAddr>, port: u16) -> io::Result<Vec<TcpListener
     // A hosts file may list a name twice with one address.
     let addresses: IndexSet<SocketAddr> = addresses.into_iter().collect();
     let alone = addresses.len() == 1;
-    let (mut bound, mut failed) = (Vec::<TcpListener>::new(), None);
+    let mut bound = Vec::<TcpListener>::new();
+    let mut failed = None;
     for mut address in addresses {
         if let (0, Some(first)) = (port, bound.first()) {
             address.set_port(first.local_addr()?.port());

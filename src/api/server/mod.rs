@@ -288,10 +288,13 @@ impl Accept {
         let Some(worker) = self.workers.get_mut(thread.number) else { return };
         let worker = worker.get_or_insert_with(|| {
             let (sender, connections) = mpsc::unbounded_channel();
-            let (end, overdue) = (self.handle.end.clone(), self.overdue.clone());
+            let end = self.handle.end.clone();
+            let overdue = self.overdue.clone();
             let serves = ServiceContext { thread: thread.number, end, overdue };
-            let (service, tasks) = (service.clone(), self.tasks.clone());
-            let (abort, own) = (self.handle.abort.clone(), tasks.token());
+            let service = service.clone();
+            let tasks = self.tasks.clone();
+            let abort = self.handle.abort.clone();
+            let own = tasks.token();
             let subsystem = self.port.subsystem.clone();
             thread.executor.spawn(move || async move {
                 let working = async {

@@ -29,9 +29,11 @@ where
     F: ServiceFactory<Incoming<T>, Config = (), Response = (), InitError = ()>,
 {
     fn_factory(move || {
-        let (http1, http2) = (http1.new_service(()), http2.new_service(()));
+        let http1 = http1.new_service(());
+        let http2 = http2.new_service(());
         async move {
-            let (http1, http2) = (Rc::new(http1.await?), Rc::new(http2.await?));
+            let http1 = Rc::new(http1.await?);
+            let http2 = Rc::new(http2.await?);
             Ok(fn_service(move |(io, protocol, peer): Incoming<T>| {
                 let service = if protocol == Protocol::Http2 { &http2 } else { &http1 };
                 service.call((io, protocol, peer))

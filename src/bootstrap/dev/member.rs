@@ -134,7 +134,8 @@ fn observe_broker(node: &Node, report: &mut Report) {
 }
 
 fn observe_gateway(gateway: &Gateway, report: &mut Report) {
-    let (view, fleet) = (gateway.view(), gateway.fleet().view());
+    let view = gateway.view();
+    let fleet = gateway.fleet().view();
     let is_ready = !view.awaits_configuration && gateway.workers().has_rules();
     let partitions = view.partitions.iter().filter(|_| is_ready);
     report.leaders = partitions.filter_map(|it| Some((it.id.0, it.leader?.0))).collect();

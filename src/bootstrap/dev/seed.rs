@@ -127,8 +127,8 @@ impl Seed {
     /// The broker rejects one.
     pub async fn apply(self, gateway: &Gateway) -> Result<(), SeedError> {
         let session = open_session(gateway).map_err(|error| seed_error("the gateway", error))?;
-        let (files, instances) =
-            (self.files.len(), self.start.iter().map(|it| it.times).sum::<u32>());
+        let files = self.files.len();
+        let instances = self.start.iter().map(|it| it.times).sum::<u32>();
         let mut deployed = Vec::new();
         if !self.files.is_empty() {
             deployed = deploy(&session, &self.files).await.map_err(|error| {

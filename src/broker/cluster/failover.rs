@@ -39,7 +39,8 @@ impl Failover {
         if !config.failover || config.cluster_size == 1 {
             return Ok(None);
         }
-        let (leadership, folder) = (Leadership::new(config), PathBuf::from(&config.data));
+        let leadership = Leadership::new(config);
+        let folder = PathBuf::from(&config.data);
         let mut failover = Self { leadership, folder, own_lock: None };
         failover.own_lock = Some(failover.wait_for_own_lock()?);
         if config.starts_alone() {
@@ -71,7 +72,8 @@ impl Failover {
 
     /// Claims up to `limit` partitions whose leaders are gone. Returns all that this broker must lead.
     fn claim(&self, mut limit: u16) -> io::Result<Vec<PartitionId>> {
-        let (leadership, mut own) = (&self.leadership, Vec::new());
+        let leadership = &self.leadership;
+        let mut own = Vec::new();
         for partition in (1..=leadership.partitions()).map(PartitionId) {
             let leader = leadership.leader(partition)?;
             if leader.node == leadership.node() {
@@ -91,7 +93,8 @@ impl Failover {
     }
 
     fn wait_for_own_lock(&self) -> Result<File, LeadError> {
-        let (node, started) = (self.leadership.node(), Instant::now());
+        let node = self.leadership.node();
+        let started = Instant::now();
         loop {
             match self.try_lock(node)? {
                 Some(lock) => return Ok(lock),

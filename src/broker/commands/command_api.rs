@@ -81,7 +81,8 @@ impl Handler for CommandApi {
             Ok(input) => input,
             Err(refusal) => return responder.reply(refusal.to_bytes()),
         };
-        let (context, partition) = (Arc::clone(&self.context), self.partition.id());
+        let context = Arc::clone(&self.context);
+        let partition = self.partition.id();
         // Tenants that a gateway grants need no entry in the directory.
         let needs_tenant = authority.enforces() || input.access.tenants == Tenants::Default;
         if let Some(refusal) = refusal(authority, &mut input) {
@@ -127,7 +128,8 @@ impl Handler for CommandApi {
 
 /// Checks a command that no engine executes. Engines check their own.
 fn refusal(authority: &Authority, input: &mut CommandInput) -> Option<Response> {
-    let (value_type, intent) = (input.value_type, input.intent);
+    let value_type = input.value_type;
+    let intent = input.intent;
     let is_ours = directory::command(value_type, intent).is_some()
         || cluster_variables::operation(value_type, intent).is_some()
         || batches::action(value_type, intent).is_some();

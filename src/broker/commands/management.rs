@@ -102,7 +102,8 @@ impl Management {
 
     /// Returns the partition to its primary broker.
     fn step_down(&self) -> Bytes {
-        let (id, leadership) = (self.partition.id(), &self.node.leadership);
+        let id = self.partition.id();
+        let leadership = &self.node.leadership;
         let primary = leadership.primary(id);
         if primary != leadership.node()
             && let Err(problem) = self.node.hand_over(id, primary)

@@ -363,7 +363,8 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content<'static> {
         }
         TriggerStep::StartSubscription(step) => start_subscription(step),
         TriggerStep::Start { message, definition, process_instance, event } => {
-            let (definition, name) = (definition.clone(), message.address.name.clone());
+            let definition = definition.clone();
+            let name = message.address.name.clone();
             let step = StartStep { intent: "CORRELATED", definition, event: *event, name };
             let (value_type, intent, key, mut value) = start_subscription(&step);
             value["processInstanceKey"] = process_instance.0.into();

@@ -59,7 +59,8 @@ pub fn lines(exported: &Exported) -> String {
     let text = |name: &str| record[name].as_str().unwrap_or_default();
     let at = UtcTime::from_millis(Millis(record["timestamp"].as_i64().unwrap_or_default()));
     let day = at.map(|at| at.0.strftime("%Y-%m-%d").to_string()).unwrap_or_default();
-    let (kind, version) = (index_name(text("valueType")), text("brokerVersion"));
+    let kind = index_name(text("valueType"));
+    let version = text("brokerVersion");
     let partition = record["partitionId"].as_u64().unwrap_or_default();
     let action = json!({"index": {
         "_index": format!("zeebe-record_{kind}_{version}_{day}"),

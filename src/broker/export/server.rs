@@ -166,7 +166,8 @@ impl Server {
         // closed an idle connection. Repeating is safe, because delivery is at least once.
         let response = self.client.request_repeatable(request);
         let response = runtime.block_on(self.client.read(response, TIMEOUT, RESPONSE_BYTES))?;
-        let (status, body) = (response.status(), response.into_body());
+        let status = response.status();
+        let body = response.into_body();
         if status.is_success() {
             return Ok(body);
         }

@@ -227,7 +227,8 @@ fn opensearch_gets_a_template_first_and_again_after_it_failed() {
     assert_eq!(target.take_skipped(), 1);
     let requests: Vec<_> = requests.try_iter().collect();
     let paths: Vec<&str> = requests.iter().map(|(path, _)| path.as_str()).collect();
-    let (template, bulk) = ("PUT /_index_template/beegate-decision-evaluation", "POST /_bulk");
+    let template = "PUT /_index_template/beegate-decision-evaluation";
+    let bulk = "POST /_bulk";
     assert_eq!(paths, [template, bulk, template, bulk, template, bulk, bulk]);
     assert_eq!(requests[1].1, requests[6].1);
 }

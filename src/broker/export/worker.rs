@@ -135,7 +135,8 @@ impl Worker {
 
     /// Delivers the records and returns the new progress; `None` if the broker shuts down first.
     fn export(&mut self, all: &[Queued]) -> Option<Progress> {
-        let (mut progress, mut exported) = (self.progress.clone(), Vec::new());
+        let mut progress = self.progress.clone();
+        let mut exported = Vec::new();
         let mut bytes = 0;
         for queued in all {
             match queued {

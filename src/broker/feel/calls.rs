@@ -12,7 +12,8 @@ use crate::parse::{parser, unary_tests};
 #[must_use]
 pub fn unknown_calls(text: &str, release: Release, defined: &[&str]) -> Vec<String> {
     let roots = roots(text);
-    let (mut pending, mut defined) = (Vec::from_iter(&roots), defined.to_vec());
+    let mut pending = Vec::from_iter(&roots);
+    let mut defined = defined.to_vec();
     let mut calls = Vec::new();
     while let Some(expr) = pending.pop() {
         match expr {

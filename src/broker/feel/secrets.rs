@@ -60,8 +60,8 @@ impl Expression {
     /// The secrets that it names in a string, where they are not references.
     #[must_use]
     pub fn quoted_secrets(&self) -> Vec<&str> {
-        let (mut texts, mut open) =
-            (Vec::from_iter(self.static_text()), Vec::from_iter(&self.0.expr));
+        let mut texts = Vec::from_iter(self.static_text());
+        let mut open = Vec::from_iter(&self.0.expr);
         while let Some(expr) = open.pop() {
             if let Expr::Literal(Value::String(text)) = expr {
                 texts.push(text);

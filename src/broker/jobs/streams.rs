@@ -262,7 +262,8 @@ mod tests {
 
     #[test]
     fn equal_registrations_form_one_logical_stream() {
-        let (one, two) = (MemberId::new("gateway-1"), MemberId::new("gateway-2"));
+        let one = MemberId::new("gateway-1");
+        let two = MemberId::new("gateway-2");
         let mut streams = Streams::new(10);
         assert_eq!(streams.add(&one, &request(1, "pay", "w")).unwrap(), Change::Set);
         assert_eq!(streams.add(&one, &request(1, "pay", "w")).unwrap(), Change::None);

@@ -24,7 +24,8 @@ impl DirectoryError {
 fn reason(change: &Change, error: &DirectoryError) -> String {
     use DirectoryError::{AlreadyExists, ClaimTaken, NotFound, Protected, Unavailable};
     let (Change::Create(item) | Change::Update(item) | Change::Delete(item)) = change;
-    let (verb, id) = (change.verb(), item.id());
+    let verb = change.verb();
+    let id = item.id();
     let exists = if *error == NotFound { "does not exist" } else { "already exists" };
     match (item, error) {
         (_, Protected | Unavailable(_)) | (Item::Provisioned(_), _) => {
@@ -89,7 +90,8 @@ fn of_membership(
     error: &DirectoryError,
 ) -> String {
     let (verb, preposition) = if adds { ("add", "to") } else { ("remove", "from") };
-    let (kind, id) = (owner.kind.name().to_lowercase(), &member.id);
+    let kind = owner.kind.name().to_lowercase();
+    let id = &member.id;
     let place = format!("{preposition} {kind} with ID '{}'", owner.id);
     let is_tenant = owner.kind == EntityType::Tenant;
     let noun = if is_tenant { member.kind.name().to_lowercase() } else { "entity".to_owned() };

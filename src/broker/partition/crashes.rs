@@ -259,7 +259,8 @@ mod tests {
 
     #[test]
     fn an_instance_that_crashed_twice_is_suspended_with_an_incident() {
-        let (waiting, started) = (directory(""), directory(&on_timer("timeCycle", "R/PT1S")));
+        let waiting = directory("");
+        let started = directory(&on_timer("timeCycle", "R/PT1S"));
         let survivors = [
             first_survivor(waiting.path(), |work| matches!(work, Work::Instance(_))),
             first_survivor(started.path(), |work| matches!(work, Work::NewInstance { .. })),

@@ -86,7 +86,8 @@ impl<P: Processor> Recovered<P> {
         if leader.node != leadership.node() {
             return Ok(None);
         }
-        let (mut store, mut stored) = (None, StoredState::default());
+        let mut store = None;
+        let mut stored = StoredState::default();
         if let Some(path) = leadership.store(partition) {
             let (opened, content) = Store::open(&path, partition, leadership.partitions())?;
             processor = processor
@@ -155,9 +156,11 @@ impl<P: Processor> Recovered<P> {
 
     /// Takes the records of its log. `now` dates the snapshot if no event follows it.
     pub fn take_replay(&mut self, engines: &Engines<P>, now: Millis) -> Replay {
-        let (partition, records) = (self.partition, self.processor.records());
+        let partition = self.partition;
+        let records = self.processor.records();
         let at = records.first().map_or(now, |record| record.at);
-        let (engines, path) = (Arc::clone(engines), self.path().map(PathBuf::from));
+        let engines = Arc::clone(engines);
+        let path = self.path().map(PathBuf::from);
         let snapshot = std::mem::take(&mut self.stored.snapshot);
         let stored = StoredState { snapshot, ..StoredState::default() };
         let snapshot = Box::new(move || {
@@ -166,7 +169,8 @@ impl<P: Processor> Recovered<P> {
                 source,
             })
         });
-        let (compacted, position) = (self.stored.compacted, self.position());
+        let compacted = self.stored.compacted;
+        let position = self.position();
         Replay { partition, compacted, position, snapshot, records }
     }
 
@@ -210,7 +214,8 @@ pub fn replay_all<P: Processor>(
     now: Millis,
 ) -> Result<(Vec<Record>, u64), CodecError> {
     let mut current = engine().restore(&stored)?;
-    let (later, position) = (current.records(), current.position());
+    let later = current.records();
+    let position = current.position();
     drop(current);
     stored.history.clear();
     let mut records = describe(engine(), &stored, later.first().map_or(now, |record| record.at))?;

@@ -17,7 +17,8 @@ impl RequestIds {
     /// An id has 11 bits of the term, 32 of the time, and 20 to count in. The time tells the runs
     /// of a broker apart, because a restart keeps the term.
     pub(super) fn new(term: i64, now: Millis) -> Self {
-        let (term, time) = (term.cast_unsigned() & 0x7ff, now.0.cast_unsigned() & 0xffff_ffff);
+        let term = term.cast_unsigned() & 0x7ff;
+        let time = now.0.cast_unsigned() & 0xffff_ffff;
         let first = term << 52 | time << 20;
         Self { first, next: first }
     }

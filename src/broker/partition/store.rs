@@ -265,7 +265,8 @@ impl Store {
         };
         upgrade().map_err(|error| failed(&self.path, error))?;
         self.format = FORMAT;
-        let (file, entries) = (self.path.display(), entries.len());
+        let file = self.path.display();
+        let entries = entries.len();
         event!(Info, "partition_upgraded", file, format = FORMAT, entries);
         Ok(())
     }
@@ -289,7 +290,8 @@ impl Store {
         if self.format < FORMAT {
             change.pragma_update(None, "user_version", FORMAT)?;
         }
-        let (mut history_bytes, mut snapshot_bytes) = (self.history_bytes, self.snapshot_bytes);
+        let mut history_bytes = self.history_bytes;
+        let mut snapshot_bytes = self.snapshot_bytes;
         for write in writes {
             match write {
                 Write::Events(events) => {

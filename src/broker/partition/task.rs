@@ -296,7 +296,8 @@ impl<P: Processor> PartitionTask<P> {
             return;
         }
         let engine = (self.env.engines)(self.id);
-        let (now, log_bytes) = (self.env.clock.now(), self.env.limits.log_bytes);
+        let now = self.env.clock.now();
+        let log_bytes = self.env.limits.log_bytes;
         let start = |recovered: Recovered<P>| recovered.start(now, log_bytes);
         let recovered = Recovered::read(self.id, engine, &self.env.leadership);
         match recovered.and_then(|recovered| recovered.map(start).transpose()) {
@@ -381,7 +382,8 @@ impl<P: Processor> PartitionTask<P> {
     fn handle(&mut self, input: Input) {
         let Some(mut leader) = self.leader.take() else { return };
         leader.processor.keep_details(self.env.sink.needs_details());
-        let (now, outputs) = (self.env.clock.now(), &mut self.outputs);
+        let now = self.env.clock.now();
+        let outputs = &mut self.outputs;
         let handled = catch_unwind(AssertUnwindSafe(move || {
             leader.handle(now, input, outputs);
             leader

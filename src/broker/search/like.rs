@@ -18,9 +18,11 @@ pub fn is_like(arguments: &Context<'_>) -> rusqlite::Result<Option<bool>> {
 
 /// In the pattern, `*` is any text, `?` is one character, and `\` escapes the next one.
 fn matches(text: &str, pattern: &str) -> rusqlite::Result<bool> {
-    let (mut text, mut pattern) = (text.chars(), pattern.chars());
+    let mut text = text.chars();
+    let mut pattern = pattern.chars();
     // The rest of both after the last `*`. After a mismatch, it takes one more character.
-    let (mut after_star, mut retries) = (None, 0_usize);
+    let mut after_star = None;
+    let mut retries = 0_usize;
     loop {
         let is_match = match pattern.next() {
             Some('*') if pattern.as_str().is_empty() => return Ok(true),

@@ -185,7 +185,8 @@ fn page(
     let width = select.column_count();
     let mut rows =
         select.query(params_from_iter(from.values.iter().chain(&values).chain(&window)))?;
-    let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut bytes = 0;
     while let Some(row) = rows.next()? {
         let mut item = Map::new();
         for (at, column) in columns.iter().enumerate() {
@@ -201,7 +202,8 @@ fn page(
         bytes +=
             item.values().filter_map(Json::as_str).map(str::len).chain(sorted_by).sum::<usize>();
         if bytes > PAGE_BYTES {
-            let (limit, fitting) = (PAGE_BYTES >> 20, found.len());
+            let limit = PAGE_BYTES >> 20;
+            let fitting = found.len();
             return Err(format!(
                 "the page exceeds {limit} MiB; set `page.limit` to at most {fitting}"
             )

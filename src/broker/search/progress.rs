@@ -88,7 +88,8 @@ pub fn finish(
     now: Millis,
     outcomes: Vec<(String, Outcome)>,
 ) -> rusqlite::Result<Vec<Entry>> {
-    let (mut entries, mut finished) = (Vec::new(), BTreeMap::<i64, i64>::new());
+    let mut entries = Vec::new();
+    let mut finished = BTreeMap::<i64, i64>::new();
     for (id, mut outcome) in outcomes {
         // A purge may have deleted it.
         let Some(item) = mirror::read(database, &ITEMS, "place = ?", [id])?.pop() else { continue };
@@ -226,7 +227,8 @@ pub fn prune_old(database: &Connection, retained: usize) -> rusqlite::Result<Vec
     let mut select = database.prepare_cached(old)?;
     let keys = select.query_map(params![retained as i64], |row| row.get::<_, i64>(0))?;
     let items = "SELECT place FROM \"batch-operation-items\" WHERE batchOperationKey = ?";
-    let (mut items, mut entries) = (database.prepare_cached(items)?, Vec::new());
+    let mut items = database.prepare_cached(items)?;
+    let mut entries = Vec::new();
     for key in keys {
         let key = key?;
         entries.push(Entry::delete(OPERATIONS.name, key));

@@ -43,11 +43,14 @@ async fn rebuild<P: Processor>(
 ) -> Result<(), String> {
     // Keeps changes of the metadata and purges out until the writer has what the logs say.
     let _metadata = search.metadata().begin().await.map_err(|reason| reason.to_string())?;
-    let (mut writes, mut entries) = (Vec::new(), Vec::new());
+    let mut writes = Vec::new();
+    let mut entries = Vec::new();
     for partition in partitions.iter() {
         let mut stored = partition.read_log().await?;
         entries.append(&mut stored.entries);
-        let (id, engines, now) = (partition.id(), Arc::clone(engines), Clock::system().now());
+        let id = partition.id();
+        let engines = Arc::clone(engines);
+        let now = Clock::system().now();
         let replay = tokio::task::spawn_blocking(move || replay_all(|| engines(id), stored, now));
         let replayed = replay.await.map_err(|error| error.to_string())?;
         let (records, position) = replayed.map_err(|error| error.to_string())?;

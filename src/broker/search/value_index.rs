@@ -113,7 +113,8 @@ mod tests {
         }
         let id = |value: &str| json!({"name": "id", "value": value});
         let open = json!({"name": "open", "value": "true"});
-        let (seven, nine) = (json!({"variables": [id("[7]")]}), json!({"variables": [id("[9]")]}));
+        let seven = json!({"variables": [id("[7]")]});
+        let nine = json!({"variables": [id("[9]")]});
         for (filter, expected) in [
             (json!({"variables": [open]}), None),
             (json!({"variables": [open, id("[7]")]}), Some(vec![7_i64])),

@@ -252,7 +252,8 @@ impl Writer {
     /// Commits the first `count` pending changes.
     fn commit(&mut self, count: usize) -> rusqlite::Result<()> {
         self.database.execute_batch("BEGIN IMMEDIATE")?;
-        let (batch, release) = (&self.pending[..count], self.shared.release);
+        let batch = &self.pending[..count];
+        let release = self.shared.release;
         if cause_of_refusal(|| apply(&self.database, batch, release, Mode::Together))?.is_some() {
             // Updates that were applied twice would repeat in the history of their variables.
             self.database.execute_batch("ROLLBACK; BEGIN IMMEDIATE")?;

@@ -282,7 +282,8 @@ async fn the_real_engine_responds_over_the_wire() {
 fn start_names_the_key_of_a_port_in_use_and_stop_frees_the_port() {
     let (config, cluster) = broker_config();
     let first = start(&config, &cluster).unwrap();
-    let (command, internal) = (first.command_address().port, first.internal_address().port);
+    let command = first.command_address().port;
+    let internal = first.internal_address().port;
     let error = start(&config::Broker { command_port: command, ..broker_config().0 }, &cluster)
         .unwrap_err();
     let expected =

@@ -59,7 +59,8 @@ impl Gateway {
         for subject in
             ["stream-push", "stream-recreate", JOBS_AVAILABLE, configuration::SYNC_SUBJECT]
         {
-            let (sender, outcome) = (sender.clone(), Arc::clone(&outcome));
+            let sender = sender.clone();
+            let outcome = Arc::clone(&outcome);
             handlers.on_async(subject, move |message: Message| {
                 let subject = message.subject.as_str().to_owned();
                 let reply = push_response(&subject, outcome.load(Ordering::Relaxed));
@@ -194,7 +195,8 @@ async fn configuration_queries_succeed_and_changes_are_refused() {
     let broker = scripted(Limits::default());
     let asker = messenger();
     let send_request = |subject: &'static str| {
-        let (asker, to) = (asker.clone(), broker.internal_address().clone());
+        let asker = asker.clone();
+        let to = broker.internal_address().clone();
         async move { asker.request(&to, subject, Bytes::new(), TIMEOUT).await }
     };
     let outcome =

@@ -95,7 +95,8 @@ async fn it_is_migrated_and_then_needs_its_search_database_no_more() {
     assert_whole(&broker, &["decision-instances", "variableKey"]).await;
     for job in found(&broker, "jobs", json!({})).await {
         let key = Key(job["jobKey"].as_str().unwrap().parse().unwrap());
-        let (partition, done) = (key.partition_number() as u16, JobRecord::default().to_bytes());
+        let partition = key.partition_number() as u16;
+        let done = JobRecord::default().to_bytes();
         send_to(&broker, partition, CommandKind::CompleteJob, key.0, done).await;
     }
     let completed = json!({"processDefinitionId": "p", "state": "COMPLETED"});

@@ -133,7 +133,8 @@ fn a_commit_survives_truncation_anywhere_after_it() {
         store.write([&Write::Events(batch(number))]).unwrap();
         ends.push(fs::metadata(&log).unwrap().len());
     }
-    let (database, written) = (fs::read(&path).unwrap(), fs::read(&log).unwrap());
+    let database = fs::read(&path).unwrap();
+    let written = fs::read(&log).unwrap();
     let copy = tempfile::tempdir().unwrap();
     let path = copy.path().join("partition-1.db");
     let first = ends[0] as usize;

@@ -49,7 +49,8 @@ impl Script {
             "panic" => panic!("scripted panic"),
             "push" => {
                 let job = JobRecord { job_type: self.streams[0].job_type.clone(), ..job() };
-                let (stream, key) = (self.streams[0].id, Key(42));
+                let stream = self.streams[0].id;
+                let key = Key(42);
                 out.push(Output::PushJob { stream, key, job: Box::new(job) });
                 out.push(outcome(request, "pushed"));
             }

@@ -59,7 +59,8 @@ async fn brokers_share_partitions_hand_them_over_and_restart() {
     let start = |node, ports, contact: &str| sibling(node, dir.path(), ports, contact);
     let zero = start(0, (0, 0), "");
     let contact = zero.internal_address().to_string();
-    let (one, two) = (start(1, (0, 0), &contact), start(2, (0, 0), &contact));
+    let one = start(1, (0, 0), &contact);
+    let two = start(2, (0, 0), &contact);
     assert!(leads(&zero, 1) && leads(&one, 2) && leads(&two, 3) && !leads(&zero, 2));
     eventually("members are known", || {
         [&zero, &one, &two].iter().all(|b| b.observe()["members"] == 2)
@@ -129,7 +130,8 @@ async fn an_embedded_broker_does_not_show_itself_to_a_real_one() {
     let listener = Listener::bind("127.0.0.1", address.port).await.unwrap();
     let options = EndpointOptions { connect_timeout: TIMEOUT, frame_bytes_max: 1 << 20 };
     let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
-    let ((probed, probes), mut handlers) = (std::sync::mpsc::channel(), Handlers::new());
+    let (probed, probes) = std::sync::mpsc::channel();
+    let mut handlers = Handlers::new();
     handlers
         .on(RequestKind::Probe.subject(), move |_: Message, _: Responder| probed.send(()).unwrap());
     let serving = ServeOptions::default();
@@ -144,7 +146,8 @@ async fn an_embedded_broker_does_not_show_itself_to_a_real_one() {
     let real = Member::placeholder(beegate_model::MemberId::new("1"), address);
     let sync = Request::Sync(Box::new(Member { version: Some(Version::new(8, 8, 0)), ..real }));
     let messenger = Messenger::new(endpoint, MessengerOptions::default());
-    let (to, subject) = (broker.internal_address(), RequestKind::Sync.subject());
+    let to = broker.internal_address();
+    let subject = RequestKind::Sync.subject();
     let refusal = messenger.request(to, subject, sync.encode().into(), TIMEOUT).await.unwrap_err();
     assert!(refusal.to_string().contains("embedded broker"), "{refusal}");
 }

@@ -47,7 +47,8 @@ pub(crate) fn arranged(root: Command) -> Command {
 }
 
 fn template(root: &Command) -> String {
-    let (header, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
+    let header = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
     let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
     for (title, names) in GROUPS {
         template += &format!("\n{header}{title}:{header:#}\n");

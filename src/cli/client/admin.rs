@@ -51,7 +51,8 @@ impl GatewayOptions {
         url: &str,
         loader: &Loader,
     ) -> Result<AdminClient, CallError> {
-        let (timeout, tls) = (self.timeout, self.tls.clone());
+        let timeout = self.timeout;
+        let tls = self.tls.clone();
         AdminOptions { timeout, tls, ..AdminOptions::default() }.client_at(url, loader)
     }
 }

@@ -31,7 +31,8 @@ impl Backoff {
         call: impl AsyncFn() -> Result<T, CallError>,
         is_refused: impl Fn(&Result<T, CallError>) -> bool,
     ) -> Result<T, CallError> {
-        let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+        let began = Instant::now();
+        let mut pause = PAUSE_MIN;
         loop {
             let result = Box::pin(call()).await;
             if !is_refused(&result) {

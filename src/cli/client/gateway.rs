@@ -282,7 +282,8 @@ impl Client {
 
     /// Asks the REST port for the gRPC port. The JVM gateway cannot say, and has the default.
     async fn find_grpc(&self, rest: &Endpoint) -> Result<Endpoint, CallError> {
-        let (url, credentials) = (rest.url() + "/cluster/gateways", self.authorization().await?);
+        let url = rest.url() + "/cluster/gateways";
+        let credentials = self.authorization().await?;
         let fleet = match self.http().await?.json(Method::GET, &url, credentials, None).await {
             Err(CallError::Status { status, .. }) if status != 401 => Value::Null,
             other => other?,
@@ -447,7 +448,8 @@ mod tests {
                 open.push(stream);
             }
         });
-        let (address, timeout) = (Some(address), Some(timeout));
+        let address = Some(address);
+        let timeout = Some(timeout);
         let options = GatewayOptions { address, timeout, ..GatewayOptions::default() };
         let sources = Sources::read(&Loader::default()).expect("the defaults");
         let client = Client::new(&options, sources).expect("an address");

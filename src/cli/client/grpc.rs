@@ -55,7 +55,9 @@ pub(super) async fn connect(
         let host = to.host.trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(host).map_err(|_| invalid())?;
         let connector = service_fn(move |_| {
-            let (tls, name, to) = (tls.clone(), name.clone(), origin.clone());
+            let tls = tls.clone();
+            let name = name.clone();
+            let to = origin.clone();
             async move {
                 let stream = beegate_tls::connect(to).await?.into_inner();
                 Ok::<_, BoxError>(TokioIo::new(tls.connect(name, stream).await?))

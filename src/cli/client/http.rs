@@ -135,7 +135,8 @@ impl HttpClient {
 
 /// The body of a response from `url`. Any status but 2xx is an error.
 pub(super) fn successful_body(response: Response<Bytes>, url: &str) -> Result<Bytes, CallError> {
-    let (status, body) = (response.status(), response.into_body());
+    let status = response.status();
+    let body = response.into_body();
     if status.is_success() {
         return Ok(body);
     }

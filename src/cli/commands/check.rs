@@ -63,7 +63,8 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
         }
     }
     let ok = !arguments.strict || warnings.is_empty();
-    let (mode, source) = (json!(loaded.config.authentication.mode), loaded.mode_source());
+    let mode = json!(loaded.config.authentication.mode);
+    let source = loaded.mode_source();
     if arguments.json {
         let authentication = json!({"mode": mode, "source": source.to_string()});
         print_json(
@@ -147,7 +148,8 @@ fn errors_and_warnings(
     models: &[Model],
 ) -> (Vec<String>, Vec<String>) {
     let outlines = Vec::from_iter(models.iter().map(Model::outline));
-    let (mut errors, mut warnings) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut warnings = Vec::new();
     for (version, members) in groups {
         let deployed = references::with_bound(members.clone(), models, &outlines);
         let resource = |at: usize| (models[at].name.clone(), models[at].content.to_vec());
@@ -195,7 +197,8 @@ fn by_version(
     }
     let files = Vec::from_iter(models.iter().map(|model| model.path.as_path()));
     let mut releases = Releases::new(loader, &arguments.files, &files);
-    let (mut groups, mut sources) = (BTreeMap::new(), Vec::new());
+    let mut groups = BTreeMap::new();
+    let mut sources = Vec::new();
     let mut by_default = Vec::new();
     for (at, file) in files.into_iter().enumerate() {
         let mut own = releases.of(file)?;
@@ -220,7 +223,8 @@ fn by_version(
     if let Some(file) = by_default.first()
         && sources.len() > 1
     {
-        let (files, example) = (counted(by_default.len(), "file"), file.display());
+        let files = counted(by_default.len(), "file");
+        let example = file.display();
         warn(format!("note: no config.toml names a release for {files}, such as {example}"));
     }
     Ok(groups.into_values().collect())

@@ -98,7 +98,8 @@ fn paragraph(problem: &Problem) -> String {
     let severity = problem.severity.name().to_uppercase();
     let mut lines = vec![format!("{severity} {summary} [{kind}]"), evidence.clone()];
     lines.extend(problem.job_error.iter().map(|error| format!("Most common error: {error}")));
-    let (age, gateways) = (duration(problem.age_ms), problem.gateways.join(", "));
+    let age = duration(problem.age_ms);
+    let gateways = problem.gateways.join(", ");
     lines.push(format!("Since {since} ({age}), reported by {gateways}"));
     lines.push(format!("Next: {next_step}"));
     Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n  ")

@@ -28,7 +28,8 @@ pub(super) type Events<'a> = LocalBoxStream<'a, Result<Vec<u8>, CallError>>;
 
 /// Subscribes to the broker behind an admin port; `None` if that has no events.
 pub(super) async fn of_broker(client: &AdminClient) -> Result<Option<Events<'static>>, CallError> {
-    let (address, response) = (client.address(), client.stream(PATH).await?);
+    let address = client.address();
+    let response = client.stream(PATH).await?;
     match response.status() {
         StatusCode::OK => {}
         StatusCode::NOT_FOUND => return Ok(None),

@@ -75,7 +75,8 @@ pub(super) async fn apply(address: &str, fault: &Fault) -> Result<Status, CallEr
 async fn request(address: &str, fault: &Fault) -> std::io::Result<Result<Status, String>> {
     let mut connection = TcpStream::connect(address).await?;
     connection.write_all((json_line(fault) + "\n").as_bytes()).await?;
-    let (mut reader, mut line) = (BufReader::new(connection.take(RESPONSE_BYTES)), String::new());
+    let mut reader = BufReader::new(connection.take(RESPONSE_BYTES));
+    let mut line = String::new();
     tokio::time::timeout(TIMEOUT, reader.read_line(&mut line)).await??;
     Ok(serde_json::from_str(&line)?)
 }

@@ -99,7 +99,8 @@ pub(crate) async fn run(
     });
     if reads_all {
         if found.is_partial() {
-            let (read, total) = (found.items.len(), found.total());
+            let read = found.items.len();
+            let total = found.total();
             warn(format!("only the newest {read} of {total} incidents are read"));
         }
         filter.retain_matches(&mut found.items);

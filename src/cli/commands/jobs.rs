@@ -490,7 +490,8 @@ async fn report_incident(job: Key, client: &Client) {
 
 fn found_line(job: &Job) -> Line {
     let Job { job_key: key, process_instance_key, retries, .. } = *job;
-    let (element_id, is_agent) = (job.element_id.clone(), job.is_agent());
+    let element_id = job.element_id.clone();
+    let is_agent = job.is_agent();
     Line { element_id, key, process_instance_key, retries, variables: None, is_agent }
 }
 

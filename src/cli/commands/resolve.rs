@@ -201,7 +201,8 @@ impl Outcome {
         client: &Client,
     ) -> Result<Vec<Incident>, CallError> {
         // Several keys can name the same group.
-        let (mut members, mut same_message) = (BTreeMap::new(), BTreeSet::new());
+        let mut members = BTreeMap::new();
+        let mut same_message = BTreeSet::new();
         for &key in BTreeSet::from_iter(&arguments.keys) {
             match group(key, client).await {
                 Ok((message, group)) => {
@@ -329,7 +330,8 @@ impl Outcome {
 }
 
 fn with_progress<S: Stream>(step: &str, total: usize, items: S) -> impl Stream<Item = S::Item> {
-    let (mut done, mut shown) = (0, Instant::now());
+    let mut done = 0;
+    let mut shown = Instant::now();
     items.inspect(move |_| {
         done += 1;
         if total > 1 && shown.elapsed() >= PROGRESS_INTERVAL {

@@ -81,7 +81,8 @@ pub(crate) async fn run(
     (arguments, loader): (&RunArguments, &Loader),
     client: &Client,
 ) -> Result<ExitCode, CallError> {
-    let (variables, tenant_id) = (variables::read(&arguments.variables)?, arguments.tenant.id());
+    let variables = variables::read(&arguments.variables)?;
+    let tenant_id = arguments.tenant.id();
     let models = models::load(&arguments.files)?;
     let admin = AdminOptions::default();
     let events = match client.lacks_searches().await? {
@@ -158,7 +159,8 @@ async fn follow_events(
     events: Events<'_>,
     limit: Option<Duration>,
 ) -> Result<Outcome, CallError> {
-    let (mut instance, limit) = (Followed::new(key), limit.unwrap_or(Duration::MAX));
+    let mut instance = Followed::new(key);
+    let limit = limit.unwrap_or(Duration::MAX);
     let read = tokio::time::timeout(limit, instance.read(events, !client.json)).await;
     let outcome = match (read.ok().transpose()?, instance.state) {
         (None, _) => Outcome::TimedOut(limit),
@@ -210,7 +212,8 @@ pub(crate) async fn start(
     client: &Client,
     creation: CreateProcessInstanceRequest,
 ) -> Result<CreateProcessInstanceResponse, CallError> {
-    let (mut gateway, began) = (client.gateway().await?, Instant::now());
+    let mut gateway = client.gateway().await?;
+    let began = Instant::now();
     loop {
         match client.call(gateway.create_process_instance(creation.clone())).await {
             Err(CallError::Rejected { code: Code::NotFound, .. })

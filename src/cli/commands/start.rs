@@ -129,7 +129,8 @@ async fn await_result(
     client: &Client,
     creation: CreateProcessInstanceRequest,
 ) -> Result<ExitCode, CallError> {
-    let (process, timeout) = (printable(&creation.bpmn_process_id), client.timeout);
+    let process = printable(&creation.bpmn_process_id);
+    let timeout = client.timeout;
     let request = CreateProcessInstanceWithResultRequest {
         request: Some(creation),
         request_timeout: whole_millis(timeout),

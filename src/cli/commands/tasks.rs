@@ -133,7 +133,8 @@ async fn jobs(
         items.retain(|job| job.task_header("assignee") == assignee.as_ref());
         (total_items, is_capped) = (items.len(), false);
     }
-    let (mut elements, mut tasks) = (BTreeMap::<_, Element>::new(), Vec::new());
+    let mut elements = BTreeMap::<_, Element>::new();
+    let mut tasks = Vec::new();
     for Whole { known: job, mut json } in items.into_iter().take(list.limit()) {
         let id = (job.process_definition_key, job.element_id.clone());
         if !elements.contains_key(&id) {

@@ -93,7 +93,8 @@ pub(crate) async fn run(
         arguments.selection.warn_if_misspelt(client).await;
         let path = format!("/workers/{}?{query}", utf8_percent_encode(worker, NON_ALPHANUMERIC));
         let body = client.request::<Disconnection>(Method::DELETE, &path, None).await?;
-        let (worker, calls) = (cell(&body.worker), body.open_calls);
+        let worker = cell(&body.worker);
+        let calls = body.open_calls;
         let sentence = format!("Disconnected {worker}. Its open polls and streams: {calls}.");
         print_result(client.json, &body, sentence);
         return Ok(confirmed(&body.gateways));

@@ -274,7 +274,8 @@ impl<'a> Cluster<'a> {
         // A new gateway is not ready until it reaches a leader, and its peers list it only then.
         let awaits_gateways = !self.are_all_leaders_frozen();
         let is_known = |member: &Member| {
-            let (name, led) = (member.name, member.partitions());
+            let name = member.name;
+            let led = member.partitions();
             running().filter(|other| other.name != name).all(|other| {
                 let report = other.report();
                 let must_list_it = name.role == Role::Broker

@@ -37,7 +37,8 @@ impl Member {
 
     /// Starts its process, whose log appears in ours under the member's name.
     pub(super) fn spawn(&mut self, mut command: Command) -> io::Result<()> {
-        let ((output, stdout), (log, stderr)) = (io::pipe()?, io::pipe()?);
+        let (output, stdout) = io::pipe()?;
+        let (log, stderr) = io::pipe()?;
         os::detach(&mut command);
         let child = command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr).spawn()?;
         let (reports, report) = watch::channel(Report::default());

@@ -73,7 +73,8 @@ pub(super) fn has_failover(loaded: &Loaded) -> bool {
 
 /// The settings of a broker. The first to start finds `brokers` without addresses.
 pub(super) fn broker(loaded: &Loaded, data: &Path, id: u16, brokers: &[Urls]) -> Settings {
-    let (config, contact_points) = (&loaded.config, contact_points(brokers));
+    let config = &loaded.config;
+    let contact_points = contact_points(brokers);
     let seed = if contact_points.is_empty() { config.broker.seed.clone() } else { String::new() };
     let mut modules = config.log.modules.clone();
     modules.extend(["beegate_actors=error", "beegate_api=error"].map(str::to_owned));

@@ -44,7 +44,8 @@ async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), Clus
     };
     require_free_port(address).map_err(cannot_listen)?;
     let listener = TcpListener::bind(address).await.map_err(cannot_listen)?;
-    let (brokers, gateways) = (arguments.brokers.unwrap_or(1), arguments.gateways.unwrap_or(1));
+    let brokers = arguments.brokers.unwrap_or(1);
+    let gateways = arguments.gateways.unwrap_or(1);
     let mut cluster = Cluster::new(loaded, brokers, gateways, listener.local_addr()?)?;
     let serve = async {
         cluster.start().await?;
@@ -91,7 +92,8 @@ async fn serve_faults(
 
 /// Only the first line counts, so no HTTP request from a web page can cause a fault.
 async fn read_fault(connection: &mut TcpStream) -> io::Result<Fault> {
-    let (mut reader, mut line) = (BufReader::new(connection.take(REQUEST_BYTES)), String::new());
+    let mut reader = BufReader::new(connection.take(REQUEST_BYTES));
+    let mut line = String::new();
     tokio::time::timeout(REQUEST_TIMEOUT, reader.read_line(&mut line)).await??;
     Ok(serde_json::from_str(&line)?)
 }
@@ -116,7 +118,8 @@ fn json(status: &Status, control: SocketAddr) -> String {
 }
 
 fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
-    let (status, version) = (cluster.status(), cluster.version());
+    let status = cluster.status();
+    let version = cluster.version();
     let map = status.gateways[0].urls.admin.as_deref().unwrap_or("off");
     let data = match config.broker.data.as_str() {
         "" => "in a temporary folder (--data FOLDER keeps it)".to_owned(),

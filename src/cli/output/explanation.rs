@@ -30,15 +30,18 @@ pub(crate) fn text(explanation: &Explanation) -> String {
 fn facts(Facts { gateways, decisions, missed_messages, variable_changes, .. }: &Facts) -> String {
     let mut out = String::new();
     for gateway in &gateways.items {
-        let (id, name) = (cell(&gateway.element_id), cell(&gateway.element_name));
+        let id = cell(&gateway.element_id);
+        let name = cell(&gateway.element_name);
         let name = if name == "-" || name == id { id } else { format!("{name} ({id})") };
         out += &format!("\ngateway {name} at {}\n", gateway.evaluation_date);
         out.extend(gateway.flows.iter().map(flow));
     }
     out.extend(decisions.items.iter().map(explained));
     for message in &missed_messages.items {
-        let (name, key) = (cell(&message.message_name), cell(&message.correlation_key));
-        let (at, why) = (cell(&message.publish_date), cell(&message.explanation));
+        let name = cell(&message.message_name);
+        let key = cell(&message.correlation_key);
+        let at = cell(&message.publish_date);
+        let why = cell(&message.explanation);
         out += &format!("\nmessage {name} with key {key} reached nobody at {at}\n  {why}\n");
     }
     out + &table(variable_changes.items.iter().map(|item| change(item)))
@@ -111,8 +114,10 @@ pub(crate) fn decision(decision: &Decision) -> String {
 pub(crate) fn explained(explained: &ExplainedDecision) -> String {
     let mut out = decision(&explained.decision);
     for failed in explained.failed_cells.iter().take(CELLS_MAX) {
-        let (rule, input) = (failed.rule_index, cell(&failed.input_name));
-        let (value, test) = (cell(&failed.input_value), cell(&failed.test));
+        let rule = failed.rule_index;
+        let input = cell(&failed.input_name);
+        let value = cell(&failed.input_value);
+        let test = cell(&failed.test);
         out += &format!("  rule {rule} did not match: {input} is {value}, not {test}\n");
     }
     if let Some(more @ 1..) = explained.failed_cells.len().checked_sub(CELLS_MAX) {

@@ -97,7 +97,8 @@ impl<'a> Releases<'a> {
 fn route(file: &Path, named: &Path) -> Route {
     let here = std::env::current_dir().unwrap_or_default();
     let leads_up = named.components().any(|part| part == Component::ParentDir);
-    let (file, named) = (here.join(file), here.join(named));
+    let file = here.join(file);
+    let named = here.join(named);
     let top = if named.starts_with(&here) && !leads_up { here } else { named };
     let above = file.ancestors().skip(2).take_while(|folder| folder.starts_with(&top));
     file.parent().into_iter().chain(above).map(Path::to_owned).collect()

@@ -365,7 +365,8 @@ mod tests {
     fn the_sealed_wire_format_is_stable() {
         let value = "AQZvcmRlcnMJZ2F0ZXdheS0xBnpvbmUtYQ4xMC4wLjAuNzoyNjUwMA0xMC4wLjAuNzo4MDgwBTAuMS\
                      4w/QDQyp8XAwAAAwD7LAEHFAEAaOXPiwEAAGC91g6rTT5c8BCBlbloMG7xO2kYqqwjHsfp5ULwY8kE";
-        let (secret, now) = (Secret::new("0123456789abcdef", false), Millis(1_700_000_000_000));
+        let secret = Secret::new("0123456789abcdef", false);
+        let now = Millis(1_700_000_000_000);
         let sealed = announcement().to_sealed_property(&secret, "g@host:1", now);
         assert_eq!(sealed.as_deref(), Ok(value));
         let decoded = Envelope::open(value).expect("valid").decode(&secret, "g@host:1", now);

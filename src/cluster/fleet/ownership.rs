@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn keys_are_spread_and_only_those_of_a_leaving_member_move() {
-        let (all, fewer) = (view(&["a", "b", "c"]), view(&["a", "c"]));
+        let all = view(&["a", "b", "c"]);
+        let fewer = view(&["a", "c"]);
         let mut owned = std::collections::BTreeMap::<String, u32>::new();
         for key in 0..3000 {
             let first_owner = owner(&all, key).expect("there are three");

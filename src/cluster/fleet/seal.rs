@@ -152,7 +152,8 @@ mod tests {
 
     #[test]
     fn gateways_authenticate_each_other_in_both_rounds_of_a_change() {
-        let (old, new) = ("the previous secret", "the current secret");
+        let old = "the previous secret";
+        let new = "the current secret";
         let rounds = [
             Secret::new(old, false),
             Secret::new(new, false).replacing(old),
@@ -170,7 +171,8 @@ mod tests {
 
     #[test]
     fn a_secret_can_be_rolled_out_gradually() {
-        let (without, first) = (Secret::none(), Secret::new("0123456789abcdef", true));
+        let without = Secret::none();
+        let first = Secret::new("0123456789abcdef", true);
         let then = Secret::new("0123456789abcdef", false);
         assert_eq!(
             [&without, &first, &then].map(Secret::admits_unauthenticated),

@@ -191,7 +191,8 @@ mod tests {
     #[test]
     fn a_fleet_that_changes_is_left_to_settle() {
         let mut shedding = Shedding::new(Frontend::Grpc, 0.1, Millis(10_000));
-        let (two, three) = (fleet(&[500, 0]), fleet(&[500, 0, 0]));
+        let two = fleet(&[500, 0]);
+        let three = fleet(&[500, 0, 0]);
         let mut draining = fleet(&[500, 0, 0]);
         draining.members[2].announcement.draining = true;
         let rounds = [(&two, 0), (&three, 0), (&three, 50), (&draining, 0), (&two, 50)];

@@ -228,7 +228,8 @@ impl Fleet {
     #[must_use]
     pub fn with_secret(cluster_id: &str, secret: Secret) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
-        let (known, view) = (BTreeMap::new(), Arc::new(view));
+        let known = BTreeMap::new();
+        let view = Arc::new(view);
         Self {
             cluster_id: cluster_id.to_owned(),
             secret,
@@ -259,7 +260,8 @@ impl Fleet {
         own: Option<(&MemberId, &Announcement)>,
         peers: impl IntoIterator<Item = Peer<'a>>,
     ) -> bool {
-        let (mut ignored, mut unauthenticated) = (Ignored::default(), Vec::new());
+        let mut ignored = Ignored::default();
+        let mut unauthenticated = Vec::new();
         let mut members: BTreeMap<String, FleetMember> = BTreeMap::new();
         if let Some((id, announcement)) = own {
             let local = FleetMember {
@@ -378,7 +380,8 @@ fn vanished(old: &FleetView, members: &[FleetMember], now: Millis) -> Vec<Vanish
     for FleetMember { announcement, suspect, .. } in &old.members {
         // One that leaves in order is removed without a suspicion, unless that message is lost.
         if *suspect && !announcement.draining {
-            let (member_id, grpc) = (announcement.member_id.clone(), announcement.grpc.clone());
+            let member_id = announcement.member_id.clone();
+            let grpc = announcement.grpc.clone();
             vanished.insert(0, VanishedGateway { member_id, grpc, since: now });
         }
     }

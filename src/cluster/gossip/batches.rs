@@ -6,7 +6,8 @@ use beegate_wire::swim::Member;
 pub(super) fn batches(updates: impl Iterator<Item = Member>, bytes_max: usize) -> Vec<Vec<Member>> {
     /// Encoded size of a member without host, id and properties, including the class's field names.
     const MEMBER_BYTES: usize = 200;
-    let (mut batches, mut used) = (Vec::<Vec<Member>>::new(), 0);
+    let mut batches = Vec::<Vec<Member>>::new();
+    let mut used = 0;
     for update in updates {
         let properties = update.properties.iter();
         let property_bytes: usize = properties.map(|(name, value)| name.len() + value.len()).sum();

@@ -548,7 +548,8 @@ impl Swim {
         let updates = updates.filter(Member::is_relayable);
         for batch in batches(updates, self.config.limits.datagram_bytes_max) {
             for to in &peers {
-                let (to, updates) = (to.clone(), batch.clone());
+                let to = to.clone();
+                let updates = batch.clone();
                 self.outputs.push_back(Output::Datagram { to, updates });
             }
         }

@@ -120,7 +120,9 @@ mod tests {
     /// Decompresses `stream` in pieces of this size, and returns the output of each step.
     fn steps(compression: Compression, stream: &[u8], piece: usize) -> io::Result<Vec<BytesMut>> {
         let mut decompressor = Decompressor::new(compression).unwrap();
-        let (mut input, mut plain, mut steps) = (BytesMut::new(), BytesMut::new(), Vec::new());
+        let mut input = BytesMut::new();
+        let mut plain = BytesMut::new();
+        let mut steps = Vec::new();
         for piece in stream.chunks(piece) {
             input.extend_from_slice(piece);
             while decompressor.step(&mut input, &mut plain)? {

@@ -94,7 +94,8 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
     /// The connection is unusable after any error. Frames that came before it are in `frames`.
     pub async fn read(&mut self, frames: &mut Vec<Frame>) -> Result<usize, ConnectionError> {
         loop {
-            let (before, bytes) = (frames.len(), self.buffer.len());
+            let before = frames.len();
+            let bytes = self.buffer.len();
             self.decode(frames)?;
             if frames.len() > before {
                 let count = frames.len() - before;

@@ -92,7 +92,8 @@ impl Endpoint {
     /// # Errors
     /// See [`DialError`].
     pub async fn dial(&self, address: &Address) -> Result<Connection<Stream>, DialError> {
-        let (began, after) = (instant(), self.options().connect_timeout);
+        let began = instant();
+        let after = self.options().connect_timeout;
         let timeout = |_| DialError::Timeout { address: address.clone(), after };
         let dialed = tokio::time::timeout(after, self.dial_unlimited(address)).await;
         let mut dialed = dialed.map_err(timeout).and_then(|dialed| dialed);

@@ -71,7 +71,8 @@ impl Endpoint {
         let preamble = cluster_preamble(cluster_name);
         let next_id = AtomicI64::new(1);
         let traffic = Arc::<Traffic>::default();
-        let (resolver, last_warning) = (Resolver::new(traffic.lookups()), Mutex::new(None));
+        let resolver = Resolver::new(traffic.lookups());
+        let last_warning = Mutex::new(None);
         let inner = Inner {
             preamble,
             advertised,
@@ -150,7 +151,8 @@ impl Endpoint {
 
     /// Records that a peer closed a handshake, and returns since when it has closed all of them.
     pub(super) fn closing_since(&self, peer: &Address) -> Instant {
-        let (mut closing, now) = (self.inner.closing.lock(), instant());
+        let mut closing = self.inner.closing.lock();
+        let now = instant();
         closing.retain(|_, since| now < *since + CLOSED_MEMORY);
         *closing.entry(peer.clone()).or_insert(now)
     }

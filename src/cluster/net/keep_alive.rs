@@ -153,7 +153,8 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         let set_up = |payload: &'static [u8]| {
             let mut alive = KeepAlive::new(Role::Acceptor, start);
-            let (subject, payload) = (heartbeat::SETUP_SUBJECT.into(), payload.into());
+            let subject = heartbeat::SETUP_SUBJECT.into();
+            let payload = payload.into();
             assert!(alive.reply_to(&Frame::Request { id: 1, subject, payload }).is_some());
             alive
         };

@@ -136,7 +136,8 @@ impl Listener {
                     // Show IPv4-mapped addresses as IPv4.
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
                     sockets::tune_accepted(&stream);
-                    let (endpoint, handlers) = (endpoint.clone(), Arc::clone(&handlers));
+                    let endpoint = endpoint.clone();
+                    let handlers = Arc::clone(&handlers);
                     let draining = Arc::clone(&draining);
                     let serving = serve_peer(stream, peer, endpoint, handlers, options, draining);
                     connections.spawn_on(serving, helper.unwrap_or(&Handle::current()));

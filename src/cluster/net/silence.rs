@@ -56,7 +56,8 @@ mod tests {
 
     /// The second in which a stall began, after requests in these seconds.
     fn stall(requests: impl IntoIterator<Item = u64>) -> Option<u64> {
-        let (start, mut silence) = (Instant::now(), Silence::default());
+        let start = Instant::now();
+        let mut silence = Silence::default();
         let mut now = start;
         for second in requests {
             now = start + Duration::from_secs(second);
@@ -85,7 +86,8 @@ mod tests {
 
     #[test]
     fn brokers_are_asked_to_call_only_until_the_silence_is_a_stall() {
-        let (start, mut silence) = (Instant::now(), Silence::default());
+        let start = Instant::now();
+        let mut silence = Silence::default();
         silence.heard(start);
         let after = |seconds| silence.needs_call(start + Duration::from_secs(seconds));
         assert_eq!([1, 2, 3, 4].map(after), [false, true, true, false]);

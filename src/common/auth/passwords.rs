@@ -52,7 +52,8 @@ pub fn hash_password(password: &[u8]) -> Result<PasswordHash, StartError> {
 /// # Errors
 /// The system's random number generator failed.
 pub fn hashed(password: &[u8], rounds: NonZeroU32) -> Result<PasswordHash, StartError> {
-    let (mut salt, mut digest) = ([0; 16], [0; 32]);
+    let mut salt = [0; 16];
+    let mut digest = [0; 32];
     SystemRandom::new().fill(&mut salt).map_err(|_| StartError::Random)?;
     pbkdf2::derive(ALGORITHM, rounds, &salt, password, &mut digest);
     Ok(PasswordHash { rounds, salt: salt.to_vec(), digest: digest.to_vec() })
@@ -82,7 +83,8 @@ impl Users {
     fn new(users: &[Configured]) -> Self {
         let user = |user: &Configured| {
             let name: Arc<str> = user.name.as_str().into();
-            let (hash, tenants) = (user.password_hash.clone(), user.tenants.clone().into());
+            let hash = user.password_hash.clone();
+            let tenants = user.tenants.clone().into();
             let subject = Subject::user(&name).into();
             (Arc::clone(&name), Arc::new(User { name, subject, tenants, hash }))
         };

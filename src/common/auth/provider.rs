@@ -58,7 +58,8 @@ impl Provider {
             self.fetch(&url, |document| serde_json::from_slice(document)).await?;
         let issuer = issuer.unwrap_or_default();
         if let Some(required) = required.as_ref().filter(|required| **required != issuer) {
-            let (url, required) = (SecretUrl::from(url), SecretUrl::from(required));
+            let url = SecretUrl::from(url);
+            let required = SecretUrl::from(required);
             return Err(format!("{url} names the issuer '{issuer}', not '{required}'"));
         }
         // The document has the provider's public address, which the gateway may not reach.

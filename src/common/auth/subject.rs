@@ -43,8 +43,8 @@ impl SharedSubject {
         {
             return encoded.authorization.clone();
         }
-        let (tenants, authorization) =
-            (names().map(str::to_owned).collect(), AuthInfo::of(self, tenants));
+        let authorization = AuthInfo::of(self, tenants);
+        let tenants = names().map(str::to_owned).collect();
         let encoded = Encoded { tenants, authorization: authorization.clone() };
         self.0.encoded.store(Some(Arc::new(encoded)));
         authorization
@@ -83,8 +83,8 @@ mod tests {
     #[test]
     fn clones_share_one_encoding() {
         let subject = SharedSubject::from(Subject::user("demo"));
-        let (first, second) =
-            (subject.clone().authorization(&["a"]), subject.authorization(&["a"]));
+        let first = subject.clone().authorization(&["a"]);
+        let second = subject.authorization(&["a"]);
         for release in [Release::V8_7, Release::NEWEST] {
             assert_eq!(first.for_release(release).as_ptr(), second.for_release(release).as_ptr());
         }

@@ -496,7 +496,8 @@ mod tests {
         config.authentication.jwks_url =
             format!("http://{}", provider.local_addr().unwrap()).into();
         let tokens = Tokens::start(&config, Arc::default()).unwrap();
-        let (lasting, brief) = ([1; 32], [2; 32]);
+        let lasting = [1; 32];
+        let brief = [2; 32];
         for (digest, lifetime) in [(lasting, Millis(3_600_000)), (brief, Millis(1))] {
             let cached = Cached {
                 generation: 0,

@@ -26,7 +26,8 @@ pub async fn open<T: Item + Borrow<Incident>, R: Rest>(
         filter["state"] = json!(state);
         found.extend(rest.search(filter.clone(), "-creationTime", limit).await?);
     }
-    let (read, mut seen) = (found.items.len(), BTreeSet::new());
+    let read = found.items.len();
+    let mut seen = BTreeSet::new();
     found.items.retain(|item| seen.insert(item.borrow().incident_key));
     found.total_items -= read - found.items.len();
     Ok(found)

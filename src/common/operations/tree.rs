@@ -126,7 +126,8 @@ impl<'a, R: Rest> Searcher<'a, R> {
             let called = self.rest.all::<Instance>(json!({"parentElementInstanceKey": scope.key}));
             return Ok(called.await?.into_iter().map(Node::from).collect());
         }
-        let (mut elements, mut total) = (BTreeMap::new(), 0);
+        let mut elements = BTreeMap::new();
+        let mut total = 0;
         for (has_incident, state) in [(None, None), (Some(true), None), (None, Some("ACTIVE"))] {
             let filter = json!({
                 "processInstanceKey": scope.process_instance_key,

@@ -37,7 +37,8 @@ impl Json {
 
 impl fmt::Display for Json {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut depth, mut previous) = (0, ' ');
+        let mut depth = 0;
+        let mut previous = ' ';
         let text = self.0.get();
         let mut characters = text.chars();
         while let Some(next) = characters.find(|c| !c.is_ascii_whitespace()) {

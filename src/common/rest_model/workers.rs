@@ -238,7 +238,8 @@ impl Report {
     /// Adds up reports. A job type or worker that occurs several times becomes one entry.
     #[must_use]
     pub fn merge(reports: impl IntoIterator<Item = Self>) -> Self {
-        let (mut types, mut truncated) = (BTreeMap::<JobTypeName, JobTypeReport>::new(), false);
+        let mut types = BTreeMap::<JobTypeName, JobTypeReport>::new();
+        let mut truncated = false;
         let latest = |a: Option<i64>, b: Option<i64>| a.into_iter().chain(b).min();
         for report in reports {
             truncated |= report.truncated;

@@ -114,8 +114,11 @@ pub fn whole_millis(duration: Duration) -> i64 {
 pub fn iso_duration(duration: Duration) -> String {
     use std::fmt::Write as _;
 
-    let (total, nanos) = (duration.as_secs(), duration.subsec_nanos());
-    let (hours, minutes, seconds) = (total / 3600, total / 60 % 60, total % 60);
+    let total = duration.as_secs();
+    let nanos = duration.subsec_nanos();
+    let hours = total / 3600;
+    let minutes = total / 60 % 60;
+    let seconds = total % 60;
     let mut text = String::from("PT");
     let mut part = |value: u64, unit: char| {
         if value > 0 {

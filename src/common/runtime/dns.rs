@@ -92,7 +92,8 @@ impl Names {
     /// # Errors
     /// The lookup fails, and no earlier addresses are known.
     pub async fn resolve(&self, host: &str) -> io::Result<Vec<IpAddr>> {
-        let (name, now) = (self.name(host), Instant::now());
+        let name = self.name(host);
+        let now = Instant::now();
         let mut lookups = name.subscribe();
         if update(&name, |name| name.begin_if_due(now)) {
             self.spawn_lookup(host, &name, now);
@@ -127,7 +128,9 @@ impl Names {
     }
 
     fn spawn_lookup(&self, host: &str, name: &watch::Sender<Name>, now: Instant) {
-        let (lookup, owned, shared) = (Arc::clone(&self.lookup), host.to_owned(), name.clone());
+        let lookup = Arc::clone(&self.lookup);
+        let owned = host.to_owned();
+        let shared = name.clone();
         let spawned = std::thread::Builder::new().name("dns".to_owned()).spawn(move || {
             let result = lookup(&owned);
             shared.send_modify(|name| name.end(&owned, now, result));
@@ -259,7 +262,8 @@ mod tests {
 
     #[test]
     fn hanging_lookups_stay_few_and_their_late_results_are_ignored() {
-        let (start, mut name) = (Instant::now(), Name::default());
+        let start = Instant::now();
+        let mut name = Name::default();
         let minute = (0..600).map(|tenth| start + Duration::from_millis(100 * tenth));
         let begun: Vec<_> = minute.filter(|now| name.begin_if_due(*now)).collect();
         assert_eq!(begun.len(), 11);

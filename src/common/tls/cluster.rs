@@ -97,7 +97,8 @@ impl ClusterTls {
     /// When the certificate that most members get is valid, in seconds since the epoch.
     #[must_use]
     pub fn validity(&self) -> Range<i64> {
-        let (newest, renewal) = (self.reloading.current(), self.renewal.lock());
+        let newest = self.reloading.current();
+        let renewal = self.renewal.lock();
         renewal.version_for(None, UnixTime::now()).unwrap_or(&newest).material.validity()
     }
 

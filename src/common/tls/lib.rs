@@ -58,7 +58,8 @@ use beegate_config::{AuthenticationMode, Config};
 /// # Errors
 /// Every problem that was found.
 pub fn check(config: &Config) -> Result<Vec<String>, Vec<TlsError>> {
-    let (mut errors, mut warnings) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut warnings = Vec::new();
     for (table, tls) in config.server_tls() {
         match ServerTls::load(table, tls) {
             Ok(loaded) => warnings.extend(loaded.and_then(|loaded| loaded.warning())),

@@ -129,8 +129,8 @@ impl Material {
         let key = provider().key_provider.load_private_key(key).map_err(key_error)?;
         let parsed = parse(first).map_err(chain_error)?;
         let not_before = parsed.validity().not_before.timestamp();
-        let (mut not_after, subject) =
-            (parsed.validity().not_after.timestamp(), parsed.subject().to_string());
+        let mut not_after = parsed.validity().not_after.timestamp();
+        let subject = parsed.subject().to_string();
         belongs(&chain, &key).map_err(chain_error)?;
         is_valid(&parsed, now).map_err(chain_error)?;
         // An intermediate that has already expired would hide the expiry of the certificate.

@@ -217,11 +217,13 @@ fn connect(tls: &ServerTls, server: &Authority, certificate: &Issued) -> Result<
 
 #[test]
 fn revoked_certificates_of_clients_are_refused() {
-    let (server, clients) = (Authority::new("authority"), Authority::new("clients"));
+    let server = Authority::new("authority");
+    let clients = Authority::new("clients");
     let client = |serial: u64| {
         clients.issue_with("worker", move |params| params.serial_number = Some(serial.into()))
     };
-    let (valid, revoked_client) = (client(7), client(8));
+    let valid = client(7);
+    let revoked_client = client(8);
     let mut folder = Folder::new(&server.issue("gateway"));
     folder.config.grpc.tls.client_certificates = ClientCertificates::Required;
     folder.config.grpc.tls.client_crl_file = folder.path("crl.pem").display().to_string();
@@ -357,7 +359,8 @@ fn presented(
 fn only_usable_files_are_reloaded() {
     let authority = Authority::new("authority");
     let der = |issued: &Issued| CertificateDer::from_pem_slice(issued.chain.as_bytes()).unwrap();
-    let (first, second) = (authority.issue("first"), authority.issue("second"));
+    let first = authority.issue("first");
+    let second = authority.issue("second");
     let folder = Folder::new(&first);
     let tls = folder.load();
     let seen = || presented(&tls, &authority).expect("a handshake");

@@ -278,10 +278,13 @@ impl<T: Loaded> Reloading<T> {
     }
 
     fn warn(&self, seen: &mut Seen) {
-        let (table, current, now) = (self.files.table, self.current(), seconds(UnixTime::now()));
+        let table = self.files.table;
+        let current = self.current();
+        let now = seconds(UnixTime::now());
         let Some(material) = current.material() else { return };
         for (position, (subject, end)) in material.expiries.iter().enumerate() {
-            let (reached, until) = (reached(end.saturating_sub(now)), date(*end));
+            let reached = reached(end.saturating_sub(now));
+            let until = date(*end);
             if reached <= seen.warned.insert(position, reached).unwrap_or(0) {
                 continue;
             }

@@ -80,7 +80,8 @@ impl<'a> Scanner<'a> {
         let mut in_scope = self.in_scope.last().copied().unwrap_or(0);
         let mut attributes = 0;
         while let Some(at) = self.rest.find(['"', '\'', '>']) {
-            let (before, delimiter) = (&self.rest[..at], &self.rest[at..=at]);
+            let before = &self.rest[..at];
+            let delimiter = &self.rest[at..=at];
             self.rest = &self.rest[at + 1..];
             if delimiter == ">" {
                 self.in_scope.extend((!before.ends_with('/')).then_some(in_scope));

@@ -121,7 +121,8 @@ impl Schema {
     }
 
     fn first_violation(&self, root: Node<'_, '_>) -> Result<(), Violation> {
-        let (mut pending, mut ids) = (vec![root], Ids::default());
+        let mut pending = vec![root];
+        let mut ids = Ids::default();
         while let Some(node) = pending.pop() {
             let Some(own) = self.type_of(node).filter(|own| !own.has("#open")) else { continue };
             attributes(node, own, &mut ids).map_err(|message| (node.range().start, message))?;
@@ -167,7 +168,8 @@ impl Schema {
 }
 
 fn misplaced(child: Node<'_, '_>) -> Violation {
-    let (namespace, name) = (child.tag_name().namespace().unwrap_or(""), child.tag_name().name());
+    let namespace = child.tag_name().namespace().unwrap_or("");
+    let name = child.tag_name().name();
     let message = format!(
         "cvc-complex-type.2.4.a: Invalid content was found starting with element \
          '{{\"{namespace}\":{name}}}'."
@@ -186,7 +188,8 @@ fn incomplete(node: Node<'_, '_>, expected: &Child) -> Violation {
 
 fn attributes<'a>(node: Node<'a, '_>, own: &Type, ids: &mut Ids<'a>) -> Result<(), String> {
     for attribute in node.attributes().filter(|attribute| attribute.namespace().is_none()) {
-        let (name, value) = (attribute.name(), attribute.value());
+        let name = attribute.name();
+        let value = attribute.value();
         let Some(Attribute { kind, .. }) = own.attributes.iter().find(|it| it.name == name) else {
             return Err(format!(
                 "cvc-complex-type.3.2.2: Attribute '{name}' is not allowed to appear in element \

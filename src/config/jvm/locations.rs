@@ -70,7 +70,8 @@ impl Search<'_> {
             for Name { stem, suffix, extension } in &names {
                 let paths = folders.iter().map(|one| one.join(format!("{stem}{profile}{suffix}")));
                 for path in paths.filter(|path| is_present(path)) {
-                    let (folder, extension) = (folder.to_owned(), extension.clone());
+                    let folder = folder.to_owned();
+                    let extension = extension.clone();
                     found.push((rank, File { path, folder, extension, is_of_profile: rank > 0 }));
                 }
             }

@@ -11,7 +11,8 @@ const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
 pub(super) fn documents(text: &str) -> Result<Vec<Vec<(String, String)>>, String> {
     // Spring reads these files as ISO 8859-1.
     let text: String = text.replace("\r\n", "\n").bytes().map(char::from).collect();
-    let (mut documents, mut document) = (Vec::new(), Vec::<(String, String)>::new());
+    let mut documents = Vec::new();
+    let mut document = Vec::<(String, String)>::new();
     let mut lines = text.split(['\n', '\r']);
     let mut previous = "";
     while let Some(line) = lines.next() {
@@ -67,7 +68,8 @@ fn unescape(text: &str) -> Option<String> {
             .and_then(char::from_u32),
         other => Some(other),
     };
-    let (mut rest, mut plain) = (text.chars(), String::new());
+    let mut rest = text.chars();
+    let mut plain = String::new();
     while let Some(c) = rest.next() {
         plain.push(if c == '\\' { escaped(&mut rest)? } else { c });
     }

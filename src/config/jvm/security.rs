@@ -19,7 +19,8 @@ pub(crate) struct SecuritySettings {
 impl SecuritySettings {
     /// Takes note of a known JVM setting.
     pub(crate) fn observe(&mut self, setting: Setting) {
-        let (name, value) = (canonical(&setting.name), setting.text.trim().to_ascii_lowercase());
+        let name = canonical(&setting.name);
+        let value = setting.text.trim().to_ascii_lowercase();
         match name.as_str() {
             "camundasecurityauthenticationmethod" => self.of_cluster = Some(setting.clone()),
             "camundasecurityauthenticationunprotectedapi" => {

@@ -53,7 +53,9 @@ pub(super) fn documents(environment: &[(String, String)]) -> Result<Vec<Document
 
 /// Splits options as a JVM does: at white space outside of quotes.
 fn words(text: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut quote = None;
     for c in text.chars() {
         match quote {
             None if c == '"' || c == '\'' => quote = Some(c),

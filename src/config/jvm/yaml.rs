@@ -82,7 +82,8 @@ impl Reader<'_> {
     }
 
     fn mapping(&mut self, depth: usize) -> Result<Value, YamlError> {
-        let (mut object, mut names) = (Map::new(), HashSet::new());
+        let mut object = Map::new();
+        let mut names = HashSet::new();
         while let Some(key) = self.node(depth + 1)? {
             let name = match key {
                 Value::Array(_) | Value::Object(_) => return Err(YamlError::ComplexKey(self.line)),

@@ -96,7 +96,8 @@ impl Advertised {
     /// Formats it as `host:port`, using `port` if it has none of its own.
     #[must_use]
     pub fn with_port(&self, port: u16) -> String {
-        let (host, port) = (&self.host, self.port.unwrap_or(port));
+        let host = &self.host;
+        let port = self.port.unwrap_or(port);
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
     }
 }
@@ -235,7 +236,8 @@ impl BrokerRacks {
 impl Rule {
     fn parse(text: &str) -> Result<Self, &'static str> {
         let (brokers, rack) = text.split_once('=').ok_or("which is not broker=rack")?;
-        let (brokers, rack) = (brokers.trim(), rack.trim());
+        let brokers = brokers.trim();
+        let rack = rack.trim();
         if rack.is_empty() || rack.len() > RACK_MAX || rack.contains(char::is_whitespace) {
             return Err("whose rack is not 1 to 64 bytes without spaces");
         }
@@ -291,7 +293,9 @@ fn prefix(address: IpAddr, bits: u32) -> u128 {
 /// Matches a string against a pattern with `*` wildcards, in time proportional to the product of
 /// their lengths at worst.
 fn glob_matches(pattern: &[u8], text: &[u8]) -> bool {
-    let (mut at, mut read, mut star) = (0, 0, None);
+    let mut at = 0;
+    let mut read = 0;
+    let mut star = None;
     while read < text.len() {
         match pattern.get(at) {
             Some(b'*') => {

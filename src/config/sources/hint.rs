@@ -63,7 +63,8 @@ mod tests {
 
     #[test]
     fn a_key_of_the_same_table_comes_first_and_an_unrelated_one_is_no_hint() {
-        let (keys, points) = (Config::keys(), Some("cluster.initial_contact_points"));
+        let keys = Config::keys();
+        let points = Some("cluster.initial_contact_points");
         for (unknown, expected) in [
             ("cluster.contact_points", points),
             ("cluster.contactPoint", points),

@@ -156,7 +156,8 @@ fn tls_variables_are_supported() {
         ("SERVER_SSL_CLIENT_AUTH", "need"),
     ];
     let config = environment(&set).load().expect("valid").config;
-    let (grpc, rest) = (&config.grpc.tls, &config.rest.tls);
+    let grpc = &config.grpc.tls;
+    let rest = &config.rest.tls;
     assert!(grpc.enabled && config.cluster.tls.enabled);
     assert_eq!(
         (&*grpc.certificate_chain_file, &*grpc.private_key_file),

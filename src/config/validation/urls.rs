@@ -33,7 +33,8 @@ impl Config {
                 check(key, text, parse);
             }
         };
-        let (tracing, settings) = (&self.tracing, &self.authentication);
+        let tracing = &self.tracing;
+        let settings = &self.authentication;
         optional("tracing.otlp_endpoint", tracing.otlp_endpoint.expose(), &|_| tracing.url());
         optional("workers.backlog.token_url", &self.workers.backlog.token_url, &str::parse);
         if !matches!(settings.mode, Identity | Oidc) {

@@ -136,7 +136,8 @@ impl Budget {
     /// removed.
     #[must_use]
     pub fn with_cache(&self) -> Self {
-        let (pool, cache) = (Arc::clone(&self.handle.pool), Local::default());
+        let pool = Arc::clone(&self.handle.pool);
+        let cache = Local::default();
         let others = pool.caches.rcu(|all| [all.as_slice(), std::slice::from_ref(&cache)].concat());
         let batches = BATCHES * (others.len() + 1);
         pool.batch_shift.fetch_max(batches.next_power_of_two().ilog2(), Relaxed);
@@ -209,7 +210,8 @@ impl Budget {
         if self.take_from_cache(units, self.limit() / 2) {
             return Ok(());
         }
-        let (pool, max) = (&self.handle.pool, self.threshold(size, purpose));
+        let pool = &self.handle.pool;
+        let max = self.threshold(size, purpose);
         if pool.take(units, max).is_ok() {
             return Ok(());
         }
@@ -322,8 +324,10 @@ impl Budget {
     /// Its usage.
     #[must_use]
     pub fn usage(&self) -> LimitUsage {
-        let (meter, limit) = (self.meter(), self.limit());
-        let (row, waiting) = (meter.of.row(), meter.waiting.load(Relaxed));
+        let meter = self.meter();
+        let limit = self.limit();
+        let row = meter.of.row();
+        let waiting = meter.waiting.load(Relaxed);
         let size = if row.unit == Unit::Bytes { limit / 16 } else { 1 };
         LimitUsage {
             key: row.name,
@@ -369,7 +373,8 @@ impl Pool {
 impl Meter {
     #[cold]
     fn refusal(&self, used: usize, units: usize, max: usize, purpose: Purpose) -> GatewayError {
-        let (limit, row) = (self.limit.load(Relaxed), self.of.row());
+        let limit = self.limit.load(Relaxed);
+        let row = self.of.row();
         let mut detail = format!("{used} of {limit} {} in use, {units} more requested", row.what);
         if max < limit {
             let others = match (purpose, row.unit) {
@@ -435,7 +440,8 @@ mod tests {
     #[test]
     fn threads_never_hold_more_than_the_limit_and_lose_nothing() {
         const LIMIT: usize = 1_000;
-        let (budgets, held) = (with_caches(LIMIT, 4), AtomicUsize::new(0));
+        let budgets = with_caches(LIMIT, 4);
+        let held = AtomicUsize::new(0);
         std::thread::scope(|scope| {
             for budget in &budgets {
                 scope.spawn(|| {
@@ -456,7 +462,8 @@ mod tests {
 
     #[test]
     fn a_limit_is_reached_with_its_last_unit_and_reports_refusals() {
-        let (budget, failures) = (Budget::new(Limit::Sessions, 1), Arc::default());
+        let budget = Budget::new(Limit::Sessions, 1);
+        let failures = Arc::default();
         let clock = Clock::system();
         let began = clock.now();
         budget.report_to(&failures, clock);
@@ -493,7 +500,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_release_wakes_the_oldest_waiter_and_waiting_is_no_refusal() {
         let budget = Budget::new(Limit::InFlight, 1);
-        let (held, served) = (budget.take_always(1), parking_lot::Mutex::new(Vec::new()));
+        let held = budget.take_always(1);
+        let served = parking_lot::Mutex::new(Vec::new());
         let wait = async |name| {
             budget.wait_until(|| budget.claim(1, 1, Purpose::Priority).is_ok()).await;
             served.lock().push(name);
@@ -530,7 +538,8 @@ mod tests {
     proptest! {
         #[test]
         fn caches_change_no_decision(steps in prop::collection::vec(step(), 0..300)) {
-            let (budgets, mut held) = (with_caches(1_000, 3), Vec::<Permit>::new());
+            let budgets = with_caches(1_000, 3);
+            let mut held = Vec::<Permit>::new();
             for step in steps {
                 let used = held.iter().map(|one| one.units).sum::<usize>();
                 match step {

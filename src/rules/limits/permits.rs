@@ -519,8 +519,8 @@ pub(crate) mod tests {
         second.count_as_held(tight.admit_hold_always(1, ORDINARY));
         assert!(tight.admit(1, &session, ORDINARY).is_ok());
 
-        let (held, partition) =
-            (tight.budget(Limit::HeldCommands), tight.budget(Limit::PerPartition));
+        let held = tight.budget(Limit::HeldCommands);
+        let partition = tight.budget(Limit::PerPartition);
         assert_eq!(held.used(), 1);
         second.hold_partition(Some((partition.take_always(1), None)));
         assert_eq!((held.used(), partition.used()), (0, 1), "it is sent to the next leader");

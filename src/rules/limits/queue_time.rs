@@ -46,7 +46,8 @@ impl QueueRefusals {
             if let Some(count) = self.0.get(class as usize) {
                 count.fetch_add(1, Relaxed);
             }
-            let (waited, allowed) = (waited.as_millis(), allowed.as_millis());
+            let waited = waited.as_millis();
+            let allowed = allowed.as_millis();
             let detail =
                 format!("waited {waited} ms to be sent, {allowed} ms allowed while all wait");
             GatewayError::Overloaded { limit: Limit::QueueTime, detail }
@@ -60,8 +61,10 @@ mod tests {
 
     #[test]
     fn refusals_are_counted_by_class() {
-        let (refusals, mut queue) = (QueueRefusals::default(), QueueTime::default());
-        let (waited, max) = (Duration::from_secs(1), Duration::from_millis(10));
+        let refusals = QueueRefusals::default();
+        let mut queue = QueueTime::default();
+        let waited = Duration::from_secs(1);
+        let max = Duration::from_millis(10);
         for now in 0..103 {
             let kind = CommandKind::CreateProcessInstance;
             assert_eq!(

@@ -280,7 +280,9 @@ fn refusal(of: Scope, account: &Account, over: Exceeded) -> GatewayError {
         Measure::Concurrency => "open calls",
         Measure::Streams => "open job streams",
     };
-    let (whose, name, limit) = (of.name(), account.name(), over.limit);
+    let whose = of.name();
+    let name = account.name();
+    let limit = over.limit;
     GatewayError::QuotaExceeded {
         quota: of.key(over.measure),
         detail: format!("{whose} '{name}' may have {limit} {unit}"),
@@ -419,7 +421,8 @@ mod tests {
             let mut config = Config::defaults();
             config.quotas.dry_run = dry_run;
             (config.quotas.client.concurrency, config.quotas.tenant.concurrency) = (1, 1);
-            let (quotas, session) = (Quotas::new(&config), AccountCache::default());
+            let quotas = Quotas::new(&config);
+            let session = AccountCache::default();
             let _open = call(&quotas, &session, "zoe", "a").unwrap();
             assert_eq!(call(&quotas, &session, "bob", "a").is_some(), admitted == 1);
             assert!(call(&quotas, &session, "bob", "b").is_some());
@@ -463,7 +466,8 @@ mod tests {
     async fn names_refusals_and_exempt_calls_are_counted() {
         let mut config = Config::defaults();
         config.quotas.client.concurrency = 1;
-        let (quotas, session) = (Quotas::new(&config), AccountCache::default());
+        let quotas = Quotas::new(&config);
+        let session = AccountCache::default();
         let _calls = [(); 4].map(|()| call(&quotas, &AccountCache::default(), "zoe", "a"));
         let zoe = Origin::Caller(Source::Token, "zoe");
         quotas.admit(&session, &INFO, zoe, std::iter::empty(), QuotaUse::Completion).unwrap();

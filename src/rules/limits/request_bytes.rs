@@ -85,7 +85,8 @@ impl RequestBytes {
         let timeout = if timeout.is_zero() { Duration::MAX } else { timeout };
         let mut paused = Duration::ZERO;
         while paused < timeout && (paused.is_zero() || !self.blocks_others()) {
-            let (before, step) = (chunks(), GRACE.min(timeout - paused));
+            let before = chunks();
+            let step = GRACE.min(timeout - paused);
             tokio::time::sleep(step).await;
             paused = if chunks() == before { paused + step } else { Duration::ZERO };
         }
@@ -148,7 +149,8 @@ impl RequestBytes {
         if more == 0 {
             return Ok(());
         }
-        let (budget, overflow) = (self.budget(), &self.budgets.overflow);
+        let budget = self.budget();
+        let overflow = &self.budgets.overflow;
         if let Err(refusal) = self.claim(more, total) {
             let borrows = |sender: &&Sender| overflow.borrow(sender.session, more, budget.limit());
             self.timeout.and(self.sender.as_deref()).filter(borrows).ok_or(refusal)?;
@@ -190,7 +192,8 @@ impl RequestBytes {
     }
 
     async fn wait_for(&self, total: usize) {
-        let (budget, overflow) = (self.budget(), &self.budgets.overflow);
+        let budget = self.budget();
+        let overflow = &self.budgets.overflow;
         let (Some(sender), Some(timeout)) = (&self.sender, self.timeout) else { return };
         let Some(_unread) = overflow.wait(sender.session, total, budget.limit()) else { return };
         let succeeds = || self.hold(total).is_ok();
@@ -303,7 +306,8 @@ mod tests {
     /// Returns how many pass, and the seconds that it takes.
     async fn interleave(connections: u64, results: usize, size: usize) -> (usize, u64) {
         const CHUNK: usize = 16 << 10;
-        let (admission, began) = (admission(|_| ()), Instant::now());
+        let admission = admission(|_| ());
+        let began = Instant::now();
         let result = async |sender: Arc<Sender>, window: Arc<Semaphore>| {
             let timeout = Some(Duration::from_secs(15));
             let bytes = admission.request(Purpose::JobResult, Some(sender), timeout);
@@ -335,7 +339,8 @@ mod tests {
             true
         };
         let calls = (1..=connections).flat_map(|session| {
-            let (sender, window) = (admission.sender(session), Arc::new(Semaphore::new(64)));
+            let sender = admission.sender(session);
+            let window = Arc::new(Semaphore::new(64));
             Vec::from_iter((0..results).map(|_| result(sender.clone(), window.clone())))
         });
         let passed = join_all(calls).await.into_iter().filter(|has_passed| *has_passed).count();
@@ -415,7 +420,8 @@ mod tests {
     #[test]
     fn a_full_share_stops_only_large_requests_that_it_could_take() {
         let limits = admission(|_| ());
-        let (sender, share) = (limits.sender(1), limits.budget(Limit::SessionBytes).limit());
+        let sender = limits.sender(1);
+        let share = limits.budget(Limit::SessionBytes).limit();
         let request = |purpose| limits.request(purpose, Some(sender.clone()), None);
         let _full = request(Purpose::Ordinary).share().unwrap().take_always(share);
         let fits = |bytes| request(Purpose::Ordinary).hold(bytes).is_ok();

@@ -47,7 +47,8 @@ impl ResponseBytes {
     /// How many more jobs of this size a poll may request, which has received or requested `jobs`.
     #[must_use]
     pub fn room(&self, job_bytes: Option<usize>, jobs: usize, readers: &Readers) -> usize {
-        let (size, limit) = (job_bytes.unwrap_or(0).max(1), self.total.limit());
+        let size = job_bytes.unwrap_or(0).max(1);
+        let limit = self.total.limit();
         let is_small = self.total.is_small(size);
         let connection = readers.connection.as_ref().filter(|_| !is_small);
         let held = connection.map_or(0, Budget::used).max(readers.queue.used() / 4);

@@ -87,7 +87,8 @@ mod tests {
 
     /// Picks one of three partitions for each creation.
     fn picker(turns: &ProcessTurns) -> impl Fn(Creation) -> u16 {
-        let (first, view) = (RoundRobin::default(), led_by(&[Some(0); 3]));
+        let first = RoundRobin::default();
+        let view = led_by(&[Some(0); 3]);
         move |record| {
             let creation = Command { value: record.to_bytes(), ..command(Route::Creation) };
             let (partition, _) = turns.pick(&creation, &first, &view, |_| true).unwrap();

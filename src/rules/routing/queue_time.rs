@@ -162,7 +162,8 @@ mod tests {
         let load = [(1.5, Class::Creation), (0.2, Class::Poll), (0.4, Class::Completion)];
         world.run(4_000, 1, &load);
         world.longest = 0;
-        let (sent, refused) = (world.sent, world.refused);
+        let sent = world.sent;
+        let refused = world.refused;
         world.run(20_000, 1, &load);
         assert!(world.longest <= 300, "{} ms", world.longest);
         let polls = world.sent[Class::Poll as usize] - sent[Class::Poll as usize];
@@ -236,7 +237,8 @@ mod tests {
             arrivals in prop::collection::vec((0usize..4, 0u64..1_000, 0i64..50), 1..500),
         ) {
             let classes = [Class::Poll, Class::Creation, Class::Progress, Class::Completion];
-            let (mut rule, mut now) = (QueueTime::default(), Millis(0));
+            let mut rule = QueueTime::default();
+            let mut now = Millis(0);
             for (class, waited, pause) in arrivals {
                 now = now + Millis(pause);
                 let waited = Duration::from_millis(waited);

@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn picks_of_other_threads_hide_no_partition() {
-        let (view, ring) = (led_by(&[Some(0), Some(0)]), RoundRobin::default());
+        let view = led_by(&[Some(0), Some(0)]);
+        let ring = RoundRobin::default();
         let picked = ring.pick(&view, |partition| {
             picks(&ring, &view, 1);
             partition.0 == 2

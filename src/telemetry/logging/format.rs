@@ -24,7 +24,8 @@ const ADMIN_MODULE: &str = "beegate::api::admin";
 
 /// Formats a record, including the trailing newline.
 pub(crate) fn line(format: LogFormat, now: Millis, record: &Record<'_>) -> String {
-    let (level, target) = (record.level(), &module_of(record.target()));
+    let level = record.level();
+    let target = &module_of(record.target());
     let message = &record.args().to_string();
     let suppressed = record.key_values().get(SUPPRESSED.into());
     let suppressed = suppressed.and_then(|count| count.to_u64()).unwrap_or_default();
@@ -157,7 +158,8 @@ mod tests {
         let (sender, lines) = std::sync::mpsc::channel();
         log::set_logger(Box::leak(Box::new(Capture(sender)))).expect("the only logger");
         log::set_max_level(log::LevelFilter::Info);
-        let (key, mut times) = (7, 12..);
+        let key = 7;
+        let mut times = 12..;
         beegate_model::event!(
             Warn,
             "odd",
@@ -202,7 +204,8 @@ mod tests {
     #[test]
     fn a_message_cannot_control_the_terminal() {
         let text = "a\u{1b}[2J\u{9b}\u{202e}";
-        let (message, field) = (format_args!("{text}"), ("name", text));
+        let message = format_args!("{text}");
+        let field = ("name", text);
         let record = Record::builder().args(message).key_values(&field).build();
         for format in [LogFormat::Text, LogFormat::Json] {
             let line = line(format, Millis(0), &record);

@@ -72,7 +72,9 @@ mod tests {
             max in 1u32..5,
         ) {
             let mut limit = RateLimit::new(Millis(0));
-            let (mut now, mut admitted, mut reported) = (Millis(0), Vec::new(), 0);
+            let mut now = Millis(0);
+            let mut admitted = Vec::new();
+            let mut reported = 0;
             for step in &steps {
                 now = now + Millis(*step);
                 reported += limit.overdue(now).unwrap_or(0);

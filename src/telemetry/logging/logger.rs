@@ -126,7 +126,8 @@ fn build(levels: &Levels, format: LogFormat) -> env_logger::Logger {
 
 impl Logger {
     fn new() -> Self {
-        let (levels, format) = (Levels::new(LevelFilter::Info), LogFormat::Text);
+        let levels = Levels::new(LevelFilter::Info);
+        let format = LogFormat::Text;
         Self {
             clock: Clock::system(),
             inner: ArcSwap::from_pointee(build(&levels, format)),

@@ -40,7 +40,8 @@ impl Drop for FlushOnDrop {
 pub fn queue_panics() {
     let Some(lines) = Lines::standard_error() else { return };
     std::panic::set_hook(Box::new(|panic| {
-        let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+        let thread = std::thread::current();
+        let backtrace = Backtrace::capture();
         // Nothing else could report the death of the thread that writes this log.
         if lines.is_on_writer() {
             return eprintln!("event=subsystem_died name=\"the process log\": {panic}");

@@ -142,7 +142,8 @@ impl Connections {
     /// Records a refused or closed connection.
     pub fn ended(&self, reason: Reason, peer: SocketAddr) {
         let Some(counter) = self.counter(reason) else { return };
-        let (frontend, label) = (self.frontend, reason.label());
+        let frontend = self.frontend;
+        let label = reason.label();
         if !reason.is_fault() {
             counter.count.fetch_add(1, Relaxed);
             event!(Debug, "connection_ended", frontend, reason = label, peer);

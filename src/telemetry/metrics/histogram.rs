@@ -173,9 +173,11 @@ impl Distribution {
     #[must_use]
     pub fn estimate_ms(&self, share: f64) -> Option<f64> {
         let wanted = self.count() as f64 * share;
-        let (mut seen, mut from) = (0.0, 0.0);
+        let mut seen = 0.0;
+        let mut from = 0.0;
         for (bound, count) in self.buckets() {
-            let (to, within) = (bound?, count as f64);
+            let to = bound?;
+            let within = count as f64;
             if count > 0 && seen + within >= wanted {
                 return Some(from + (to - from) * ((wanted - seen) / within).clamp(0.0, 1.0));
             }

@@ -229,7 +229,8 @@ impl Drop for PendingRequest {
 impl Source for Traffic {
     fn expose(&self, out: &mut Exposition) {
         // Both locks are held together, so that a row that is being dropped counts once.
-        let (rows, mut topics) = (self.rows.lock().clone(), self.topics.lock().clone());
+        let rows = self.rows.lock().clone();
+        let mut topics = self.topics.lock().clone();
         let rows = rows.iter().map(|((address, topic), series)| {
             ([("address", address.as_str()), ("topic", topic.as_str())], series)
         });
@@ -296,7 +297,8 @@ mod tests {
 
     #[test]
     fn counts_sum_over_threads_and_latencies_over_addresses() {
-        let (traffic, now) = (Traffic::default(), Instant::now());
+        let traffic = Traffic::default();
+        let now = Instant::now();
         crate::per_thread::on_two_threads(|| {
             for address in ["a:1", "b:1"] {
                 traffic.row(address, "t").request_sent(10, now).ended(Outcome::Success, now);
@@ -372,7 +374,8 @@ mod tests {
 
     #[test]
     fn unused_rows_of_former_addresses_are_dropped_but_their_latencies_stay() {
-        let (traffic, now) = (Traffic::default(), Instant::now());
+        let traffic = Traffic::default();
+        let now = Instant::now();
         let addresses = ["current:1", "held:1", "former:1"];
         for address in addresses {
             traffic.row(address, "t").request_sent(10, now).ended(Outcome::Success, now);

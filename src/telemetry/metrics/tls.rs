@@ -84,7 +84,8 @@ impl Surface {
             count.fetch_add(1, Relaxed);
         }
         if let Some(suppressed) = self.failures.count_and_log(self.started_at.elapsed()) {
-            let (surface, reason) = (self.name, refusal.label());
+            let surface = self.name;
+            let reason = refusal.label();
             let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
             let significance = refusal.significance();
             event!(

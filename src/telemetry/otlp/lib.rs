@@ -103,7 +103,8 @@ pub fn start(
     let stop = CancellationToken::new();
     let counts = Arc::new(Counts::default());
     metrics.add(Arc::<Counts>::clone(&counts));
-    let (mut headers, resource) = (headers(settings)?, spans::resource(settings));
+    let mut headers = headers(settings)?;
+    let resource = spans::resource(settings);
     headers.extend(credentials.map(|basic| (AUTHORIZATION, basic)));
     let worker = Worker { pool, uri, headers, resource, counts, stopped: stop.clone() };
     let counts = Arc::clone(&worker.counts);
@@ -212,7 +213,8 @@ impl Worker {
         let mut random = beegate_runtime::random::rng();
         let body = spans::export(&self.resource, batch, || random.random_range(1..=u64::MAX));
         let body = Bytes::from(body.to_string());
-        let (began, requests) = (Instant::now(), batch.len() as u64);
+        let began = Instant::now();
+        let requests = batch.len() as u64;
         let mut attempt = 0;
         let failure = loop {
             match self.post(body.clone()).await {

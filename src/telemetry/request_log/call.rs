@@ -113,7 +113,8 @@ impl Call {
         operation: Operation,
         headers: Headers<'_>,
     ) -> Self {
-        let (sinks, began) = (&writer.sinks, instant());
+        let sinks = &writer.sinks;
+        let began = instant();
         let agent = client.other_agent(headers.user_agent);
         client.set_forwarded_for(headers.forwarded_for);
         let trace = headers.traceparent.and_then(Trace::parse);

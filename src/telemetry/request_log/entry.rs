@@ -111,7 +111,9 @@ impl Client {
         peer: Option<SocketAddr>,
         certificate: Option<Principal>,
     ) -> Arc<Self> {
-        let (agent, forwarded, principal) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
+        let agent = OnceLock::new();
+        let forwarded = OnceLock::new();
+        let principal = OnceLock::new();
         Arc::new(Self { session, peer, certificate, agent, forwarded, principal })
     }
 

@@ -108,7 +108,8 @@ impl Lines {
 
     /// Waits for the queued lines to be written, and returns whether that happened in time.
     pub fn flush_within(&self, timeout: Duration) -> bool {
-        let (started, (ack, acked)) = (Instant::now(), channel());
+        let started = Instant::now();
+        let (ack, acked) = channel();
         while self.queue.as_ref().is_none_or(|q| q.try_send(Item::Flush(ack.clone())).is_err()) {
             if started.elapsed() >= timeout {
                 return false;
@@ -324,7 +325,8 @@ mod tests {
     #[test]
     fn a_rotated_file_is_reopened_on_request() {
         let folder = tempfile::tempdir().unwrap();
-        let (file, old) = (folder.path().join("access.log"), folder.path().join("access.log.1"));
+        let file = folder.path().join("access.log");
+        let old = folder.path().join("access.log.1");
         let lines = Lines::open("test", &file.display().to_string()).unwrap();
         let write = |line: &str| {
             lines.push(line.to_owned());
@@ -343,7 +345,8 @@ mod tests {
     #[test]
     fn rotation_is_detected_without_a_request() {
         let folder = tempfile::tempdir().unwrap();
-        let (file, old) = (folder.path().join("audit.log"), folder.path().join("audit.log.1"));
+        let file = folder.path().join("audit.log");
+        let old = folder.path().join("audit.log.1");
         let out = Output::open("test", file.clone()).unwrap();
         assert!(!out.is_moved());
         std::fs::rename(&file, &old).unwrap();

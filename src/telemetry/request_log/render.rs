@@ -247,7 +247,8 @@ mod tests {
 
     #[test]
     fn both_formats_have_every_field() {
-        let (mut json, mut text) = (String::new(), String::new());
+        let mut json = String::new();
+        let mut text = String::new();
         full().json(&mut json);
         full().text(&mut text);
         let expected = concat!(

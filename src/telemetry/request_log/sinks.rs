@@ -68,7 +68,8 @@ impl fmt::Debug for Sinks {
 
 impl Sinks {
     pub fn new(config: &Config, clock: Clock) -> Self {
-        let (slow, audit) = (&config.slow_log, &config.audit_log);
+        let slow = &config.slow_log;
+        let audit = &config.audit_log;
         Self {
             clock,
             taps: Arc::default(),
@@ -91,7 +92,8 @@ impl Sinks {
                 io::Error::new(error.kind(), format!("`{name}_log.file` = `{file}`: {error}"))
             })
         };
-        let (access, audit) = (&config.access_log, &config.audit_log);
+        let access = &config.access_log;
+        let audit = &config.audit_log;
         let logs = Logs {
             access: match access.enabled {
                 true => {
@@ -137,7 +139,8 @@ impl Sinks {
     }
 
     pub fn trace(&self, settings: &Tracing, sink: Sink) {
-        let (share, parent_based) = (settings.sampling, settings.parent_based);
+        let share = settings.sampling;
+        let parent_based = settings.parent_based;
         if self.spans.set(Spans { share, parent_based, sink }).is_err() {
             event!(Error, "journal_traced_twice");
         }
@@ -204,7 +207,8 @@ impl Sinks {
     fn record_slow(&self, entry: &Entry) {
         self.slow().add(entry.clone(), wall());
         if !entry.status.is_success() {
-            let (now, mut logged_at) = (self.clock.now(), self.slow_failure_logged_at.lock());
+            let now = self.clock.now();
+            let mut logged_at = self.slow_failure_logged_at.lock();
             if logged_at.is_some_and(|at| now - at < SLOW_FAILURE_INTERVAL) {
                 return;
             }

@@ -60,8 +60,10 @@ fn notes_reach_the_call_whose_future_runs() {
         .await;
         note(|note| note.request_bytes = key as u64 * 10);
     };
-    let (mut one, mut two) = (begin(&request_log), begin(&request_log));
-    let (mut first, mut second) = (pin!(steps(1)), pin!(steps(2)));
+    let mut one = begin(&request_log);
+    let mut two = begin(&request_log);
+    let mut first = pin!(steps(1));
+    let mut second = pin!(steps(2));
     let cx = &mut Context::from_waker(Waker::noop());
     // Interleaved on one thread.
     for ready in [false, true] {
@@ -150,7 +152,8 @@ fn sampling_follows_the_parent_unless_configured_otherwise() {
         (all[0].trace_state.as_deref(), all[2].trace_state.as_deref()),
         (Some("vendor=1"), None)
     );
-    let (own, other) = (all[1].trace.expect("a trace"), all[2].trace.expect("a trace"));
+    let own = all[1].trace.expect("a trace");
+    let other = all[2].trace.expect("a trace");
     assert!(own.parent.is_none() && own.id != other.id);
 }
 

@@ -71,7 +71,9 @@ impl Trace {
         if version == 0xff || !(rest.is_empty() || more_allowed) {
             return None;
         }
-        let (id, parent, flags) = (hex(id)?, hex(parent)?, hex(flags)?);
+        let id = hex(id)?;
+        let parent = hex(parent)?;
+        let flags = hex(flags)?;
         let parent = u64::try_from(parent).ok()?;
         (id != 0 && parent != 0).then_some(Self {
             id: TraceId(id),

@@ -56,7 +56,9 @@ proptest! {
         let sender = Address::new("127.0.0.1", 26502);
         let bytes = encode(version, &sender, &frames);
         let mut decoder = FrameDecoder::new(version, LIMIT);
-        let (mut rest, mut input, mut seen) = (&bytes[..], BytesMut::new(), Vec::new());
+        let mut rest = &bytes[..];
+        let mut input = BytesMut::new();
+        let mut seen = Vec::new();
         for cut in cuts {
             let (head, tail) = rest.split_at(cut.min(rest.len()));
             input.extend_from_slice(head);

@@ -43,7 +43,8 @@ impl Basic {
     }
 
     fn read_buffer(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (direct, little_endian) = (reader.bool()?, reader.bool()?);
+        let direct = reader.bool()?;
+        let little_endian = reader.bool()?;
         let length = usize::try_from(reader.i32_le("a buffer length")?)
             .map_err(|_| reader.invalid("a negative buffer length"))?;
         let bytes = reader.take(length, "a buffer")?.to_vec();

@@ -40,7 +40,8 @@ pub fn with_properties(record: &Bytes, added: &[(&str, Bytes)]) -> Result<Bytes,
     let mut properties = Vec::new();
     let count = if record.is_empty() { 0 } else { reader.map()? };
     for _ in 0..count {
-        let (name, value) = (reader.str()?, reader.raw()?);
+        let name = reader.str()?;
+        let value = reader.raw()?;
         if added.iter().all(|(added, _)| *added != name) {
             properties.push((name, value));
         }
@@ -69,7 +70,8 @@ mod tests {
             bpmn_process_id: "p".to_owned(),
             ..ProcessInstanceCreationRecord::default()
         };
-        let (plain, tags) = (record.to_bytes(), vec!["a".to_owned(), "b".to_owned()]);
+        let plain = record.to_bytes();
+        let tags = vec!["a".to_owned(), "b".to_owned()];
         assert_eq!(with_properties(&plain, &[]).unwrap(), plain);
         let tagged = with_properties(&plain, &[("tags", property_bytes(&tags))]).unwrap();
         let read = Tagged::from_bytes(&tagged).unwrap();

@@ -78,7 +78,9 @@ impl Datagram {
     fn decode_content(content: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(content);
         reader.expect_class(class::DATAGRAM, "an object that is not a datagram")?;
-        let (mut payload, mut source, mut subject) = (None, None, None);
+        let mut payload = None;
+        let mut source = None;
+        let mut subject = None;
         Decoder::default().fields(class::DATAGRAM, &mut reader, |_, name, field| {
             match name {
                 "payload" => payload = field.byte_array()?.map(<[u8]>::to_vec),

@@ -92,7 +92,8 @@ impl Decoder {
     }
 
     fn pair(&mut self, reader: &mut Reader<'_>) -> Result<(Member, Member), DecodeError> {
-        let (mut left, mut right) = (None, None);
+        let mut left = None;
+        let mut right = None;
         self.fields(class::PAIR, reader, |decoder, name, field| {
             match name {
                 "left" => left = Some(decoder.member_object(field)?),
@@ -253,7 +254,8 @@ fn read_properties(reader: &mut Reader<'_>, total: &mut u32) -> Result<Propertie
     }
     let mut properties = Properties::new();
     for _ in 0..count {
-        let (name, value) = (string_object(reader)?, string_object(reader)?);
+        let name = string_object(reader)?;
+        let value = string_object(reader)?;
         if let (Some(name), Some(value)) = (name, value) {
             properties.insert(name, value);
         }

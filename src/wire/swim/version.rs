@@ -60,7 +60,9 @@ impl FromStr for Version {
         };
         let mut parts = numbers.split('.').map(str::parse::<u16>);
         let mut next = || parts.next().and_then(Result::ok).map(i32::from).ok_or_else(invalid);
-        let (major, minor, patch) = (next()?, next()?, next()?);
+        let major = next()?;
+        let minor = next()?;
+        let patch = next()?;
         match parts.next() {
             None => Ok(Self { major, minor, patch, pre_release }),
             Some(_) => Err(invalid()),

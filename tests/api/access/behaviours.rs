@@ -37,12 +37,14 @@ async fn grant(admin: &Client<'_>, name: &str, permission: &str) -> String {
 async fn unexpected_response(system: &System, request: &str, expected: &str) -> Option<String> {
     let (caller, request) = request.split_once(": ").expect("a caller");
     let (name, permissions) = caller.split_once(" with ").unwrap_or((caller, ""));
-    let (admin, mut keys) = (system.user("ann"), Vec::new());
+    let admin = system.user("ann");
+    let mut keys = Vec::new();
     for permission in permissions.split_terminator(", ") {
         keys.push(grant(&admin, name, permission).await);
     }
     let (method, request) = first_word(request);
-    let ((path, body), (status, part)) = (first_word(request), first_word(expected));
+    let (path, body) = first_word(request);
+    let (status, part) = first_word(expected);
     let outcome = system.user(name).call(&format!("{method} /v2/{path}"), body).await;
     for key in keys {
         admin.must(&format!("DELETE /v2/authorizations/{key}"), "").await;
@@ -60,7 +62,8 @@ async fn mismatch(
     let row = keys.iter().fold(row.to_owned(), |row, (name, key)| row.replace(name, key));
     let (request, expected) = row.split_once(" => ").unwrap_or((&row, ""));
     let (kind, arguments) = first_word(request);
-    let ((target, input), admin) = (first_word(arguments), system.user("ann"));
+    let (target, input) = first_word(arguments);
+    let admin = system.user("ann");
     let parse = |json| serde_json::from_str::<Value>(json).expect("JSON");
     match kind {
         "DEPLOY" => {
@@ -98,7 +101,8 @@ async fn permissions_and_tenants_are_those_of_camunda() {
     deploy(&system.user("ann"), "a").await;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/api/access/behaviours.txt");
     let table = std::fs::read_to_string(path).expect("the table");
-    let (mut keys, mut mismatches) = (BTreeMap::new(), Vec::new());
+    let mut keys = BTreeMap::new();
+    let mut mismatches = Vec::new();
     for row in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let found = mismatch(&system, row, &mut keys).await;
         mismatches.extend(found.map(|found| format!("* {row}\n  {found}")));

@@ -351,7 +351,8 @@ impl Route {
     }
 
     pub async fn call(&self, client: &Client<'_>, values: &Values) -> Outcome {
-        let (route, input) = (self.path(), self.case.input);
+        let route = self.path();
+        let input = self.case.input;
         let (query, body) = if input.starts_with('?') { (input, "") } else { ("", input) };
         let route = values.fill(&(route + query));
         assert!(!route.contains('{'), "`{route}` needs a value in `Values`");
@@ -371,7 +372,8 @@ impl Route {
 
 #[test]
 fn every_route_and_rpc_is_covered_and_every_row_is_used() {
-    let (names, covered) = (names(), routes());
+    let names = names();
+    let covered = routes();
     println!("{} routes and rpcs, {} with a case", names.len(), covered.len());
     for case in CASES {
         assert!(covered.iter().any(|it| it.case.pattern == case.pattern), "{}", case.pattern);

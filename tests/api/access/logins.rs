@@ -40,7 +40,8 @@ async fn an_existing_user_cannot_become_the_first_administrator() {
 #[tokio::test]
 async fn stored_users_log_in_and_changes_apply_at_once() {
     let system = System::start(ENFORCED).await;
-    let (anybody, ann) = (system.with(String::new()), system.user("ann"));
+    let anybody = system.with(String::new());
+    let ann = system.user("ann");
     assert_eq!((status(&anybody).await, status(&ann).await), (401, 401));
     assert_eq!(anybody.call("POST /v2/users/search", "{}").await.status, 401);
     let first = |name: &str| json!({"username": name, "password": PASSWORD, "name": "Ann", "email": "ann@example.com"});
@@ -273,7 +274,8 @@ async fn a_mapping_rule_has_the_roles_and_tenants_of_its_stored_groups() {
         let claims = json!({"iss": issuer, "aud": "zeebe-api", "exp": 4_000_000_000_u32, "client_id": id, "site": "north"});
         system.with(format!("Bearer {}", signer.token(&claims)))
     };
-    let (admin, app) = (client("ops"), client("app"));
+    let admin = client("ops");
+    let app = client("app");
     prepare(&admin, "clients/ops").await;
     let rule =
         json!({"mappingRuleId": "m", "name": "M", "claimName": "site", "claimValue": "north"});
@@ -293,7 +295,8 @@ async fn a_gateway_in_mode_cluster_enforces_what_the_broker_stores() {
     ))
     .await;
     let second = in_mode_cluster(&system, "").await;
-    let (ann, pat) = (second.user("ann"), second.user("pat"));
+    let ann = second.user("ann");
+    let pat = second.user("pat");
     assert_eq!(status(&second.with(login("pat", "wrong"))).await, 401);
     prepare(&ann, "users/ann").await;
     start(&ann, "a", "plain", "o").await;

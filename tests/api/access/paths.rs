@@ -95,7 +95,8 @@ async fn every_path_meets_the_quotas_of_its_caller_and_its_tenant() {
     // An open poll uses up both quotas.
     let poll = json!({"type": "none", "timeout": 1000, "maxJobsToActivate": 1, "requestTimeout": 600_000, "tenantIds": ["b"]});
     let calls = async {
-        let (asked, mut retry) = (json!({"jobTypes": ["none"], "tenantId": "b"}), Retry::default());
+        let asked = json!({"jobTypes": ["none"], "tenantId": "b"});
+        let mut retry = Retry::default();
         while busy.must("POST /v2/job-types/status", &asked).await["items"][0]["state"] != "READY" {
             retry.pause("the poll is open").await;
         }
@@ -123,7 +124,8 @@ async fn every_change_has_one_audit_entry_that_names_its_command_and_its_object(
     let log = tempfile::NamedTempFile::new().expect("a file");
     let audit = format!("[audit_log]\nenabled = true\nfile = {:?}", log.path());
     let system = System::start(&(configured() + &user("bob", &["a"]) + &audit)).await;
-    let (ann, bob) = (system.user("ann"), system.user("bob"));
+    let ann = system.user("ann");
+    let bob = system.user("bob");
     let mut values = Values::create(&ann).await;
     let mut expected = Vec::new();
     for route in indirect(&ann).await {

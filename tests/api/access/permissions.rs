@@ -53,10 +53,12 @@ async fn granted<T>(
 async fn a_read_shows_only_what_the_caller_may_read() {
     let (full, values) = with_data().await;
     let empty = system("partitions = 1\n[multi_tenancy]\nenabled = true").await;
-    let (ann, pat) = (full.user("ann"), full.user("pat"));
+    let ann = full.user("ann");
+    let pat = full.user("pat");
     let mut faults = Vec::new();
     for route in routes().into_iter().filter(Route::is_read) {
-        let (name, needs) = (&route.name, values.fill(route.case.needs));
+        let name = &route.name;
+        let needs = values.fill(route.case.needs);
         let nothing = route.call(&empty.user("nobody"), &values).await;
         let without = route.call(&full.user("nobody"), &values).await;
         let elsewhere = granted(&ann, &needs, Some("other"), route.call(&pat, &values)).await;
@@ -84,11 +86,13 @@ async fn a_read_shows_only_what_the_caller_may_read() {
 #[tokio::test]
 async fn a_change_needs_its_permission_on_its_resource() {
     let (system, mut values) = with_data().await;
-    let (ann, pat) = (system.user("ann"), system.user("pat"));
+    let ann = system.user("ann");
+    let pat = system.user("pat");
     let mut faults = Vec::new();
     for route in routes().into_iter().filter(|route| !route.is_read()) {
         values.renew(&ann, &route.text()).await;
-        let (name, needs) = (&route.name, values.fill(route.case.needs));
+        let name = &route.name;
+        let needs = values.fill(route.case.needs);
         let audited = route.call(&system.user("reader"), &values).await;
         let elsewhere = granted(&ann, &needs, Some("other"), route.call(&pat, &values)).await;
         for refused in [audited, elsewhere] {
@@ -148,7 +152,8 @@ async fn task_workers_handle_only_the_tasks_that_name_them() {
     }
     // `carl` is a candidate user, and `pat` is in a candidate group.
     for name in ["carl", "pat"] {
-        let (worker, outsider) = (system.user(name), system.user("nobody"));
+        let worker = system.user(name);
+        let outsider = system.user("nobody");
         let own = json!({"processInstanceKey": start(&ann, DEFAULT, "order", "o").await});
         let task = text(&first(&worker, "user-tasks", own.clone()).await["userTaskKey"]);
         assert_eq!(outsider.search("user-tasks", own).await, [Value::Null; 0]);
@@ -228,7 +233,8 @@ async fn a_signal_reaches_no_forbidden_process_on_any_partition() {
 #[tokio::test]
 async fn each_secret_is_listed_and_revealed_by_its_own_permissions() {
     let system = system(r#"secrets = ["A=x=1", "B=2", "PATH"]"#).await;
-    let (ann, pat) = (system.user("ann"), system.user("pat"));
+    let ann = system.user("ann");
+    let pat = system.user("pat");
     ann.grant("USER", "pat", "SECRET REVEAL camunda.secrets.A").await;
     ann.grant("USER", "pat", "SECRET READ camunda.secrets.B").await;
     assert_eq!(
@@ -237,7 +243,8 @@ async fn each_secret_is_listed_and_revealed_by_its_own_permissions() {
     );
     let references =
         ["A", "A", "B", "C", "C.D", "PATH"].map(|name| format!("camunda.secrets.{name}"));
-    let (denied, invalid) = ("ACCESS_DENIED", "INVALID_REFERENCE");
+    let denied = "ACCESS_DENIED";
+    let invalid = "INVALID_REFERENCE";
     for (caller, values, codes) in [
         (&pat, json!(["x=1"]), json!([denied, denied, invalid, denied])),
         (&ann, json!(["x=1", "2", std::env::var("PATH").ok()]), json!(["NOT_FOUND", invalid])),
@@ -259,7 +266,8 @@ async fn each_secret_is_listed_and_revealed_by_its_own_permissions() {
 #[tokio::test]
 async fn an_agent_instance_needs_the_tenant_and_the_permissions_of_its_process() {
     let (system, _) = with_data().await;
-    let (ann, pat) = (system.user("ann"), system.user("pat"));
+    let ann = system.user("ann");
+    let pat = system.user("pat");
     let poll = json!({"type": "work", "timeout": 9_000_000, "maxJobsToActivate": 1, "tenantIds": ["a"], "withLease": true});
     let job = &ann.must("POST /v2/jobs/activation", poll).await["jobs"][0];
     let report = json!({
@@ -293,7 +301,8 @@ async fn an_agent_instance_needs_the_tenant_and_the_permissions_of_its_process()
 #[tokio::test]
 async fn the_items_of_a_batch_operation_need_the_permissions_of_its_creator() {
     let system = system("partitions = 1").await;
-    let (ann, pat) = (system.user("ann"), system.user("pat"));
+    let ann = system.user("ann");
+    let pat = system.user("pat");
     deploy(&ann, DEFAULT).await;
     for process in ["plain", "target", "order"] {
         start(&ann, DEFAULT, process, "o").await;

@@ -145,9 +145,11 @@ impl Client<'_> {
             request = request.header("Idempotency-Key", key);
         }
         let request = request.build().expect("a request");
-        let (method, path) = (request.method().clone(), request.url().path().to_owned());
+        let method = request.method().clone();
+        let path = request.url().path().to_owned();
         let response = self.system.rest.execute(request).await.expect("a response");
-        let (status, body) = (response.status().as_u16(), response.text().await.expect("a body"));
+        let status = response.status().as_u16();
+        let body = response.text().await.expect("a body");
         crate::openapi::check(method.as_str(), &path, status, &body).await;
         if self.system.fixture.config.rest.keys == beegate::config::Keys::String {
             crate::fields::responses::check(method.as_str(), &path, status, &body);
@@ -166,7 +168,8 @@ impl Client<'_> {
 
     /// Calls a route, such as `POST /v2/jobs/search`, `rpc Topology` or `mcp getTopology`.
     pub async fn call(&self, route: &str, body: impl ToString) -> Outcome {
-        let ((method, path), body) = (route.split_once(' ').expect("a route"), body.to_string());
+        let (method, path) = route.split_once(' ').expect("a route");
+        let body = body.to_string();
         match method {
             "rpc" => self.rpc(path, &body).await.unwrap_or_else(Outcome::from),
             "mcp" => self.tool(path, &body).await,

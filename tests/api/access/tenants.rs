@@ -44,7 +44,8 @@ async fn snapshot(owner: &Client<'_>, values: &Values) -> Vec<(String, Outcome)>
 /// Calls the routes as each outsider, naming first tenant `a` and then `b`. With `may_refuse`, a 403
 /// is as good as the response of the empty broker.
 pub async fn compare(config: &str, routes: &[Route], outsiders: &[String], may_refuse: bool) {
-    let (full, empty) = (System::start(config).await, System::start(config).await);
+    let full = System::start(config).await;
+    let empty = System::start(config).await;
     let mut values = Values::create(&full.user("ann")).await;
     let before = snapshot(&full.user("ann"), &values).await;
     let mut faults = Vec::new();
@@ -98,7 +99,8 @@ async fn not_even_an_administrator_outside_the_tenant() {
 async fn the_same_requests_work_for_the_owner() {
     // With these keys, each response is also compared with Camunda's definitions.
     let config = configured() + "[rest]\nkeys = \"string\"\n";
-    let (full, empty) = (System::start(&config).await, System::start(&config).await);
+    let full = System::start(&config).await;
+    let empty = System::start(&config).await;
     let ann = full.user("ann");
     let mut values = Values::create(&ann).await;
     let (reads, changes): (Vec<_>, Vec<_>) = of_tenants().into_iter().partition(Route::is_read);
@@ -147,7 +149,8 @@ async fn streams_and_polls_for_assigned_tenants_get_only_their_jobs() {
 #[tokio::test]
 async fn a_batch_operation_changes_its_tenants_and_is_visible_only_with_all_of_them() {
     let system = System::start(&(configured() + &user("both", &["a", "b"]))).await;
-    let (ann, both) = (system.user("ann"), system.user("both"));
+    let ann = system.user("ann");
+    let both = system.user("both");
     for tenant in ["a", "b"] {
         deploy(&both, tenant).await;
         start(&both, tenant, "plain", "o").await;

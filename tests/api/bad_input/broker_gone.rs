@@ -25,7 +25,8 @@ impl Fixture {
 
     /// Waits until commands succeed on every partition again, and returns the time that took.
     async fn recovered(&self) -> Duration {
-        let (begin, mut client) = (Instant::now(), self.client().await);
+        let begin = Instant::now();
+        let mut client = self.client().await;
         for partition in 1..=self.config.broker.partitions {
             let key = Key::new(PartitionId(partition), 7).0;
             loop {
@@ -160,7 +161,8 @@ async fn a_rest_command_is_held_until_its_client_leaves_or_the_broker_is_back() 
     })
     .await;
     fixture.stop_broker().await;
-    let (gateway, rest) = (fixture.gateway.clone(), fixture.rest);
+    let gateway = fixture.gateway.clone();
+    let rest = fixture.rest;
     eventually("the loss is noticed", || !gateway.view().has_leader(PartitionId(1))).await;
     let held = |count: u64| {
         let actors = gateway.actors();

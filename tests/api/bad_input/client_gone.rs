@@ -66,7 +66,8 @@ async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
     let fixture = Fixture::start(|_| ()).await;
     fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     // A deterministic sequence of delays, from zero to slightly after the response.
-    let (mut rng, mut max_delay) = (1u64, 30_000);
+    let mut rng = 1u64;
+    let mut max_delay = 30_000;
     for round in 0..CALLS / 20 {
         let calls = (0..20).map(|index| {
             rng = rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -97,7 +98,8 @@ async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
     assert!(fixture.count("process_instances") > 0, "some calls succeeded");
 
     // A job may still be on its way back when a poll finds none.
-    let (mut client, mut retry) = (fixture.client().await, harness::Retry::default());
+    let mut client = fixture.client().await;
+    let mut retry = harness::Retry::default();
     while fixture.count("jobs_activatable") > 0 {
         for job in take(&mut client, "t", 50).await {
             complete(&mut client, job.key).await.expect("completes");

@@ -52,7 +52,8 @@ fn first_word(text: &str) -> (&str, &str) {
 
 /// Executes a search, and returns the response unless its items have the expected values.
 async fn unexpected_items(to: SocketAddr, search: &str, outcome: &str) -> Option<String> {
-    let ((collection, filter), (field, values)) = (first_word(search), first_word(outcome));
+    let (collection, filter) = first_word(search);
+    let (field, values) = first_word(outcome);
     let response =
         post(to, &format!("/v2/{collection}/search"), format!(r#"{{"filter": {filter}}}"#)).await;
     let Value::Array(items) = response.json()["items"].take() else { return Some(response.body) };
@@ -106,7 +107,8 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
     if method == "SORT" {
         return unsorted_items(to, request, outcome).await.map(|body| format!("* {row}\n  {body}"));
     }
-    let ((path, body), (status, expected)) = (first_word(request), first_word(outcome));
+    let (path, body) = first_word(request);
+    let (status, expected) = first_word(outcome);
     let started = Instant::now();
     let path = format!("/v2/{path}");
     let request = match method {

@@ -50,7 +50,8 @@ fn grpc_poll() -> Vec<u8> {
 
 /// The job in these bytes if its message is complete, and whether the call has ended.
 fn grpc_job(mut bytes: &[u8]) -> (Option<i64>, bool) {
-    let (mut data, mut ended) = (Vec::new(), false);
+    let mut data = Vec::new();
+    let mut ended = false;
     while let Some((head, rest)) = bytes.split_at_checked(9) {
         let length = usize::from(head[0]) << 16 | usize::from(head[1]) << 8 | usize::from(head[2]);
         let Some((payload, rest)) = rest.split_at_checked(length) else { break };

@@ -36,7 +36,8 @@ async fn a_rest_response_takes_no_more_jobs_once_it_is_large() {
     for _ in 0..JOBS {
         create(&fixture, "p", MEBIBYTE - 1000).await;
     }
-    let (mut keys, mut responses) = (BTreeSet::new(), 0);
+    let mut keys = BTreeSet::new();
+    let mut responses = 0;
     while keys.len() < JOBS {
         let jobs = rest_poll(&fixture, JOBS).await;
         // The limit of 4 MiB, plus the rest of the batch that reaches it.

@@ -92,7 +92,8 @@ async fn so_does_a_stream_whose_large_job_is_queued_behind_a_small_one() {
 async fn a_slow_reader_keeps_its_job() {
     let fixture = tight().await;
     create(&fixture, "p", JOB_BYTES).await;
-    let (mut body, mut json) = (rest_poll(&fixture).await, Vec::new());
+    let mut body = rest_poll(&fixture).await;
+    let mut json = Vec::new();
     while let Some(piece) = body.data().await {
         let piece = piece.expect("is not cut off");
         // 15 s in all.
@@ -136,7 +137,8 @@ async fn results_wait_for_room() {
     // Leaves them only what one connection at a time may borrow.
     let others = fixture.gateway.budget(Limit::ResultBytes);
     let _all = others.take_always(4 << 20);
-    let (job_key, variables) = ((1 << 51) + 1, json!({ "text": "x".repeat(450_000) }));
+    let job_key = (1 << 51) + 1;
+    let variables = json!({ "text": "x".repeat(450_000) });
     let over_grpc = async |number| {
         let client = fixture.client().await;
         let client = if number < 3 { client } else { client.send_compressed(Gzip) };

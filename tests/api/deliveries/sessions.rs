@@ -124,7 +124,8 @@ async fn an_operator_ends_a_grpc_session_and_the_audit_log_records_it() {
         config.audit_log.format = LogFormat::Json;
     })
     .await;
-    let (admin, mut client) = (fixture.open_admin(), fixture.client().await);
+    let admin = fixture.open_admin();
+    let mut client = fixture.client().await;
     let mut stream = client.stream_activated_jobs(open("t")).await.expect("opens").into_inner();
     let mut poller = client.clone();
     let waiting = tokio::spawn(async move { poller.activate_jobs(poll("none", 1, 600_000)).await });

@@ -111,7 +111,8 @@ async fn burst(workers: usize) {
     fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     let (arrived, mut jobs) = tokio::sync::mpsc::unbounded_channel();
     for worker in 0..workers {
-        let (mut client, arrived) = (fixture.client().await, arrived.clone());
+        let mut client = fixture.client().await;
+        let arrived = arrived.clone();
         let mut stream = client.stream_activated_jobs(open("t")).await.expect("opens").into_inner();
         let pause = Duration::from_millis(if worker % 3 == 2 { 30 } else { 0 });
         tokio::spawn(async move {

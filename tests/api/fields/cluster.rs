@@ -70,7 +70,8 @@ impl Cluster {
 }
 
 async fn start_broker(received: &Arc<Mutex<Received>>) -> FakeBroker {
-    let (prefixes, mut handlers) = (["", "default-"], Handlers::new());
+    let prefixes = ["", "default-"];
+    let mut handlers = Handlers::new();
     for prefix in prefixes {
         let received = Arc::clone(received);
         on_streams(&mut handlers, prefix, move |change| received.lock().unwrap().stream(change));
@@ -133,7 +134,8 @@ fn decode(reader: &mut Reader<'_>) -> Value {
 
 /// The command's own record, with the lists filled that a response is made of.
 fn reply(arrived: &Arrived, idle: bool) -> Option<ExecuteCommandResponse> {
-    let (request, key) = (&arrived.request, i64::from(arrived.partition) << 51 | 1);
+    let request = &arrived.request;
+    let key = i64::from(arrived.partition) << 51 | 1;
     let string = |value: &str| property_bytes(&value.to_owned());
     let mut value_type = arrived.value_type();
     let added = match value_type {
@@ -142,7 +144,8 @@ fn reply(arrived: &Arrived, idle: bool) -> Option<ExecuteCommandResponse> {
             (!idle).then(Vec::new)?
         }
         ValueType::JobBatch if !idle => {
-            let (business_id, job_kind) = ("order".to_owned(), "TASK_LISTENER".into());
+            let business_id = "order".to_owned();
+            let job_kind = "TASK_LISTENER".into();
             let job = JobRecord { business_id, job_kind, ..JobRecord::default() };
             vec![("jobKeys", property_bytes(&vec![key])), ("jobs", property_bytes(&vec![job]))]
         }

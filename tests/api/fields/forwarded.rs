@@ -46,7 +46,8 @@ async fn every_command_with_a_new_field_is_audited_and_only_an_activation_stays(
     let log = tempfile::NamedTempFile::new().expect("a file");
     let file = log.path().display().to_string();
     let cluster = protected(|it| (it.audit_log.enabled, it.audit_log.file) = (true, file)).await;
-    let (table, document) = (Table::rest(), crate::openapi::document().await);
+    let table = Table::rest();
+    let document = crate::openapi::document().await;
     let mut sent = 0;
     for (route, official) in table.operations() {
         if super::request_schema(document, route).is_none() || route.contains("/documents") {

@@ -110,7 +110,8 @@ async fn every_response_of_the_gateway_has_the_required_fields() {
     for agent in ["curl/8.5.0", "camunda-orchestration-sdk-python/10.0.1"] {
         let mut served = 0;
         for (name, operation) in TABLE.operations() {
-            let (mut seen, mut is_served) = (BTreeSet::new(), false);
+            let mut seen = BTreeSet::new();
+            let mut is_served = false;
             for request in requests(name, operation) {
                 let request = request.header("User-Agent", agent);
                 let response = request.send(cluster.fixture.rest).await;

@@ -256,7 +256,8 @@ async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
         config.idempotency.enabled = true;
     })
     .await;
-    let (create, trigger) = ("/v2/process-instances", format!("/v2/timers/{KEY}/trigger"));
+    let create = "/v2/process-instances";
+    let trigger = format!("/v2/timers/{KEY}/trigger");
     let reserved = json!({"processDefinitionId": "p", "jobReservationToken": "t"});
     let poll = json!({"type": "t", "timeout": 60_000, "maxJobsToActivate": 1, "new": false});
     let completion = format!("/v2/jobs/{KEY}/completion");

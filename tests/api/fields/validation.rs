@@ -21,7 +21,8 @@ fn authorization_with(field: &str, value: Value) -> Value {
 
 #[rustfmt::skip]
 fn invalid_requests() -> Vec<(&'static str, String, Value, &'static str)> {
-    let (long, none) = ("x".repeat(257), Value::Null);
+    let long = "x".repeat(257);
+    let none = Value::Null;
     let instance = format!("/v2/process-instances/{KEY}");
     let completion = format!("/v2/jobs/{KEY}/completion");
     let moved = |source: Value, ancestor: Value| json!({"moveInstructions": [
@@ -96,7 +97,8 @@ async fn invalid_values_are_refused_by_name_and_reach_no_broker() {
         assert!(detail.contains(message), "{path}: {detail}");
     }
     let mut client = cluster.fixture.client().await;
-    let (business_id, tenant_id) = (Some("x".repeat(257)), "a".to_owned());
+    let business_id = Some("x".repeat(257));
+    let tenant_id = "a".to_owned();
     let message = pb::PublishMessageRequest { business_id, tenant_id, ..Default::default() };
     let priority = pb::UpdateJobPriorityRequest { job_key: KEY, ..Default::default() };
     let poll = pb::ActivateJobsRequest { tenant_filter: 7, ..super::activation() };

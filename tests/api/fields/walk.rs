@@ -49,7 +49,8 @@ pub async fn rest(cluster: &Cluster) -> Report {
 }
 
 pub async fn grpc(cluster: &Cluster) -> Report {
-    let (table, service) = (Table::grpc(), crate::grpc::service());
+    let table = Table::grpc();
+    let service = crate::grpc::service();
     let mut client = tonic::client::Grpc::new(cluster.fixture.channel().await);
     let send = async |name: &str, body: &Value| {
         let method = service.methods().find(|method| method.name() == name).expect("an rpc");
@@ -93,8 +94,10 @@ async fn walk(
 ) -> Report {
     let mut report = Report::default();
     for (name, operation) in table.operations() {
-        let (mut sent, mut found) = (BTreeSet::new(), BTreeSet::new());
-        let (mut served, mut forwarded) = (false, false);
+        let mut sent = BTreeSet::new();
+        let mut found = BTreeSet::new();
+        let mut served = false;
+        let mut forwarded = false;
         let mut bodies = Vec::new();
         for round in 0..ROUNDS {
             // The only bodies without a schema are those that the API documents as unused.
@@ -176,7 +179,8 @@ async fn send_rest(cluster: &Cluster, table: &Table, name: &str, body: &Value) -
 pub fn fill(template: &str) -> (String, Vec<(String, Value)>) {
     let has_members =
         ["/v2/groups", "/v2/roles", "/v2/tenants"].iter().any(|it| template.starts_with(it));
-    let (mut path, mut fields) = (String::new(), Vec::new());
+    let mut path = String::new();
+    let mut fields = Vec::new();
     for segment in template.split('/').skip(1) {
         let Some(name) = segment.strip_prefix('{').and_then(|it| it.strip_suffix('}')) else {
             path += &format!("/{segment}");

@@ -19,7 +19,8 @@ fn closed() -> String {
 
 #[actix_rt::test]
 async fn a_request_moves_to_the_next_upstream_unless_it_may_have_changed_something() {
-    let (busy, found) = (Cluster::start(BUSY).await, Cluster::start(FOUND).await);
+    let busy = Cluster::start(BUSY).await;
+    let found = Cluster::start(FOUND).await;
     let addresses = [closed(), busy.base(), found.base()];
     assert_eq!(send(forwarding_to(&addresses), search()).await.status, 200);
     assert_eq!((busy.count(), found.count()), (1, 1));
@@ -64,7 +65,8 @@ async fn only_reads_are_repeated_and_an_upstream_that_drops_them_leaves_the_rota
 #[actix_rt::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs a full backlog that ignores connections")]
 async fn an_upstream_that_accepts_no_connection_is_skipped() {
-    let (socket, address) = (TcpSocket::new_v4().expect("a socket"), harness::ports::address());
+    let socket = TcpSocket::new_v4().expect("a socket");
+    let address = harness::ports::address();
     socket.set_reuseaddr(true).expect("an option");
     socket.bind(address).expect("a free port");
     let _full = (socket.listen(0).expect("listens"), TcpStream::connect(address).await.unwrap());

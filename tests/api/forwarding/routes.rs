@@ -185,7 +185,8 @@ async fn the_port_and_prefix_of_a_trusted_proxy_reach_the_cluster_and_its_redire
     })
     .await;
     let proxy = "127.0.0.1/32";
-    let (host, mapped) = ("apps.test", "apps.test:30443");
+    let host = "apps.test";
+    let mapped = "apps.test:30443";
     for (trusted, (host, port, prefix), received, public) in [
         (proxy, (host, "8443", "/c8/"), ("8443", Some("/c8")), "https://apps.test:8443/c8"),
         (proxy, (host, "443, 81", "/a, /b"), ("443", Some("/a/b")), "https://apps.test/a/b"),

@@ -189,7 +189,8 @@ async fn a_drain_lets_the_event_stream_of_a_call_finish() {
 
 #[actix_rt::test]
 async fn an_upstream_that_stalls_in_its_body_leaves_the_rotation() {
-    let ((listener, address), healthy) = (listen().await, Cluster::start(FOUND).await);
+    let (listener, address) = listen().await;
+    let healthy = Cluster::start(FOUND).await;
     let mut config = forwarding_to(&[format!("http://{address}"), healthy.base()]);
     config.rest.reads_timeout = Duration::from_secs(2);
     let fixture = gateway(config);

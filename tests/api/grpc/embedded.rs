@@ -13,7 +13,8 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
     let metrics = fixture.monitor();
     metrics.show("beegate_polls_total 0").await;
     let mut client = fixture.client().await;
-    let (mut creator, mut poller) = (client.clone(), client.clone());
+    let mut creator = client.clone();
+    let mut poller = client.clone();
     let mut create = async || {
         let created = creator.create_process_instance(creation("waits", VARIABLES)).await;
         created.unwrap().into_inner().process_instance_key

@@ -207,7 +207,8 @@ async fn a_reload_ends_the_streams_of_the_users_who_lose_something() {
 async fn a_reload_ends_the_streams_of_a_token_that_loses_a_mapped_tenant() {
     let mapped = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
-        let (claim, value) = ("sub".parse().expect("a path"), "good".to_owned());
+        let claim = "sub".parse().expect("a path");
+        let value = "good".to_owned();
         config.authentication.tenant_mapping = vec![TenantRule { claim, value, ..rule(&["t1"]) }];
     };
     let (fixture, provider) = guarded(mapped).await;
@@ -224,7 +225,8 @@ async fn a_reload_ends_the_streams_of_a_token_that_loses_a_mapped_tenant() {
 async fn configured_tenants_are_added_to_those_of_identity() {
     let mapped = |config: &mut Config, provider: &Provider| {
         provider.identity(config);
-        let (claim, value) = ("sub".parse().expect("a path"), "good".to_owned());
+        let claim = "sub".parse().expect("a path");
+        let value = "good".to_owned();
         config.authentication.tenant_mapping = vec![TenantRule { claim, value, ..rule(&["t2"]) }];
     };
     let (fixture, provider) = guarded(mapped).await;

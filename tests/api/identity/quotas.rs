@@ -101,7 +101,8 @@ async fn a_user_and_a_client_of_one_name_share_no_quota_and_no_idempotency_key()
     let resources = vec![pb::Resource { name: "p.bpmn".into(), content }];
     let deployment = pb::DeployResourceRequest { resources, ..Default::default() };
     fixture.client().deploy_resource(with(&tokens[0], deployment)).await.expect("deployed");
-    let (mut keys, mut streams) = (Vec::new(), Vec::new());
+    let mut keys = Vec::new();
+    let mut streams = Vec::new();
     for token in [&tokens[0], &tokens[1], &tokens[0], &tokens[1]] {
         let mut creation = with(token, crate::fixture::creation("p", "{}"));
         creation.metadata_mut().insert("idempotency-key", "k".parse().expect("a key"));
@@ -280,7 +281,8 @@ async fn open_polls_and_streams_count_for_their_tenants_until_they_end() {
         let all = snapshot["tenants"]["busiest"].as_array().expect("a list").clone();
         all.iter().any(|one| one["name"] == tenant && one[what] == 1)
     };
-    let (mut client, request) = (fixture.client(), with(&alice, fixture.poll("t1")));
+    let mut client = fixture.client();
+    let request = with(&alice, fixture.poll("t1"));
     let poll = tokio::spawn(async move { client.activate_jobs(request).await.map(drop) });
     eventually("the poll waits", || open("t1", "open_calls")).await;
     let refused = quota_of(&fixture.publish(&bob, "t1").await);

@@ -92,7 +92,8 @@ async fn relay(
     let mut decoder = FrameDecoder::new(ProtocolVersion::LATEST, 1 << 20);
     let mut encoder =
         FrameEncoder::new(ProtocolVersion::LATEST, &Address::new("127.0.0.1", 1)).unwrap();
-    let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
+    let mut input = BytesMut::new();
+    let mut output = BytesMut::new();
     while requests.read_buf(&mut input).await? > 0 {
         while let Some(Frame::Request { id, subject, mut payload }) =
             decoder.decode(&mut input).unwrap()
@@ -152,12 +153,14 @@ impl State {
 
     /// A MsgPack value after the fault, or `None` if it is dropped.
     fn value(&mut self, path: &str, value: &Bytes, key: i64) -> Option<Bytes> {
-        let (mut reader, mut out) = (Reader::new(value), Writer::with_capacity(value.len()));
+        let mut reader = Reader::new(value);
+        let mut out = Writer::with_capacity(value.len());
         let mut path = path.to_owned();
         let has_value = match reader.kind().unwrap() {
             Kind::Map => {
                 let fields = (0..reader.map().unwrap()).filter_map(|_| {
-                    let (name, value) = (reader.str().unwrap(), reader.raw().unwrap());
+                    let name = reader.str().unwrap();
+                    let value = reader.raw().unwrap();
                     Some((name, self.value(&format!("{path}.{name}"), &value, key)?))
                 });
                 return Some(from_properties(&Vec::from_iter(fields)));

@@ -57,7 +57,8 @@ async fn gateway_and_broker_require_tls() {
 
 #[tokio::test]
 async fn after_a_renewal_the_advice_is_to_restart_the_brokers() {
-    let (authority, files) = (Authority::new("authority"), tempfile::tempdir().expect("a folder"));
+    let authority = Authority::new("authority");
+    let files = tempfile::tempdir().expect("a folder");
     let now = rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed().expect("after 1970");
     put(
         &files,

@@ -39,7 +39,8 @@ async fn rotation_disturbs_no_call() {
         }
     })
     .await;
-    let (fixture, stop) = (Arc::new(fixture), Arc::new(AtomicBool::new(false)));
+    let fixture = Arc::new(fixture);
+    let stop = Arc::new(AtomicBool::new(false));
     let calls = Arc::new(AtomicU64::new(0));
     let grpc = Client::new(&fixture.authority, None, &[b"h2"]);
     let mut old = Vec::new();

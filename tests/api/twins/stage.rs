@@ -92,7 +92,9 @@ impl Stage {
         }
         let path = format!("/gateway_protocol.Gateway/{}", pair.rpc).parse().expect("a path");
         let mut client = tonic::client::Grpc::new(self.channel.clone());
-        let (frontend, rest, rpc) = (self.frontend, self.cluster.fixture.rest, pair.rpc);
+        let frontend = self.frontend;
+        let rest = self.cluster.fixture.rest;
+        let rpc = pair.rpc;
         async move {
             if frontend == Frontend::Rest {
                 let status = request.send(rest).await.status;
@@ -125,7 +127,8 @@ impl Stage {
     }
 
     fn counters(&self) -> BTreeMap<String, u64> {
-        let (quotas, mut counters) = (self.cluster.fixture.gateway.quotas(), BTreeMap::new());
+        let quotas = self.cluster.fixture.gateway.quotas();
+        let mut counters = BTreeMap::new();
         for side in ["clients", "tenants"] {
             for account in quotas[side]["busiest"].as_array().expect("accounts") {
                 let name = account["name"].as_str().expect("a name");

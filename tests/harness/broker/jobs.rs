@@ -85,7 +85,8 @@ pub fn on_streams(
     prefix: &str,
     script: impl Fn(StreamChange) + Clone + Send + Sync + 'static,
 ) {
-    let (add, remove) = (script.clone(), script.clone());
+    let add = script.clone();
+    let remove = script.clone();
     handlers.on(&format!("{prefix}stream-add"), move |message: Inbound, responder: Responder| {
         let request = AddStreamRequest::decode(&message.payload).expect("a stream");
         add(StreamChange::Added(message.sender, request));

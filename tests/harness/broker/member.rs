@@ -43,7 +43,8 @@ impl Member {
         let address = Address::new("127.0.0.1", port);
         let endpoint = super::endpoint_in(cluster, address.clone());
         let messenger = Messenger::new(endpoint, Default::default());
-        let (candidate, stop) = (Candidate::new(), CancellationToken::new());
+        let candidate = Candidate::new();
+        let stop = CancellationToken::new();
         let member = Self {
             address,
             membership: candidate.membership(),

@@ -66,7 +66,8 @@ impl FakeBroker {
         let reject = |probe: Arrived| probe.reject(RejectionType::InvalidArgument);
         let probe_script: Script = Arc::new(Mutex::new(Box::new(reject)));
         for prefix in prefixes {
-            let (script, probe_script) = (Arc::clone(&script), Arc::clone(&probe_script));
+            let script = Arc::clone(&script);
+            let probe_script = Arc::clone(&probe_script);
             let run = move |arrived: Arrived| {
                 let script = if arrived.is_probe() { &probe_script } else { &script };
                 (script.lock().expect("no script has panicked"))(arrived);
@@ -104,7 +105,8 @@ pub async fn serve(port: u16, handlers: Handlers) -> (Address, DropGuard) {
 
 /// Like [`serve`], at the address of an endpoint that also sends.
 pub async fn serve_as(own: Endpoint, handlers: Handlers) -> (Address, DropGuard) {
-    let (address, stop) = (own.advertised().clone(), CancellationToken::new());
+    let address = own.advertised().clone();
+    let stop = CancellationToken::new();
     let listener = Listener::bind("127.0.0.1", address.port).await.expect("the port is free");
     tokio::spawn(listener.serve(own, handlers.into(), Default::default(), stop.clone()));
     (address, stop.drop_guard())

@@ -124,7 +124,8 @@ impl JobSearch {
         }
         self.searches += 1;
         let query: Value = serde_json::from_slice(body).unwrap();
-        let (filter, limit) = (&query["filter"], query["page"]["limit"].as_u64().unwrap());
+        let filter = &query["filter"];
+        let limit = query["page"]["limit"].as_u64().unwrap();
         assert!(
             filter["isSuspended"].is_null()
                 && filter["isBlocked"].is_null()
@@ -288,7 +289,8 @@ async fn jobs_without_retries_count_until_they_fail_or_are_suspended() {
     start(0).await;
     reaches(&gateway, "once", 1).await;
     let job = take(&mut client.clone(), "once", 1).await[0];
-    let (without, with) = (start(0).await, start(3).await);
+    let without = start(0).await;
+    let with = start(3).await;
     for (path, open) in [
         (format!("jobs/{job}/failure"), 2),
         (format!("process-instances/{with}/suspension"), 1),

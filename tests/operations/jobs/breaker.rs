@@ -28,7 +28,8 @@ async fn jobs_outlast_an_outage_although_their_results_pass_another_gateway() {
 
     let is_down = AtomicBool::new(true);
     let worker = async {
-        let (mut client, mut completed) = (other.client().await, 0);
+        let mut client = other.client().await;
+        let mut completed = 0;
         while completed < DEPLOYED {
             let job = harness::soon(jobs.message()).await.expect("streams").expect("a job");
             if is_down.load(Relaxed) {
@@ -179,8 +180,10 @@ async fn a_failure_without_a_message_gets_one_while_any_type_has_a_grace_period(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn verify_passes_only_if_the_breaker_holds_jobs() {
-    let (gateway, unrelated) = (Process::embedded("").await, Process::embedded("").await);
-    let (grpc, rest) = (address(&gateway.grpc), &gateway.rest);
+    let gateway = Process::embedded("").await;
+    let unrelated = Process::embedded("").await;
+    let grpc = address(&gateway.grpc);
+    let rest = &gateway.rest;
     let verify = format!("verify --only breaker --wait 60s --address {grpc} --rest-address {rest}");
     let report = printed(&gateway, &verify);
     assert!(report.to_lowercase().contains("pass breaker"), "{report}");

@@ -14,7 +14,8 @@ pub const SECRET: &str = "the secret of this fleet";
 async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
     let (secret, previous) = secret.split_once(" replaces ").unwrap_or((secret, ""));
     let previous = format!("fleet.previous_secret={previous}");
-    let (name, sealed) = (format!("fleet.member_id={name}"), format!("fleet.secret={secret}"));
+    let name = format!("fleet.member_id={name}");
+    let sealed = format!("fleet.secret={secret}");
     let mut settings = vec!["fleet.cluster_id=workers", "drain.delay=0s", &name, &previous];
     settings.extend((!secret.is_empty()).then_some(sealed.as_str()));
     Process::with_broker(Arc::clone(broker), &settings).await

@@ -55,7 +55,8 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
     create(&gateway, "mail", 2).await;
     let completed = |it: &serde_json::Value| it["workers"][1]["jobs"]["completed"].as_u64();
     let body = until(&gateway, "/workers", |it| completed(&it["job_types"][0]) >= Some(2)).await;
-    let (job_type, worker) = (&body["job_types"][0], &body["job_types"][0]["workers"][1]);
+    let job_type = &body["job_types"][0];
+    let worker = &body["job_types"][0]["workers"][1];
     assert_eq!((&job_type["without_worker"], &worker["connected"]), (&json!(false), &json!(true)));
     assert_eq!(worker["clients"][0]["mode"], "streaming");
     assert!(worker["clients"][0]["library"].as_str().unwrap().starts_with("tonic/"), "{worker}");

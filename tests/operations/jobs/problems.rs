@@ -225,7 +225,8 @@ async fn lasting_failures_of_calls_and_connections_are_reported_with_their_cause
         ("requests_too_large", "CreateProcessInstance"),
         ("tls_handshakes_failing", "tls_on_plaintext_port"),
     ];
-    let (mut client, mut retry) = (gateway.client().await, harness::Retry::default());
+    let mut client = gateway.client().await;
+    let mut retry = harness::Retry::default();
     loop {
         for path in ["incidents/search", "jobs/92251799813685249/completion"] {
             post(&gateway, path, json!({})).await;
@@ -310,7 +311,8 @@ async fn two_gateways_with_one_member_id_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_gateways_with_one_name_in_the_fleet_are_reported() {
     let broker = Broker::start();
-    let (first, _second) = (member(&broker, "twin").await, member(&broker, "twin").await);
+    let first = member(&broker, "twin").await;
+    let _second = member(&broker, "twin").await;
     first.logged("event=fleet_name_taken_twice").await;
     reports(&first, "errors_logged", "its own fleet.member_id").await;
     let body = first.admin_json("/problems").await;
@@ -330,7 +332,8 @@ async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
         _ => Response::new(401).set_body_json(json!({})),
     });
     let gateway = Process::starting(Broker::start(), &[&format!("rest.reads_from={url}")]).await;
-    let (client, mut retry) = (harness::web::client(), harness::Retry::default());
+    let client = harness::web::client();
+    let mut retry = harness::Retry::default();
     loop {
         for (header, status) in [(&expired, 401), (&fresh, 200)] {
             let request = client.get(format!("{}/v2/topology", gateway.rest));

@@ -82,7 +82,8 @@ impl Drop for Worker {
 
 impl Worker {
     pub async fn polling(gateway: &Process, request: pb::ActivateJobsRequest) -> Self {
-        let (mut client, jobs) = (gateway.client().await, Arc::<Mutex<Vec<_>>>::default());
+        let mut client = gateway.client().await;
+        let jobs = Arc::<Mutex<Vec<_>>>::default();
         let received = Arc::clone(&jobs);
         let task = tokio::spawn(async move {
             loop {
@@ -100,7 +101,8 @@ impl Worker {
     }
 
     pub async fn streaming(gateway: &Process, request: pb::StreamActivatedJobsRequest) -> Self {
-        let (mut client, jobs) = (gateway.client().await, Arc::<Mutex<Vec<_>>>::default());
+        let mut client = gateway.client().await;
+        let jobs = Arc::<Mutex<Vec<_>>>::default();
         let received = Arc::clone(&jobs);
         let task = tokio::spawn(async move {
             let mut stream =

@@ -36,7 +36,8 @@ pub struct Bystander {
 impl Bystander {
     pub async fn start(process: &Process) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let (mut client, stopped) = (process.client().await, Arc::clone(&stop));
+        let mut client = process.client().await;
+        let stopped = Arc::clone(&stop);
         let calls = tokio::spawn(async move {
             loop {
                 // Read the flag first, so that the last call starts after the attack.
@@ -93,7 +94,8 @@ pub async fn attack_on<F: Future<Output = Ended>>(
     reasons: &[&str],
     mut once: impl FnMut() -> F,
 ) -> Vec<Ended> {
-    let (memory, counted) = (process.peak(), ended(process, frontend, reasons).await);
+    let memory = process.peak();
+    let counted = ended(process, frontend, reasons).await;
     let reason = reasons.join(" or ");
     let bystander = Bystander::start(process).await;
     let mut all = Vec::new();
@@ -157,7 +159,8 @@ async fn the_strict_ping_policy_matches_the_jvm_gateway() {
         assert!(one.graceful, "the client can read the GOAWAY");
     }
     // Each response forgives the pings before it.
-    let (mut raw, mut received) = (Raw::greeted(&process.grpc).await, Vec::new());
+    let mut raw = Raw::greeted(&process.grpc).await;
+    let mut received = Vec::new();
     for stream in (1..20).step_by(2) {
         let call = frame(HEADERS, END_HEADERS | END_STREAM, stream, &headers("Topology"));
         assert!(raw.send(&[frame(PING, 0, 0, &[7; 8]), call].concat()).await);
@@ -242,7 +245,8 @@ async fn continuation_and_empty_data_floods_close_the_connection() {
 #[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn header_bombs_are_not_expanded() {
     let process = Process::start(&["threads.grpc=2"]).await;
-    let (memory, mut raw) = (process.peak(), Raw::greeted(&process.grpc).await);
+    let memory = process.peak();
+    let mut raw = Raw::greeted(&process.grpc).await;
     let bystander = Bystander::start(&process).await;
     // Literal with incremental indexing, a 1-byte name and a 3,000-byte value (RFC 7541 §5.1,
     // §6.2.1).
@@ -368,13 +372,15 @@ async fn connections_and_calls_have_limits() {
     assert_eq!(process.metric(&series("rest", "limits.connections")).await, 2);
     // The limit on calls per connection.
     let poll = pb::ActivateJobsRequest { request_timeout: 60_000, ..poll("none", "w") };
-    let (mut client, mut retry) = (process.client().await, Retry::default());
+    let mut client = process.client().await;
+    let mut retry = Retry::default();
     while client.topology(pb::TopologyRequest {}).await.is_err() {
         retry.pause("the dropped connections still fill the limit").await;
     }
     let mut polls = tokio::task::JoinSet::new();
     for _ in 0..4 {
-        let (mut client, poll) = (client.clone(), poll.clone());
+        let mut client = client.clone();
+        let poll = poll.clone();
         polls.spawn(async move { client.activate_jobs(poll).await.map(drop) });
     }
     let refused = polls.join_next().await.expect("one ends").expect("not cancelled");
@@ -468,7 +474,8 @@ async fn a_burst_of_small_requests_is_no_attack() {
     }
     let mut raw = Raw::greeted(&process.grpc).await;
     assert!(raw.send(&burst).await);
-    let (mut received, mut responses) = (Vec::new(), BTreeSet::new());
+    let mut received = Vec::new();
+    let mut responses = BTreeSet::new();
     while responses.len() < CALLS {
         let bytes = raw.read_some().await;
         assert!(!bytes.is_empty(), "the connection is closed after {} responses", responses.len());

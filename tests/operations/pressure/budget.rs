@@ -61,7 +61,8 @@ async fn flood(process: &Process) -> (Vec<tokio::task::JoinHandle<Result<(), Sta
         }
     }
     // Once nothing has changed for a while, every call is either rejected or waiting.
-    let (mut refused, mut changed) = (0, Instant::now());
+    let mut refused = 0;
+    let mut changed = Instant::now();
     let quiet = |refused| if CALLS - refused > 32 { TEST_TIMEOUT } else { Duration::from_secs(3) };
     while changed.elapsed() < quiet(refused) {
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -94,7 +95,8 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
 
     for round in 0..2 {
         let (held, refused) = flood(&process).await;
-        let (peak, now) = (process.peak(), process.resident());
+        let peak = process.peak();
+        let now = process.resident();
         println!(
             "round {round}: held={} refused={refused} before={} peak={} now={} MiB",
             held.len(),
@@ -159,7 +161,8 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
     };
     // Two clients use most of the budget, then send nothing. Beyond half of it, only what has
     // arrived counts.
-    let (mut silent, mut retry) = (Vec::new(), Retry::default());
+    let mut silent = Vec::new();
+    let mut retry = Retry::default();
     for (sent, used) in [(0, 3_600_000), (3_599_999, 7_199_999)] {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
         stream.write_all(head("Content-Length: 3600000").as_bytes()).await.expect("sends");

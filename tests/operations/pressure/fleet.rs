@@ -77,12 +77,14 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
     }
     let (balancer, address) = Balancer::start(gateways.iter().map(Backend::of).collect()).await;
     let stop = Arc::new(AtomicBool::new(false));
-    let (calls, failed) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(Vec::new())));
+    let calls = Arc::new(AtomicU64::new(0));
+    let failed = Arc::new(Mutex::new(Vec::new()));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|_| {
             let endpoint = Channel::from_shared(address.clone()).expect("an address");
             let mut client = GatewayClient::new(endpoint.connect_lazy());
-            let (stop, calls) = (Arc::clone(&stop), Arc::clone(&calls));
+            let stop = Arc::clone(&stop);
+            let calls = Arc::clone(&calls);
             let failed = Arc::clone(&failed);
             tokio::spawn(async move {
                 while !stop.load(Relaxed) {
@@ -140,7 +142,8 @@ async fn rest_is_shed_only_over_http_1() {
     for client in &http2 {
         client.get(&url).send().await.expect("a response");
     }
-    let (http1, mut retry) = (web::client(), Retry::default());
+    let http1 = web::client();
+    let mut retry = Retry::default();
     loop {
         let response = http1.get(&url).send().await.expect("a response");
         if response.headers().get("connection").is_some_and(|value| value == "close") {

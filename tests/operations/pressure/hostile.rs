@@ -68,7 +68,8 @@ async fn a_gzip_bomb_is_rejected_without_being_inflated() {
     small.write_all(&[0x12, 1, b'k']).expect("compresses");
     let small = small.finish().expect("compresses");
     assert_eq!(send_compressed(&mut channel, &small).await.0, "");
-    let (bomb, before) = (bomb(), process.peak());
+    let bomb = bomb();
+    let before = process.peak();
     let (code, text) = send_compressed(&mut channel, &bomb).await;
     let cost = process.peak().saturating_sub(before);
     println!("4 GB: {} KiB", cost / 1024);

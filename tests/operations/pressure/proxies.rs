@@ -24,7 +24,8 @@ const GET: &str = "GET /v2/topology HTTP/1.1\r\nHost: a\r\n";
 async fn exchange(process: &Process, bytes: &[u8]) -> String {
     let mut raw = Raw::connect(&process.rest).await;
     raw.send(bytes).await;
-    let (mut response, begin) = (Vec::new(), Instant::now());
+    let mut response = Vec::new();
+    let begin = Instant::now();
     while !response.windows(4).any(|end| end == b"\r\n\r\n") {
         let more = raw.read_some().await;
         if more.is_empty() {
@@ -93,7 +94,8 @@ async fn clients_behind_proxies_are_identified_by_their_original_address() {
         let call = frame(HEADERS, END_HEADERS | END_STREAM, 1, &headers("Topology"));
         let greeting = [&header[..], PREFACE, &frame(SETTINGS, 0, 0, &[]), &call].concat();
         assert!(raw.send(&greeting).await);
-        let (mut response, begin) = (Vec::new(), Instant::now());
+        let mut response = Vec::new();
+        let begin = Instant::now();
         while !frames(&response).contains(&(HEADERS, 1)) {
             assert!(begin.elapsed() < TEST_TIMEOUT, "no response");
             response.extend(raw.read_some().await);
@@ -129,7 +131,8 @@ async fn an_unexpected_proxy_header_is_refused_and_named_with_its_keys() {
     let process = Process::start(&settings).await;
     let versions =
         [b"PROXY TCP4 192.0.2.7 192.0.2.1 1 2\r\n".to_vec(), v2_header([192, 0, 2, 7], 1)];
-    let (mut retry, mut sent) = (Retry::default(), 0);
+    let mut retry = Retry::default();
+    let mut sent = 0;
     while !process.admin_json("/problems").await.to_string().contains("proxy_header_refused") {
         for header in &versions {
             let response = exchange(&process, &[header, GET.as_bytes(), b"\r\n"].concat()).await;

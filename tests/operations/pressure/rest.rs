@@ -130,7 +130,8 @@ async fn old_connections_close_without_failing_a_request() {
     let url = format!("{}{TOPOLOGY}", process.rest);
     for client in [web::http2_client(), web::client()] {
         let aged = process.metric(&series("rest", "max_connection_age")).await;
-        let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::<AtomicUsize>::default());
+        let stop = Arc::new(AtomicBool::new(false));
+        let done = Arc::<AtomicUsize>::default();
         let running =
             tokio::spawn(requests(client, url.clone(), Arc::clone(&stop), Arc::clone(&done)));
         let mut retry = Retry::default();
@@ -186,7 +187,8 @@ async fn a_gateway_shuts_down_without_failing_a_request() {
         monitoring: process.monitoring.clone(),
     };
     let (_balancer, address) = Balancer::start(vec![backend(&leaving), backend(&staying)]).await;
-    let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::<AtomicUsize>::default());
+    let stop = Arc::new(AtomicBool::new(false));
+    let done = Arc::<AtomicUsize>::default();
     let mut load = JoinSet::new();
     for n in 0..6 {
         let client = if n % 2 == 0 { web::http2_client() } else { web::client() };

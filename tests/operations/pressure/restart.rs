@@ -301,8 +301,8 @@ async fn a_rolling_restart_fails_no_call_and_loses_no_job() {
     tally.stop.store(true, Relaxed);
     clients.join_all().await;
     let created = tally.created.load(Relaxed);
-    let (failed, broken) =
-        (tally.failed.lock().expect("not poisoned"), tally.broken.lock().expect("not poisoned"));
+    let failed = tally.failed.lock().expect("not poisoned");
+    let broken = tally.broken.lock().expect("not poisoned");
     println!(
         "created={created} other={} completed={} polls={} streams={} resent={} failed={} broken={}",
         tally.other_calls.load(Relaxed),

@@ -22,12 +22,14 @@ fn project(expression: &str) -> Folder {
 #[test]
 #[ignore = "it runs `beegate test` for each of many layouts; .ci/run includes it"]
 fn a_failing_project_never_turns_green() {
-    let (wrong, steps) = (script("p", "99"), case("fee", &[create("p"), has_result(10)]));
+    let wrong = script("p", "99");
+    let steps = case("fee", &[create("p"), has_result(10)]);
     let models = [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2]];
     let misspelt = [steps.replace("testCases", "tests"), steps.replace("instructions", "steps")];
     let files = [&steps, &steps, &steps, &steps, &steps[..40], &misspelt[0], &misspelt[1]];
     for seed in 0..40 {
-        let (folder, mut random) = (Folder::new(), StdRng::seed_from_u64(seed));
+        let folder = Folder::new();
+        let mut random = StdRng::seed_from_u64(seed);
         let mut pick = |options: &[&str]| (*options.choose(&mut random).expect("some")).to_owned();
         folder.write("pom.xml", "");
         folder.write(".gitignore", "generated/");
@@ -61,14 +63,16 @@ fn a_failing_project_never_turns_green() {
 #[test]
 #[ignore = "it runs `beegate test` for each of many layouts; .ci/run includes it"]
 fn a_stale_copy_passes_in_no_mode() {
-    let (right, wrong) = (script("p", "10"), script("p", "99"));
+    let right = script("p", "10");
+    let wrong = script("p", "99");
     let edits =
         [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2], &wrong.replace("true", "false")];
     let binary = beegate().get_program().to_str().expect("UTF-8").to_owned();
     let worker = PRELUDE.to_owned()
         + r#"post activation '{"type": "a", "timeout": 1, "maxJobsToActivate": 1, "requestTimeout": -1}'"#;
     for seed in 0..24 {
-        let (folder, mut random) = (Folder::new(), StdRng::seed_from_u64(seed));
+        let folder = Folder::new();
+        let mut random = StdRng::seed_from_u64(seed);
         let mut pick = |options: &[&str]| (*options.choose(&mut random).expect("some")).to_owned();
         folder.write(&pick(&["pom.xml", "package.json", ".git/HEAD"]), "");
         let cases = folder.write("test/p.json", &case("fee", &[create("p"), has_result(10)]));
@@ -82,7 +86,8 @@ fn a_stale_copy_passes_in_no_mode() {
             &["--worker", &worker],
             &["--", &binary, "run", &copy, "--timeout", "90s"],
         ];
-        let (here, mode) = (pick(&[".", "test"]), modes[seed as usize % modes.len()]);
+        let here = pick(&[".", "test"]);
+        let mode = modes[seed as usize % modes.len()];
         for (model, expected) in [(&right.replace("><", ">\n<"), 0), (&pick(&edits), 1)] {
             folder.write("src/p.bpmn", model);
             let mut command = test_in(&format!("{}/{here}", folder.path()), &["--strict"]);

@@ -178,7 +178,8 @@ impl World {
     }
 
     pub fn start(&mut self, n: usize) {
-        let (seed, now) = (self.rng.random(), self.now);
+        let seed = self.rng.random();
+        let now = self.now;
         let contact_points = self.nodes[n].contact_points.clone();
         let node = &mut self.nodes[n];
         assert!(node.swim.is_none(), "already running");
@@ -347,7 +348,8 @@ impl World {
                 }
                 let duplicate = self.network.duplicate;
                 for _ in 0..1 + u8::from(self.rng.random_bool(duplicate)) {
-                    let (to, updates) = (to.clone(), updates.clone());
+                    let to = to.clone();
+                    let updates = updates.clone();
                     self.post(Packet::Gossip { from, to, updates });
                 }
             }

@@ -173,7 +173,8 @@ fn replay(file: &str) -> Tally {
     let recording = support::text("cluster", file);
     for line in recording.lines().filter(|line| !line.starts_with('#')) {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let (name, last) = (words[1], words[words.len() - 1]);
+        let name = words[1];
+        let last = words[words.len() - 1];
         if name.eq_ignore_ascii_case("udp") {
             tally.datagram(&unhex(last));
             continue;

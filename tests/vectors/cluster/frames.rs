@@ -33,7 +33,8 @@ fn streams() -> Vec<Stream> {
     let v1 = |stream: Stream| Stream { version: ProtocolVersion::V1, ..stream };
     let hello = || Request(1, "command-api-1", b"hello");
     let world = || Reply(1, Status::Ok, b"world");
-    let (gateway, broker) = (31013, 26502);
+    let gateway = 31013;
+    let broker = 26502;
     vec![
         stream("tcp-v2-request-first.hex", gateway, vec![hello()]),
         stream(
@@ -108,7 +109,8 @@ fn encode(stream: &Stream) -> BytesMut {
 fn streams_are_written_and_read_as_recorded() {
     for stream in streams() {
         assert_bytes(stream.file, &encode(&stream));
-        let (mut decoder, mut input) = (decoder(&stream), BytesMut::from(&*vector(stream.file)));
+        let mut decoder = decoder(&stream);
+        let mut input = BytesMut::from(&*vector(stream.file));
         for message in &stream.messages {
             let frame = decoder.decode(&mut input).unwrap().expect("a whole frame");
             match (message, frame) {
@@ -135,7 +137,8 @@ fn streams_are_written_and_read_as_recorded() {
 fn damaged_streams_give_errors_or_values() {
     for stream in streams() {
         damage(&vector(stream.file), |bytes| {
-            let (mut decoder, mut input) = (decoder(&stream), BytesMut::from(bytes));
+            let mut decoder = decoder(&stream);
+            let mut input = BytesMut::from(bytes);
             let mut frames = 0;
             while let Ok(Some(_)) = decoder.decode(&mut input) {
                 frames += 1;

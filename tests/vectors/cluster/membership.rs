@@ -289,7 +289,8 @@ fn relayed(payloads: &[&[u8]]) -> Vec<Vec<u8>> {
 
 #[test]
 fn gossip_relays_members_of_each_release_in_the_bytes_that_arrived() {
-    let (old, new) = (encode_gossip(&[broker()]), vector("swim-810-gossip-2.hex"));
+    let old = encode_gossip(&[broker()]);
+    let new = vector("swim-810-gossip-2.hex");
     assert_eq!(relayed(&[&new, &old]), [old, new]);
 }
 

@@ -124,7 +124,8 @@ fn commands_of_all_versions_decode() {
         let request = ExecuteCommandRequest::decode(&vector(&file)).expect(&file);
         let value_type = ValueType::from_wire(request.value_type);
         let value = rewritten(value_type, &request.value).expect("a known type").expect(&file);
-        let (value, stated) = (of_msgpack(&value), stated(&decoded["value"]));
+        let value = of_msgpack(&value);
+        let stated = stated(&decoded["value"]);
         assert!(agrees(&value, &stated), "{file}: {value} is not {stated}");
         count += 1;
     }

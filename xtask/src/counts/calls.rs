@@ -55,7 +55,8 @@ fn count_calls(
     let settings = [SETTINGS, setup.settings].concat();
     let setup = Setup { settings: &settings, ..setup };
     let rig = Rig::start(&under_valgrind(binary, &folder, options)?, setup)?;
-    let (mut counts, mut dumps) = (Vec::new(), 0);
+    let mut counts = Vec::new();
+    let mut dumps = 0;
     for &call in calls {
         let mut client =
             rig.clients(Load { variables: setup.variables, ..Load::sequential(call) })?;

@@ -13,8 +13,9 @@ use crate::root;
 /// the `options` receives the path of the file `out` in `folder` as its value.
 pub fn under_valgrind(binary: &Path, folder: &Path, options: &str) -> Result<PathBuf> {
     std::fs::create_dir_all(folder)?;
-    let (script, out, binary) =
-        (folder.join("beegate"), folder.join("out"), binary.canonicalize()?);
+    let script = folder.join("beegate");
+    let out = folder.join("out");
+    let binary = binary.canonicalize()?;
     let config = root().join("config.toml");
     std::fs::write(
         &script,

@@ -19,7 +19,8 @@ const MEMBER: &str = "beegate-interop";
 /// membership logs, and then restarts gateways and brokers. Those gateways are the shipped binary,
 /// because they run under load.
 pub fn run(shape: Shape) -> Result<()> {
-    let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
+    let tours = Tours::prepare()?;
+    let libraries = Libraries::prepare()?;
     let binary = gateway::build()?;
     let gateway_only = xtask::gateway_only::build()?;
     let cluster = Cluster::start(shape)?;
@@ -56,7 +57,8 @@ fn check_membership(cluster: &Cluster) -> Result<()> {
             let text = format!("event={event} id={MEMBER} ");
             log.lines().filter(of_broker).filter(|line| line.contains(&text)).count()
         };
-        let (added, removed) = (count("member_added"), count("member_removed"));
+        let added = count("member_added");
+        let removed = count("member_removed");
         ensure!(added == 1, "broker {node}: {MEMBER} was added {added} times, not once");
         ensure!(removed == 0, "broker {node}: {MEMBER} was removed {removed} times");
     }

@@ -71,9 +71,12 @@ pub fn benchmark(binary: &Path) -> Result<()> {
     java_and_maven()?.context("the benchmark needs Java and Maven")?;
     let file: Value = serde_json::from_slice(&fs::read(cases().join("passing.json"))?)?;
     let passing = file["testCases"].as_array().context("a file without cases")?;
-    let (count, library) = (passing.len(), library_seconds(binary)?);
+    let count = passing.len();
+    let library = library_seconds(binary)?;
     let [own, hundred, thousand] = [count, 100, 1000].map(|count| seconds(binary, passing, count));
-    let (own, hundred, thousand) = (own?, hundred?, thousand?);
+    let own = own?;
+    let hundred = hundred?;
+    let thousand = thousand?;
     println!("| cases | run by | time | ratio |\n|---:|---|---:|---|");
     println!("| {count} | the Java library | {library:.2} s | |");
     println!("| {count} | `beegate test` | {own:.2} s | 1/{:.0} of the library |", library / own);
@@ -82,7 +85,8 @@ pub fn benchmark(binary: &Path) -> Result<()> {
         "| 1,000 | `beegate test` | {thousand:.2} s | {:.1} times 100 cases |",
         thousand / hundred
     );
-    let (few, many) = (modules_seconds(binary, 30)?, modules_seconds(binary, 300)?);
+    let few = modules_seconds(binary, 30)?;
+    let many = modules_seconds(binary, 300)?;
     let ratio = many / few;
     println!("| 30, each with a model | `beegate test` | {few:.2} s | |");
     println!("| 300, each with a model | `beegate test` | {many:.2} s | {ratio:.1} times 30 |");

@@ -22,7 +22,8 @@ const EVALUATE: &str = "org.apache.maven.plugins:maven-help-plugin:3.4.0:evaluat
 /// Checks the direct and transitive dependencies of a Maven build. `maven` has all its options but
 /// no goal; `output` is a directory for temporary files.
 pub fn check_maven(mut maven: Command, output: &Path) -> Result<()> {
-    let (tree, repository) = (output.join("dependencies.txt"), output.join("repository.txt"));
+    let tree = output.join("dependencies.txt");
+    let repository = output.join("repository.txt");
     fs::create_dir_all(output)?;
     fs::write(&tree, "")?;
     maven.args([TREE, "-DappendOutput"]).arg(format!("-DoutputFile={}", tree.display()));

@@ -152,7 +152,8 @@ fn newest_clients() -> Result<()> {
 
 /// All tours against the embedded broker.
 fn embedded() -> Result<()> {
-    let (tours, libraries) = (Tours::prepare()?, Libraries::prepare_more()?);
+    let tours = Tours::prepare()?;
+    let libraries = Libraries::prepare_more()?;
     let binary = gateway::build()?;
     let log = cache()?.join("interop-embedded.log");
     let events = cache()?.join("events.jsonl");

@@ -171,7 +171,8 @@ struct Server {
 
 impl Server {
     fn new(home: PathBuf, within: &Path) -> Result<Self> {
-        let (folder, ports) = (within.join("opensearch"), ports::free(2)?);
+        let folder = within.join("opensearch");
+        let ports = ports::free(2)?;
         let config = folder.join("config");
         run(Command::new("mkdir").arg("-p").arg(folder.join("tmp")))?;
         run(Command::new("cp").arg("-r").arg(home.join("config")).arg(&config))?;
@@ -237,8 +238,8 @@ impl Server {
             let hits = answer["hits"]["hits"].as_array().context("no hits")?;
             let documents = all.entry(kind.clone()).or_default();
             for hit in hits {
-                let (id, mut document) =
-                    (hit["_id"].as_str().context("no id")?, hit["_source"].clone());
+                let id = hit["_id"].as_str().context("no id")?;
+                let mut document = hit["_source"].clone();
                 let sequence = document.as_object_mut().and_then(|it| it.remove("sequence"));
                 ensure!(sequence.is_some(), "{id} has no sequence");
                 documents.insert(id.to_owned(), document);

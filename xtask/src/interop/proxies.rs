@@ -53,7 +53,8 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
         let settings: Vec<&str> = SETTINGS.into_iter().chain([file.as_str()]).collect();
         Gateway::start(binary, Backend::Cluster(brokers), &settings, log)
     };
-    let (first, second) = (start("1")?, start("2")?);
+    let first = start("1")?;
+    let second = start("2")?;
     let (haproxy, ports) = Proxy::haproxy("proxies", &[first.ports(), second.ports()])?;
     through(tours, ports, first)?;
     drop(haproxy);
@@ -132,7 +133,8 @@ fn access_log(name: &str) -> Result<PathBuf> {
 
 /// Checks that a gateway's access log has an entry for this frontend that contains `wanted`.
 fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
-    let (file, frontend) = (access_log(name)?, format!("frontend={frontend} "));
+    let file = access_log(name)?;
+    let frontend = format!("frontend={frontend} ");
     let began = Instant::now();
     loop {
         let text = std::fs::read_to_string(&file).unwrap_or_default();
@@ -154,7 +156,8 @@ fn check_reuse(name: &str, frontend: &str) -> Result<()> {
     let entries = text.lines().filter(|line| line.contains(&format!("frontend={frontend} ")));
     let fields = entries.flat_map(str::split_whitespace);
     let peers: Vec<&str> = fields.filter(|field| field.starts_with("peer=")).collect();
-    let (calls, connections) = (peers.len(), BTreeSet::from_iter(peers).len());
+    let calls = peers.len();
+    let connections = BTreeSet::from_iter(peers).len();
     let summary = format!("nginx opened {connections} connections for {calls} {frontend} calls");
     ensure!(calls > connections * MIN_CALLS_PER_CONNECTION, "{summary}");
     println!("{summary}");
@@ -174,7 +177,8 @@ impl Proxy {
         ];
         for (port, own) in [(26500, (|at| at.grpc) as fn(&Ports) -> u16), (8080, |at| at.rest)] {
             let line = |number: usize, gateway: &Ports| {
-                let (own, checked) = (own(gateway), gateway.monitoring);
+                let own = own(gateway);
+                let checked = gateway.monitoring;
                 format!("server gateway-{number} 127.0.0.1:{own} port {checked}\n    ")
             };
             let mut lines: Vec<String> =

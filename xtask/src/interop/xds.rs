@@ -75,14 +75,16 @@ impl Client {
 
     /// Waits until exactly the expected gateways receive its requests, in similar shares.
     fn goes_to(&self, gateways: &[&Gateway], meant: &[bool], why: &str) -> Result<()> {
-        let (began, mut before) = (Instant::now(), self.calls(gateways)?);
+        let began = Instant::now();
+        let mut before = self.calls(gateways)?;
         loop {
             let now = self.calls(gateways)?;
             let got: Vec<u64> = now.iter().zip(&before).map(|(now, then)| now - then).collect();
             let strays = got.iter().zip(meant).any(|(got, meant)| !meant && *got > 0);
             let to: Vec<u64> =
                 got.iter().zip(meant).filter(|(_, meant)| **meant).map(|(got, _)| *got).collect();
-            let (least, most) = (to.iter().min().copied(), to.iter().max().copied());
+            let least = to.iter().min().copied();
+            let most = to.iter().max().copied();
             if !strays && least >= Some(ENOUGH) && most <= least.map(|least| least * 3 / 2) {
                 println!("{}: {why}: {got:?} after {:.1?}", self.name, began.elapsed());
                 return Ok(());
@@ -202,12 +204,15 @@ fn start(binary: &Path, point: &[String], name: &str, more: &[&str]) -> Result<G
 /// Gateways in two racks start and stop.
 fn changing(binary: &Path, point: &[String]) -> Result<()> {
     let start = |name, rack: &str| start(binary, point, name, &[&format!("fleet.rack_id={rack}")]);
-    let (one, two, far) = (start("0", "a")?, start("1", "a")?, start("2", "b")?);
+    let one = start("0", "a")?;
+    let two = start("1", "a")?;
+    let far = start("2", "b")?;
     let all = [&one, &two, &far];
     // Python's initial xDS server is the gateway that stops first.
     let fronted = forward(all.iter().map(|gateway| gateway.grpc).collect())?;
     let place = |ads: &str, rack: &str| {
-        let (ads, rack) = (ads.to_owned(), rack.to_owned());
+        let ads = ads.to_owned();
+        let rack = rack.to_owned();
         move |program| Client::start(program, &Place { ads: &ads, rack: &rack, authority: None })
     };
     let near = place(&format!("127.0.0.1:{fronted}"), "a")(Program::python()?)?;
@@ -253,7 +258,8 @@ fn encrypted(binary: &Path, point: &[String]) -> Result<()> {
         format!("grpc.tls.private_key_file={}", key.display()),
     ];
     let start = |name| start(binary, point, name, &settings.each_ref().map(String::as_str));
-    let (one, two) = (start("4")?, start("5")?);
+    let one = start("4")?;
+    let two = start("5")?;
     let ads = format!("localhost:{}", two.grpc);
     let place = Place { ads: &ads, rack: "", authority: Some(&chain) };
     let programs = Program::others()?.into_iter().chain([Program::python()?]).map(|mut program| {

@@ -176,7 +176,8 @@ async fn rpc(
     let (response, mut sending) = sender.ready().await?.send_request(head.body(())?, false)?;
     // A server that rejects the headers may reset the stream, and its response has the reason.
     let sent = sending.send_data(message, true);
-    let ((head, mut body), mut received) = (response.await?.into_parts(), 0);
+    let (head, mut body) = response.await?.into_parts();
+    let mut received = 0;
     let end = if head.headers.contains_key("grpc-status") {
         head.headers
     } else {

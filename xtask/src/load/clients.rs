@@ -40,7 +40,8 @@ pub struct Clients {
 impl Clients {
     /// Opens the connections, and spreads the clients over them.
     pub fn connect(target: &Target, load: Load) -> Result<Self> {
-        let (runtime, request) = (thread()?, Request::new(load)?);
+        let runtime = thread()?;
+        let request = Request::new(load)?;
         let connections = if load.call.is_rest() { load.in_flight } else { load.connections };
         let mut clients: Vec<Client> = Vec::new();
         for index in 0..load.in_flight {
@@ -93,7 +94,8 @@ impl Clients {
     /// latencies in order. Each counts from the call's planned start, so a delay cannot hide itself
     /// by holding back the calls behind it.
     pub fn run_at(&self, rate: u32, duration: Duration) -> Result<Vec<Duration>> {
-        let (interval, began) = (Duration::from_secs(1) / rate, Instant::now());
+        let interval = Duration::from_secs(1) / rate;
+        let began = Instant::now();
         let planned = (0..).map(|n| began + interval * n).take_while(|at| *at < began + duration);
         let mut calls = Vec::new();
         for (at, client) in planned.zip(self.clients.iter().cycle()) {

@@ -42,7 +42,8 @@ impl Cluster {
         round_trip: Range<Duration>,
         variables: usize,
     ) -> Result<Arc<Self>> {
-        let (job, state) = (job(&Variables::Order(variables).json())?.into(), Mutex::default());
+        let job = job(&Variables::Order(variables).json())?.into();
+        let state = Mutex::default();
         let mut bound = Vec::new();
         for _ in 0..brokers {
             bound.push(Member::bind(CLUSTER).await);
@@ -83,7 +84,8 @@ impl Cluster {
 
     /// Activates jobs in one round trip, and returns their keys.
     pub async fn activate(&self, job_type: &str, partition: u16, max_jobs: usize) -> Vec<i64> {
-        let (job_type, max_jobs_to_activate) = (job_type.to_owned(), max_jobs as i32);
+        let job_type = job_type.to_owned();
+        let max_jobs_to_activate = max_jobs as i32;
         let request = JobBatchRecord { job_type, max_jobs_to_activate, ..Default::default() };
         self.fill(partition, request).await.job_keys
     }

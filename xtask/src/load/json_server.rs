@@ -50,7 +50,8 @@ impl JsonServer {
 /// If this or a connection fails, its clients' calls fail too.
 async fn serve(listener: TcpListener, handler: Handler) -> Result<()> {
     loop {
-        let ((socket, _), handler) = (listener.accept().await?, Arc::clone(&handler));
+        let (socket, _) = listener.accept().await?;
+        let handler = Arc::clone(&handler);
         socket.set_nodelay(true)?;
         let service = service_fn(move |request| respond(request, Arc::clone(&handler)));
         tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(socket), service));

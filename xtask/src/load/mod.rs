@@ -89,7 +89,8 @@ impl Rig {
         broker_thread: Arc<Runtime>,
     ) -> Result<Self> {
         let folder = TempDir::new()?;
-        let (contact, log) = ([stub.address.to_string()], folder.path().join("beegate.log"));
+        let contact = [stub.address.to_string()];
+        let log = folder.path().join("beegate.log");
         let secure = setup.security.map(Security::settings).unwrap_or_default();
         // Keys have the JSON type of the broker's release.
         let mut settings = vec!["rest.keys=auto"];

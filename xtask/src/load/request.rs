@@ -172,7 +172,9 @@ pub struct Request {
 
 impl Request {
     pub fn new(load: Load) -> anyhow::Result<Self> {
-        let (r#type, worker, timeout) = (JOB_TYPE.to_owned(), "worker".to_owned(), 60_000);
+        let r#type = JOB_TYPE.to_owned();
+        let worker = "worker".to_owned();
+        let timeout = 60_000;
         let variables = load.variables.json();
         let batch_bytes = BATCH * variables.len();
         let job_key = (i64::from(load.partition) << 51) + 1;

@@ -153,7 +153,8 @@ fn handlers(
     added: watch::Sender<Streams>,
     stall: Stall,
 ) -> Handlers {
-    let (mut handlers, payload) = (Handlers::new(), responses.push.clone());
+    let mut handlers = Handlers::new();
+    let payload = responses.push.clone();
     on_commands(&mut handlers, "", &Vec::from_iter(1..=partitions), move |arrived| {
         let response = encoded(&responses.event(&arrived));
         if arrived.partition == partitions

@@ -44,7 +44,8 @@ fn nanos_by_thread(pids: &[u32]) -> Result<HashMap<PathBuf, u64>> {
 
 /// The CPU time of a process including threads that have exited, in ticks of 10 ms.
 pub fn coarse_cpu_time(pid: u32) -> Result<Duration> {
-    let (user, system) = (stat_field(pid, 14)?, stat_field(pid, 15)?);
+    let user = stat_field(pid, 14)?;
+    let system = stat_field(pid, 15)?;
     Ok(Duration::from_millis((user + system) * 10))
 }
 

@@ -75,7 +75,8 @@ fn order(bytes: usize) -> String {
 fn record(fields: usize) -> String {
     let mut entries = Vec::new();
     for n in 0..fields {
-        let (first, second) = (WORDS[n % WORDS.len()], WORDS[n / WORDS.len()]);
+        let first = WORDS[n % WORDS.len()];
+        let second = WORDS[n / WORDS.len()];
         let value = match n % 5 {
             0 => Value::Null,
             1 => json!(false),

@@ -50,7 +50,8 @@ pub fn build(contents: &Path, version: &str, tree: &Path, out: &Path) -> Result<
     manual::ship(&share.join("doc/beegate"))?;
     write(&share.join("doc/beegate/copyright"), &template("copyright")?)?;
     write(&share.join("lintian/overrides/beegate"), &template("lintian-overrides")?)?;
-    let (changelog, man) = (share.join("doc/beegate/changelog.Debian"), share.join("man/man1"));
+    let changelog = share.join("doc/beegate/changelog.Debian");
+    let man = share.join("man/man1");
     write(&changelog, &template("changelog")?)?;
     for page in fs::read_dir(contents.join("man"))? {
         let page = page?;

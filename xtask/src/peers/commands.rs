@@ -300,8 +300,8 @@ impl Client {
         job_type: &str,
         request_timeout: i64,
     ) -> JoinHandle<Result<(), tonic::Status>> {
-        let (mut grpc, request) =
-            (self.grpc.clone(), self.grpc_request(polling(job_type, request_timeout)));
+        let mut grpc = self.grpc.clone();
+        let request = self.grpc_request(polling(job_type, request_timeout));
         self.runtime.spawn(async move {
             let mut responses = grpc.activate_jobs(request).await?.into_inner();
             while responses.message().await?.is_some() {}

@@ -30,7 +30,8 @@ struct Flow {
 
 /// A broker keeps an idle connection, and replaces one that a firewall has dropped.
 pub fn check(version: &Version, peers: &mut Peers, binary: &Path, short: bool) -> Result<()> {
-    let (ports, listener) = (Ports::free()?, TcpListener::bind(harness::ports::address())?);
+    let ports = Ports::free()?;
+    let listener = TcpListener::bind(harness::ports::address())?;
     let advertised = format!("cluster.advertised_port={}", listener.local_addr()?.port());
     let pushes = start_firewall(listener, ports.internal);
     let settings = [super::SETTINGS, &[&advertised]].concat();
@@ -58,7 +59,8 @@ fn start_firewall(listener: TcpListener, port: u16) -> Receiver<Arc<Flow>> {
         for broker in listener.incoming().map_while(Result::ok) {
             // A gateway that has stopped is still probed for a while.
             let Ok(gateway) = TcpStream::connect(("127.0.0.1", port)) else { continue };
-            let (flow, pushes) = (Arc::<Flow>::default(), pushes.clone());
+            let flow = Arc::<Flow>::default();
+            let pushes = pushes.clone();
             thread::spawn(move || {
                 thread::scope(|scope| {
                     scope.spawn(|| relay(&gateway, &broker, &flow, &pushes));

@@ -206,7 +206,8 @@ impl Peers {
             else {
                 bail!("unexpected report of a command: {fields:?}");
             };
-            let (partition, kind) = (partition.parse()?, (value_type, intent));
+            let partition = partition.parse()?;
+            let kind = (value_type, intent);
             Ok(Received { prefix, partition, kind, encoding, outcome, reason })
         };
         self.events("command", mark).into_iter().map(parse).collect()

@@ -51,7 +51,8 @@ fn a_jwt_loses_the_token_claims(peers: &mut Peers) -> Result<()> {
     let caller = AuthInfo::of(&Subject { token, ..Subject::client("mapped") }, &[DEFAULT_TENANT]);
     let request = read("auth-empty-bytes", "req")?;
     let request = request.strip_suffix("00000000").context("no empty authorization at the end")?;
-    let (claims, jwt) = (caller.for_release(Release::V8_8).clone(), AuthInfo::to_relayed(&caller));
+    let claims = caller.for_release(Release::V8_8).clone();
+    let jwt = AuthInfo::to_relayed(&caller);
     for (authorization, accepted) in [(claims, true), (jwt, false)] {
         let length = u32::try_from(authorization.len())?.swap_bytes();
         let received = execute(peers, &format!("{request}{length:08x}{authorization:x}"))?;

@@ -18,7 +18,8 @@ type Step<'a> = (&'a str, &'a Authority, &'a str);
 
 /// Renews with the authority in the file or not, and then changes the authority as the manual says.
 pub fn check(version: &Version, binary: &Path) -> Result<()> {
-    let (old, new) = (Authority::new("cluster"), Authority::new("next"));
+    let old = Authority::new("cluster");
+    let new = Authority::new("next");
     let renewals = [
         ("first", &old, ""),
         ("without-authority", &old, ""),
@@ -55,16 +56,19 @@ fn roll(version: &Version, binary: &Path, brokers: u16, steps: &[Step<'_>]) -> R
         "cluster.membership.probe_interval=100ms",
         "cluster.membership.probe_timeout=5s",
     ];
-    let (behind, log) = (Backend::Cluster(&peers.contact_points), cache()?.join("peers-tls.log"));
+    let behind = Backend::Cluster(&peers.contact_points);
+    let log = cache()?.join("peers-tls.log");
     let gateway = Gateway::start(binary, behind, &[SETTINGS, &tls].concat(), log)?;
     let reloads = || gateway.log_text().matches("event=tls_reloaded").count();
     for &step in &steps[1..] {
-        let (name, before) = (step.0.to_owned(), reloads());
+        let name = step.0.to_owned();
+        let before = reloads();
         renew(step)?;
         xtask::until("the gateway reloads", TIMEOUT, || Ok(reloads() > before))?;
         works(&mut peers, &gateway, &format!("{name}-old")).context(name.clone())?;
         for broker in (0..brokers).rev() {
-            let (mark, name) = (peers.mark(), format!("{name}-{broker}"));
+            let mark = peers.mark();
+            let name = format!("{name}-{broker}");
             // This waits until the restarted broker has reached the other.
             peers.control(&format!("restart {broker}")).context(name.clone())?;
             peers

@@ -101,7 +101,8 @@ pub fn check(
 /// Brokers reject an authorization for an unknown owner only if the claims say that the cluster
 /// stores such owners, which depends on the authentication method.
 fn owners_must_exist(peers: &Peers, gateway: &Gateway) -> Result<()> {
-    let (basic, bearer) = (basic("demo"), bearer(peers, "grouped")?);
+    let basic = basic("demo");
+    let bearer = bearer(peers, "grouped")?;
     for (caller, owner_type, owner, exists) in [
         (&basic, "USER", "guest", true),
         (&basic, "USER", "nobody", false),

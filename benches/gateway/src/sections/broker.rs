@@ -71,7 +71,8 @@ pub fn instances(run: &Run) -> Result<Vec<String>> {
 
 /// The CPU time per instance in µs, on a new broker.
 pub fn instance_cost(run: &Run, generator: Generator, persistent: bool) -> Result<f64> {
-    let (broker, count) = (Broker::start(run, persistent)?, run.count(20_000));
+    let broker = Broker::start(run, persistent)?;
+    let count = run.count(20_000);
     let pid = broker.gateway.pid();
     // The broker also has short-lived threads, which only the coarse clock includes.
     let before = usage::coarse_cpu_time(pid)?;
@@ -115,7 +116,8 @@ pub fn backlog(run: &Run) -> Result<Vec<String>> {
 
 /// The resident memory that each instance adds while it waits at its first task.
 pub fn memory(run: &Run) -> Result<Vec<String>> {
-    let (broker, count) = (Broker::start(run, false)?, run.count(100_000));
+    let broker = Broker::start(run, false)?;
+    let count = run.count(100_000);
     let before = usage::resident(broker.gateway.pid())?;
     broker.start_instances(count)?;
     broker.settle(run)?;
@@ -176,7 +178,8 @@ impl Broker {
 
     /// Waits until the broker is idle, so that work it has deferred counts, too.
     pub fn settle(&self, run: &Run) -> Result<()> {
-        let (pid, period) = (self.gateway.pid(), run.seconds(0.5));
+        let pid = self.gateway.pid();
+        let period = run.seconds(0.5);
         let idle = || {
             let cpu = usage::CpuTimer::start(&[pid])?;
             std::thread::sleep(period);
@@ -248,7 +251,8 @@ where
 {
     let started = Arc::new(AtomicUsize::new(0));
     let caller = |_| {
-        let (client, started) = (client.clone(), Arc::clone(&started));
+        let client = client.clone();
+        let started = Arc::clone(&started);
         async move {
             while started.fetch_add(1, Ordering::Relaxed) < count {
                 call(client.clone()).await?;

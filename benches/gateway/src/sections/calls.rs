@@ -12,7 +12,8 @@ const OIDC_TO_HAPROXY: &str = "the same in mode `oidc`, to HAProxy";
 /// Calls with TLS and a token, beside the same calls without them and beside proxies that only
 /// end TLS. The mode is `cluster`, unless a row names another.
 pub fn tls(run: &Run) -> Result<Vec<String>> {
-    let (security, keys) = (Security::new(Mode::Cluster)?, Security::new(Mode::Oidc)?);
+    let security = Security::new(Mode::Cluster)?;
+    let keys = Security::new(Mode::Oidc)?;
     let plain = Rig::start(&run.binary, Setup::default())?;
     let secured = Rig::start(&run.binary, Setup { security: Some(&security), ..Setup::default() })?;
     let oidc = Rig::start(&run.binary, Setup { security: Some(&keys), ..Setup::default() })?;

@@ -14,7 +14,8 @@ const HEADER: &str = "\
 
 /// Measures each typical call under full load, creations also at a low rate, and whole instances.
 pub fn table(run: &Run, other: &Path) -> Result<String> {
-    let (cluster, oidc) = (Security::new(Mode::Cluster)?, Security::new(Mode::Oidc)?);
+    let cluster = Security::new(Mode::Cluster)?;
+    let oidc = Security::new(Mode::Oidc)?;
     let upstream = JsonServer::start(search_result())?;
     let plain = Setup::default();
     let [cluster, oidc] = [&cluster, &oidc].map(|it| Setup { security: Some(it), ..plain });
@@ -27,7 +28,8 @@ pub fn table(run: &Run, other: &Path) -> Result<String> {
         (&[Call::Search], forwarding, None, ""),
         (&[Call::Create], plain, Some(500), ", 500 a second"),
     ] {
-        let (ours, theirs) = (Rig::start(&run.binary, setup)?, Rig::start(other, setup)?);
+        let ours = Rig::start(&run.binary, setup)?;
+        let theirs = Rig::start(other, setup)?;
         for &call in calls {
             let load = Load::full(call);
             let costs = run.costs([ours.clients(load)?, theirs.clients(load)?], rate)?;

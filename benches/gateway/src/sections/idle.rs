@@ -38,7 +38,8 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
 
     let broker = start(Backend::Embedded, "broker.log")?;
     let mut rows = vec![row(run, "gateway with its embedded broker, no connections", &broker)?];
-    let (contact, workers) = ([format!("127.0.0.1:{}", broker.internal)], run.count(10_000));
+    let contact = [format!("127.0.0.1:{}", broker.internal)];
+    let workers = run.count(10_000);
     for (state, workers, kind) in [
         (format!("gateway alone, {CONNECTIONS} connections"), 0, Worker::Polls),
         (format!("the same with {workers} waiting polls"), workers, Worker::Polls),
@@ -67,7 +68,8 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
 fn row(run: &Run, state: &str, gateway: &Gateway) -> Result<String> {
     let pid = gateway.pid();
     std::thread::sleep(run.seconds(3.0));
-    let (cpu, began) = (usage::CpuTimer::start(&[pid])?, Instant::now());
+    let cpu = usage::CpuTimer::start(&[pid])?;
+    let began = Instant::now();
     std::thread::sleep(run.seconds(10.0));
     let percent = cpu.elapsed()?.div_duration_f64(began.elapsed()) * 100.0;
     Ok(format!("| {state} | {:.0} MB | {percent:.2} % |", usage::resident(pid)? / 1e6))
@@ -91,7 +93,9 @@ async fn connect(
 
 /// An idle worker. Returns only if its call ends.
 async fn wait(channel: Channel, kind: Worker, r#type: String) -> Result<()> {
-    let (mut client, worker, timeout) = (GatewayClient::new(channel), "bench".to_owned(), 60_000);
+    let mut client = GatewayClient::new(channel);
+    let worker = "bench".to_owned();
+    let timeout = 60_000;
     match kind {
         Worker::Polls => {
             let request = pb::ActivateJobsRequest {

@@ -45,12 +45,16 @@ pub fn neighbours(run: &Run) -> Result<Vec<String>> {
     let second = rig.with_another_gateway(&run.binary, setup)?;
     let hop = Reference::hop(Some(&rig.stub), Some(&security))?;
 
-    let (create, complete) = (Load::full(Call::Create), Load::full(Call::Complete));
+    let create = Load::full(Call::Create);
+    let complete = Load::full(Call::Complete);
     let large = Load { variables: Variables::Order(1 << 20), ..Load::sequential(Call::Create) };
-    let (creations, completions) = (rig.clients(create)?, rig.clients(complete)?);
-    let (neighbour, distant) = (rig.clients(large)?, second.clients(large)?);
+    let creations = rig.clients(create)?;
+    let completions = rig.clients(complete)?;
+    let neighbour = rig.clients(large)?;
+    let distant = second.clients(large)?;
     let stalled = rig.clients(Load { partition: setup.partitions, ..complete })?;
-    let (hop_creations, hop_neighbour) = (hop.clients(create)?, hop.clients(large)?);
+    let hop_creations = hop.clients(create)?;
+    let hop_neighbour = hop.clients(large)?;
 
     let payloads = "gRPC creations of 1 MB";
     let beside = (payloads, Meanwhile::Payloads(&neighbour));
@@ -167,7 +171,8 @@ fn window(clients: &Clients, rate: u32, length: Duration, other: Meanwhile) -> R
 
 /// Creations go to all partitions in turn, so some wait until the gateway avoids the stalled one.
 fn creations_during_a_stall(run: &Run, clients: &Clients, stub: &Stub) -> Result<String> {
-    let (rate, length) = (500, run.seconds(10.0));
+    let rate = 500;
+    let length = run.seconds(10.0);
     stub.stall();
     let (latencies, delayed) = std::thread::scope(|scope| {
         let resumed = scope.spawn(|| {

@@ -96,7 +96,9 @@ struct Stage<'a> {
 type PickUp = Result<(i64, Instant)>;
 
 pub fn rows(run: &Run) -> Result<Vec<String>> {
-    let (logs, security, mut rows) = (TempDir::new()?, Security::new(Mode::Cluster)?, Vec::new());
+    let logs = TempDir::new()?;
+    let security = Security::new(Mode::Cluster)?;
+    let mut rows = Vec::new();
     for (partitions, brokers) in SIZES {
         let runtime = tokio::runtime::Runtime::new()?;
         let [fastest, slowest] = RESPONSE_SECONDS.map(|seconds| run.seconds(seconds));
@@ -127,7 +129,8 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         }
         runtime.block_on(drain_backlog(run, &cluster, &single))?;
         let peak = usage::peak(single.pid())? / f64::from(1 << 20);
-        let (name, empty_cells) = (loads::BACKLOG.name, " |".repeat(12));
+        let name = loads::BACKLOG.name;
+        let empty_cells = " |".repeat(12);
         lines.push(format!("{name}: peak memory {peak:.0} MiB{empty_cells}"));
         single.stop()?;
         let mut size = format!(" {partitions}");
@@ -164,7 +167,8 @@ impl Stage<'_> {
             Setup::OwnTokens => std::slice::from_ref(&self.with_tokens),
             Setup::Mix => &self.fleet,
         };
-        let (mut fronts, mut tokens) = (Vec::new(), Vec::new());
+        let mut fronts = Vec::new();
+        let mut tokens = Vec::new();
         for gateway in gateways {
             fronts.push(connect(gateway).await?);
         }
@@ -185,8 +189,8 @@ impl Stage<'_> {
                 tokens: tokens.clone(),
             };
             let models = gateways.iter().map(|_| Front::Plain(PlainGateway::start())).collect();
-            let (arrivals, time) =
-                (self.run.count(load.arrivals(seconds)), self.run.seconds(seconds));
+            let arrivals = self.run.count(load.arrivals(seconds));
+            let time = self.run.seconds(seconds);
             comparison.ours.spawn(queue("beegate", fronts.clone()).measure(arrivals, time));
             comparison.plain.spawn(queue("plain", models).measure(arrivals, time));
         }
@@ -223,16 +227,20 @@ fn line(load: &str, seconds: f64, ours: &Measured, plain: &Measured) -> String {
 
 /// Lets each worker take a full batch. Ten share a connection.
 async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> Result<()> {
-    let (job_type, load, second) = ("backlog", loads::BACKLOG, run.seconds(1.0));
+    let job_type = "backlog";
+    let load = loads::BACKLOG;
+    let second = run.seconds(1.0);
     let workers = run.count(load.workers as usize);
     let jobs = workers * MAX_JOBS;
     for partition in (1..=cluster.partitions).cycle().take(jobs) {
         cluster.create(job_type, partition);
     }
-    let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
+    let (report, mut pick_ups) = mpsc::unbounded_channel();
+    let mut running = JoinSet::new();
     for _ in 0..workers / 10 {
         let fronts = vec![connect(gateway).await?];
-        let (cluster, job_type) = (Arc::clone(cluster), job_type.to_owned());
+        let cluster = Arc::clone(cluster);
+        let job_type = job_type.to_owned();
         let queue = Queue { cluster, fronts, job_type, load, second, tokens: Vec::new() };
         for _ in 0..10 {
             running.spawn(queue.clone().work(0, report.clone()));
@@ -263,7 +271,8 @@ impl Queue {
     async fn measure(self, arrivals: usize, time: Duration) -> Result<Measured> {
         // Otherwise all job types would probe at the same time.
         sleep(self.wait().mul_f64(self.draw("start", 0)) / MIX_GATEWAYS).await;
-        let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
+        let (report, mut pick_ups) = mpsc::unbounded_channel();
+        let mut running = JoinSet::new();
         for worker in 0..self.load.workers {
             let work = self.clone().work(worker as usize, report.clone());
             let delay = self.wait() / self.load.workers * worker;
@@ -316,7 +325,9 @@ impl Queue {
         arrivals: Range<usize>,
         time: Duration,
     ) -> Result<HashMap<i64, Instant>> {
-        let (began, burst, mut created) = (Instant::now(), self.load.burst, HashMap::new());
+        let began = Instant::now();
+        let burst = self.load.burst;
+        let mut created = HashMap::new();
         let moment = |arrival| began + time.mul_f64(self.draw("moment", arrival));
         let mut arrivals = Vec::from_iter(arrivals);
         arrivals.sort_by_cached_key(|arrival| moment(*arrival));

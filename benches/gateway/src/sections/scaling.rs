@@ -32,8 +32,8 @@ const SERIES: [Series; 4] = [
 
 /// Each value is measured in turns with the usual full load.
 pub fn rows(run: &Run) -> Result<Vec<String>> {
-    let (usual, setup) =
-        (Load::full(Call::Create), Setup { settings: SETTINGS, ..Setup::default() });
+    let usual = Load::full(Call::Create);
+    let setup = Setup { settings: SETTINGS, ..Setup::default() };
     let reference = Rig::start(&run.binary, setup)?;
     let mut rows = Vec::new();
     for (name, values, vary) in SERIES {

@@ -99,7 +99,8 @@ impl World {
         let skew = self.rng.random_range(0..100 * MINUTE);
         let mut rules = JobRules::new(false, Millis(self.now + skew));
         if let Some(breaker) = self.breaker {
-            let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "pay".to_owned());
+            let physical_tenant = DEFAULT_GROUP.to_owned();
+            let job_type = "pay".to_owned();
             let scope = Scope { physical_tenant, job_type, tenant: None };
             rules.configure(vec![Rule::new(
                 scope,
@@ -170,7 +171,8 @@ impl World {
     }
 
     fn activate(&mut self, index: usize) {
-        let ((breakers, clock), seed) = (self.any_gateway(), self.seed);
+        let (breakers, clock) = self.any_gateway();
+        let seed = self.seed;
         let stored = &mut self.jobs[index];
         stored.due = self.now + JOB_TIMEOUT;
         let mut job = ActivatedJob::new(Key(index as i64), stored.record.clone());
@@ -191,7 +193,8 @@ impl World {
 
     fn give_back(&mut self, index: usize, job: JobReturn) {
         let failure = JobRecord::from_bytes(&command(job, NOT_SENT).value).expect("a job");
-        let (stored, seed) = (&mut self.jobs[index], self.seed);
+        let stored = &mut self.jobs[index];
+        let seed = self.seed;
         assert_eq!(failure.retries, stored.record.retries, "seed {seed}: a return changes retries");
         if !self.rng.random_bool(self.loss) {
             stored.fail(failure, self.now);
@@ -205,7 +208,8 @@ impl World {
         stored.attempts.push((self.now, job.record.retries));
         let is_unlucky = self.rng.random_bool(self.flakiness);
         if stored.is_bad || is_unlucky || self.down.contains(&&*job.record.tenant_id) {
-            let (retries, error_message) = (job.record.retries - 1, self.error.to_owned());
+            let retries = job.record.retries - 1;
+            let error_message = self.error.to_owned();
             let failure = JobRecord { retries, error_message, ..JobRecord::default() };
             let failure = JobRecord { retry_backoff: self.backoff, ..failure };
             stored.fail(through_gateway(job.key, &failure, &breakers), self.now);

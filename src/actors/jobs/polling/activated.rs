@@ -52,7 +52,8 @@ pub(super) fn split_front<T>(items: &mut Vec<T>, count: usize) -> Vec<T> {
 impl Activated {
     /// Removes the jobs that a circuit breaker holds, and returns their number.
     pub(super) fn hold_retries(&mut self, shared: &Shared, now: Millis) -> usize {
-        let (activated, breakers) = (self.jobs.len(), &shared.job_rules().breakers);
+        let activated = self.jobs.len();
+        let breakers = &shared.job_rules().breakers;
         // They all have one type.
         if self.jobs.first().is_some_and(|job| breakers.protects(&job.record.job_type)) {
             self.jobs.retain_mut(|job| admit_or_hold(job, self.lock, shared, &self.returner, now));

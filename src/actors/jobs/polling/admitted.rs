@@ -17,7 +17,8 @@ impl Handler<Mail<Admitted>> for JobActivation {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Admitted>, context: &mut Self::Context) {
-        let (Admitted(broker), mut out) = (mail.open(), Vec::new());
+        let Admitted(broker) = mail.open();
+        let mut out = Vec::new();
         self.polls.leaders_changed(&self.led_by(&broker), self.now(), &mut out);
         self.perform(out, context);
     }

@@ -46,10 +46,12 @@ impl Shards {
             let observed_state: Arc<dyn AnyObserve> =
                 if thread == 0 { totals.clone() } else { Arc::new(()) };
             let cell = shared.register(KIND, &of_thread(thread), observed_state);
-            let (executor, supervision) =
-                (shared.spawner().nth(thread), shared.supervision(JOB_ACTIVATION));
-            let (shared, submitter) = (shared.clone(), submitter.clone());
-            let (returner, waiting) = (returner.unshared(), waiting.clone());
+            let executor = shared.spawner().nth(thread);
+            let supervision = shared.supervision(JOB_ACTIVATION);
+            let shared = shared.clone();
+            let submitter = submitter.clone();
+            let returner = returner.unshared();
+            let waiting = waiting.clone();
             supervise::start(executor, cell, supervision, move |mailbox| {
                 let parts = ActivationParts {
                     thread,

@@ -42,7 +42,8 @@ impl JobStreamActor {
 
     /// Whether the broker has contacted us, and so has us in its member list.
     fn has_discovered_us(&self, broker: BrokerId) -> bool {
-        let (view, id) = (self.parts.shared.view(), broker.to_string());
+        let view = self.parts.shared.view();
+        let id = broker.to_string();
         let member = view.members.iter().find(|member| member.id.as_str() == id);
         member.is_none_or(|member| member.last_seen > Millis(0))
     }
@@ -202,7 +203,8 @@ impl JobStreamActor {
     ) {
         let Some(Peer { address, release }) = self.brokers.get(broker).cloned() else { return };
         let subject = versions::subject(self.parts.shared.group(), subject, release);
-        let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
+        let messenger = self.parts.messenger.clone();
+        let mailbox = self.parts.mailbox.clone();
         self.parts.mailbox.cell().sent();
         task::spawn_local(async move {
             let result = messenger.request(&address, &subject, payload, timeout).await;

@@ -50,7 +50,8 @@ mod tests {
 
     #[test]
     fn ids_are_unique_and_encode_their_group() {
-        let (one, other) = (fresh_id("billing", 3), fresh_id("billing", 3));
+        let one = fresh_id("billing", 3);
+        let other = fresh_id("billing", 3);
         assert_ne!(one, other);
         for id in [one, other] {
             assert!(is_of_group(id, "billing") && !is_of_group(id, "sales"));

@@ -51,9 +51,11 @@ impl Shards {
         let start = |shard: usize, followers, observed_state: Arc<dyn AnyObserve>| {
             let cell = shared.register(KIND, &of_thread(shard), observed_state);
             let supervision = shared.supervision(JOB_ACTIVATION);
-            let (shared, messenger, returner) =
-                (shared.clone(), messenger.clone(), returner.unshared());
-            let (observed, open) = (Arc::clone(&published[shard]), open.clone());
+            let shared = shared.clone();
+            let messenger = messenger.clone();
+            let returner = returner.unshared();
+            let observed = Arc::clone(&published[shard]);
+            let open = open.clone();
             let polls = polls.clone();
             supervise::start(&executors[shard], cell, supervision, move |mailbox| {
                 let incarnations = Arc::default();
@@ -100,7 +102,8 @@ impl Shards {
         match JobPush::from_bytes(&payload) {
             Ok(job) => {
                 let shard = shard_of(stream) % self.actors.len();
-                let (bytes, arrived) = (payload.len(), instant());
+                let bytes = payload.len();
+                let arrived = instant();
                 self.actors[shard].send(Pushed { stream, job, bytes, arrived, responder });
             }
             Err(error) => {

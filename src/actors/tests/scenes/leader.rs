@@ -48,7 +48,8 @@ async fn each_command_is_counted_until_its_response_or_a_minute_after_its_timeou
 #[actix_rt::test]
 async fn a_leader_is_lost_and_comes_back() {
     let mut scene = Scene::start(patient()).await;
-    let (address, since) = (scene.link.address.to_string(), scene.gateway.now());
+    let address = scene.link.address.to_string();
+    let since = scene.gateway.now();
     let (lost, _unanswered) = scene.send(unrepeatable(1, 1)).await;
     scene.pass(1_100).await;
     scene.elect(1, &scene.link.address).await;
@@ -177,7 +178,8 @@ async fn creations_that_queue_before_a_slow_link_are_refused_unsent() {
     let slow = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     scene.gateway.publish(view(2, &[Some(&slow)]));
     let (mut socket, _) = soon(listener.accept()).await.unwrap();
-    let (mut handshake, mut buffer) = ([0; Handshake::LEN], vec![0; 200_000]);
+    let mut handshake = [0; Handshake::LEN];
+    let mut buffer = vec![0; 200_000];
     let large = Command { value: buffer.clone().into(), ..creation() };
     let mut calls: Vec<Call> = (0..400).map(|_| call(&scene.session, large.clone())).collect();
     scene.shows(LEADER, json!({"concurrency": {"in_flight": 400}})).await;
@@ -318,7 +320,8 @@ async fn a_former_leaders_connection_says_nothing_about_the_new_one() {
 
 #[actix_rt::test]
 async fn a_new_term_of_one_partition_leaves_a_shared_socket_and_a_removal_ends_a_stall() {
-    let (scene, ninth) = (Scene::start(patient()).await, "leader-connection[partition=9]");
+    let scene = Scene::start(patient()).await;
+    let ninth = "leader-connection[partition=9]";
     let mut leaders = view(1, &[Some(&scene.link.address); 10]);
     for term in 1..=2 {
         leaders.partitions[8].term = term;

@@ -29,7 +29,8 @@ impl Link {
     pub async fn to(broker: &Address) -> Self {
         let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
         let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-        let ((mode, modes), broker) = (watch::channel(Mode::Open), broker.to_string());
+        let (mode, modes) = watch::channel(Mode::Open);
+        let broker = broker.to_string();
         let resets = Arc::new(Notify::new());
         let signal = Arc::clone(&resets);
         tokio::spawn(async move {

@@ -98,8 +98,10 @@ impl Scene {
         tokio::task::spawn_blocking(move || end.recv_timeout(TEST_TIMEOUT));
         let echo = UdpSocket::bind(harness::ports::address()).await.unwrap();
         echo.connect(echo.local_addr().unwrap()).await.unwrap();
-        let (gateway, broker) = (gateway.await, FakeBroker::start(&[1, 2, 9, 10]).await);
-        let (link, arrived) = (Link::to(&broker.address).await, broker.hold());
+        let gateway = gateway.await;
+        let broker = FakeBroker::start(&[1, 2, 9, 10]).await;
+        let link = Link::to(&broker.address).await;
+        let arrived = broker.hold();
         Self { session: session(&gateway), gateway, broker, link, arrived, echo, _stopped_clock }
     }
 

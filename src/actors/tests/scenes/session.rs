@@ -22,7 +22,8 @@ const SESSION: &str = "session[id=1]";
 fn connect(scene: &Scene) -> (SessionHandle, JoinHandle<()>, Arc<Connections>) {
     let peer = "127.0.0.1:7".parse().ok();
     let info = SessionInfo { frontend: Frontend::Grpc, peer, principal: None };
-    let (session, config) = (scene.gateway.open_session(info).unwrap(), scene.gateway.config());
+    let session = scene.gateway.open_session(info).unwrap();
+    let config = scene.gateway.config();
     let metrics = Arc::new(Connections::new("grpc"));
     let limits = ConnectionLimits::grpc(&config.grpc, &config.abuse);
     let control = session.attach(limits, Arc::clone(&metrics));
@@ -73,7 +74,8 @@ async fn a_session_counts_its_calls_and_ends_without_a_failure() {
     // The reason of an internal rejection may quote variables, so it stays out of the log.
     let rejection = beegate_model::RejectionType::ProcessingError;
     let error = GatewayError::Rejected { intent: "CREATE", rejection, reason: "secret".into() };
-    let (log, client) = (scene.gateway.request_log(), scene.session.client());
+    let log = scene.gateway.request_log();
+    let client = scene.session.client();
     let mut entry = log.begin(client, Frontend::Grpc, Default::default(), Default::default());
     entry.during(std::pin::pin!(async { scene.session.record_error(&error) })).await;
     assert_eq!(entry.note().error.as_deref(), Some("PROCESSING_ERROR"));
@@ -92,7 +94,8 @@ async fn a_session_counts_its_calls_and_ends_without_a_failure() {
 async fn a_session_shows_its_client_and_the_bytes_that_it_holds() {
     let mut scene = Scene::start(patient()).await;
     scene.shows(SESSION, json!({"user_agent": null, "forwarded_for": null, "caller": null})).await;
-    let (log, client) = (scene.gateway.request_log(), scene.session.client());
+    let log = scene.gateway.request_log();
+    let client = scene.session.client();
     let forwarded_for = "192.0.2.1".parse().ok();
     let headers = Headers { user_agent: Some(b"sdk/1"), forwarded_for, ..Default::default() };
     drop(log.begin(client, Frontend::Grpc, Default::default(), headers));
@@ -190,7 +193,8 @@ async fn a_returned_job_frees_its_slot_but_a_held_job_ends_no_earlier_activation
         None => arrived.complete(),
     });
     let scope = Scope { physical_tenant: "default".into(), job_type: "t".into(), tenant: None };
-    let (workers, effects) = (scene.gateway.workers(), vec![Effect::Concurrency(1)]);
+    let workers = scene.gateway.workers();
+    let effects = vec![Effect::Concurrency(1)];
     let rule =
         RuleRequest { scope, effects, duration: None, remove: false, by: None, reason: None };
     workers.change(rule).await.unwrap();

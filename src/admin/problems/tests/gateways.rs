@@ -5,7 +5,9 @@ use beegate_fleet::{AuthenticationFailure, UnauthenticatedPeer};
 
 impl Stage<'_> {
     fn exclude_peer(&mut self, reason: AuthenticationFailure) {
-        let (member_id, gossip_id, grpc) = ("c".into(), MemberId("c".into()), "c:1".into());
+        let member_id = "c".into();
+        let gossip_id = MemberId("c".into());
+        let grpc = "c:1".into();
         let peer = UnauthenticatedPeer { member_id, gossip_id, grpc, reason };
         Arc::make_mut(&mut self.facts.fleet).unauthenticated.push(peer);
     }

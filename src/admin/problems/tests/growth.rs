@@ -17,7 +17,8 @@ fn limit(job_type: &str) -> Rule {
 
 /// Of every three types, one has a worker, one only jobs, and one only a rule.
 fn job_types(count: usize) -> (Vec<JobTypeReport>, Vec<Rule>) {
-    let (mut reports, mut rules) = (Vec::new(), Vec::new());
+    let mut reports = Vec::new();
+    let mut rules = Vec::new();
     for number in 0..count {
         let name = type_name(&format!("task-{number}"), None);
         let mut report = JobTypeReport { name, ..JobTypeReport::default() };
@@ -34,7 +35,8 @@ fn job_types(count: usize) -> (Vec<JobTypeReport>, Vec<Rule>) {
 /// The allocations of one run, and the most of them between two chances for a probe.
 fn cost(count: usize, backlog: &Backlog) -> (u64, u64) {
     let (reports, rules) = job_types(count);
-    let (mut tracker, mut facts) = (Tracker::new(Millis(0)), healthy(Millis(0)));
+    let mut tracker = Tracker::new(Millis(0));
+    let mut facts = healthy(Millis(0));
     let mut problems = Vec::new();
     let rules_applied = allocation_counter::measure(|| {
         facts.job_types = job_types_of(reports, &rules, backlog);
@@ -42,7 +44,8 @@ fn cost(count: usize, backlog: &Backlog) -> (u64, u64) {
         facts.now = Millis(3_600_000);
         problems = tracker.update(&facts);
     });
-    let (mut listing, mut result) = (pin!(listed(&problems, &facts.job_types)), None);
+    let mut listing = pin!(listed(&problems, &facts.job_types));
+    let mut result = None;
     let mut steps = Vec::new();
     while result.is_none() {
         let step = allocation_counter::measure(|| {
@@ -69,7 +72,8 @@ async fn the_diagnosis_is_linear_and_lets_probes_pass() {
         beegate_actors::Gateway::detached(Config::defaults(), endpoint, Default::default(), fatal)
             .unwrap();
     let backlog = Backlog::new(&gateway.config(), gateway.workers().clone());
-    let ((few, _), (many, longest_step)) = (cost(100, &backlog), cost(1_000, &backlog));
+    let (few, _) = cost(100, &backlog);
+    let (many, longest_step) = cost(1_000, &backlog);
     shutdown.stop(std::time::Duration::ZERO).await;
     assert!(many < 12 * few, "{few} allocations, and {many} for ten times the types");
     assert!(longest_step < many / 20, "{longest_step} of {many} allocations in one step");

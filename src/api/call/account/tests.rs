@@ -102,7 +102,8 @@ fn a_poll_is_charged_once_to_each_tenant_of_its_caller() {
 
 #[test]
 fn an_empty_deployment_is_logged_without_a_name_or_key() {
-    let (value, route) = (DeploymentRecord::default().to_bytes(), Route::RoundRobin);
+    let value = DeploymentRecord::default().to_bytes();
+    let route = Route::RoundRobin;
     let empty = Command { kind: Kind::Deploy, key: Key::NONE, route, value, ..fixtures::command() };
     let (result, note) = logged(|| command(&empty, &Caller::anonymous(Frontend::Grpc, false)));
     assert_eq!((result, note.about, note.key), (Ok(None), None, None));
@@ -122,7 +123,8 @@ fn a_reply_names_what_was_created_or_evaluated() {
         (ValueType::DecisionEvaluation, (Some(About::Decision(Short::new("discount"))), None)),
         (ValueType::Job, (None, None)),
     ] {
-        let (partition, value) = (PartitionId(1), record.clone());
+        let partition = PartitionId(1);
+        let value = record.clone();
         let event = Reply { partition, key: Key(9), value_type, intent: 1, value };
         let ((), note) = logged(|| reply(&event).unwrap());
         assert_eq!((note.about, note.key), expected, "{value_type}");

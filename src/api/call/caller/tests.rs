@@ -63,7 +63,8 @@ fn an_empty_list_of_a_poll_over_rest_needs_the_default_tenant() {
 #[test]
 fn only_brokers_that_check_tenants_are_left_to_decide() {
     let caller = |frontend, required, brokers_check| {
-        let (subject, tenants) = (Subject::user("demo").into(), Some(["a".to_owned()].into()));
+        let subject = Subject::user("demo").into();
+        let tenants = Some(["a".to_owned()].into());
         let identity = Identity { subject, tenants, expires: None };
         let tenancy = ClusterTenancy { required, brokers_check, checks: Some(TenantChecks::On) };
         Caller::of_cluster(frontend, tenancy, identity)

@@ -142,7 +142,8 @@ fn varint(value: u64, out: &mut Vec<u8>) {
 
 /// Reserves capacity once, where prost checks it for each byte.
 fn long_varint(mut value: u64, out: &mut Vec<u8>) {
-    let (start, mut last) = (out.len(), 0);
+    let start = out.len();
+    let mut last = 0;
     out.extend_from_slice(&[0; 10]);
     for (index, byte) in out[start..start + 10].iter_mut().enumerate() {
         if value < 0x80 {
@@ -269,7 +270,8 @@ mod tests {
                 job_lease_token: Some("token".to_owned()),
                 physical_tenant_id: "east".to_owned(),
             };
-            let (job, mut out) = (ActivatedJob::new(Key(1), record), Vec::new());
+            let job = ActivatedJob::new(Key(1), record);
+            let mut out = Vec::new();
             write(&job, Compatibility { exact: false }, "east", &mut out).unwrap();
             assert_eq!(out, expected.encode_to_vec());
         }

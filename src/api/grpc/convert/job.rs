@@ -20,7 +20,8 @@ pub fn activate(
     fields: &mut VersionedFields,
 ) -> Result<ActivateJobs, GatewayError> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
-    let (named, with_lease) = (request.tenant_ids, request.with_lease);
+    let named = request.tenant_ids;
+    let with_lease = request.with_lease;
     let tenant_ids = fields.activation("ActivateJobs", caller, named, assigned, with_lease)?;
     Ok(ActivateJobs {
         frontend: Frontend::Grpc,
@@ -57,7 +58,8 @@ pub fn stream(
     fields: &mut VersionedFields,
 ) -> Result<StreamJobs, StreamRefused> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
-    let (named, with_lease) = (request.tenant_ids, request.with_lease);
+    let named = request.tenant_ids;
+    let with_lease = request.with_lease;
     let tenant_ids =
         fields.activation("StreamActivatedJobs", caller, named, assigned, with_lease)?;
     if is_blank(&request.r#type) {

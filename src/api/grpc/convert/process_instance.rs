@@ -156,7 +156,8 @@ pub fn modify(
             element_instance_key: optional_key(one.element_instance_key),
             element_id: one.element_id.clone(),
         });
-        let (field, all) = ("terminateInstructions.elementId", by_element.collect::<Vec<_>>());
+        let field = "terminateInstructions.elementId";
+        let all = by_element.collect::<Vec<_>>();
         fields.add(&TERMINATED_ELEMENT, Some(field), &all);
     }
     let activate = request.activate_instructions.into_iter().map(activate_instruction);

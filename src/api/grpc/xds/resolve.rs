@@ -68,7 +68,8 @@ impl Names {
     fn endpoints(&self, targets: &[Target]) -> Vec<Endpoint> {
         let address = |host: &str| host.parse().ok().or_else(|| self.0.get(host).copied());
         let of = |target: &Target| {
-            let (port, rack) = (target.port, target.rack.clone());
+            let port = target.port;
+            let rack = target.rack.clone();
             Some(Endpoint { address: address(&target.host)?, port, rack })
         };
         let mut endpoints: Vec<Endpoint> = targets.iter().filter_map(of).collect();

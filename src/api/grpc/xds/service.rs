@@ -101,7 +101,8 @@ impl Xds {
     }
 
     fn full(&self) -> Status {
-        let (limit, max_clients) = (Limit::XdsClients, self.0.clients);
+        let limit = Limit::XdsClients;
+        let max_clients = self.0.clients;
         let detail = format!("{max_clients} xDS clients are already connected");
         status(&GatewayError::Overloaded { limit, detail }, self.0.compatibility)
     }
@@ -120,7 +121,8 @@ impl server::AggregatedDiscoveryService for Xds {
     ) -> Result<Response<Self::StreamAggregatedResourcesStream>, Status> {
         let permit = Arc::clone(&self.0.permits).try_acquire_owned().map_err(|_| self.full())?;
         let gateway = self.0.views.borrow().own().map(|own| own.announcement.member_id.clone());
-        let (fleet, gateway) = (self.0.fleet.clone(), gateway.unwrap_or_default());
+        let fleet = self.0.fleet.clone();
+        let gateway = gateway.unwrap_or_default();
         let client_stream = ClientStream {
             inner: Arc::clone(&self.0),
             requests: request.into_inner(),

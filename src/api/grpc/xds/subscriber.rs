@@ -102,7 +102,9 @@ impl Subscriber {
     /// Creates the state of a new stream.
     #[must_use]
     pub fn new(identity: Identity) -> Self {
-        let (node, rack, introduced) = (String::new(), None, false);
+        let node = String::new();
+        let rack = None;
+        let introduced = false;
         Self { identity, node, rack, introduced, subscriptions: Default::default(), nonces: 0 }
     }
 
@@ -202,7 +204,8 @@ impl Subscriber {
         let sent = Sent { nonce: nonce.clone(), version: version.clone(), acked_or_nacked: false };
         self.subscriptions[kind as usize].sent = Some(sent);
         let control_plane = Some(ControlPlane { identifier: self.identity.gateway.clone() });
-        let (version_info, type_url) = (version, kind.url());
+        let version_info = version;
+        let type_url = kind.url();
         Some(DiscoveryResponse { version_info, resources, type_url, nonce, control_plane })
     }
 }

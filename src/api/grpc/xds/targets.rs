@@ -85,7 +85,8 @@ mod tests {
             draining,
             ..Announcement::default()
         };
-        let (gossip_id, heard) = (MemberId::new(grpc), Millis(0));
+        let gossip_id = MemberId::new(grpc);
+        let heard = Millis(0);
         FleetMember {
             announcement: announced,
             gossip_id,

@@ -259,7 +259,8 @@ impl Files {
         key: &DocumentKey,
         now: Millis,
     ) -> Result<Document, StoreError> {
-        let (files, key) = (self.clone(), key.clone());
+        let files = self.clone();
+        let key = key.clone();
         blocking(move || {
             let (folder, descriptor) = files.lookup(&key, now)?;
             let content = std::fs::File::open(folder.join(CONTENT)).map_err(absent)?;
@@ -272,7 +273,8 @@ impl Files {
 
     /// Deletes a document and returns the space that it used.
     pub(super) async fn delete(&self, key: &DocumentKey, now: Millis) -> Result<u64, StoreError> {
-        let (files, key) = (self.clone(), key.clone());
+        let files = self.clone();
+        let key = key.clone();
         blocking(move || {
             let (folder, descriptor) = files.lookup(&key, now)?;
             files.unlink(&folder).map_err(absent)?.remove();

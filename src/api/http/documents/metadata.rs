@@ -50,7 +50,8 @@ impl<'a> FromJson<'a> for ClientMetadata {
     }
 
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
-        let (mut given, mut more) = (Self::default(), Vec::new());
+        let mut given = Self::default();
+        let mut more = Vec::new();
         for_each_field(text.as_bytes(), |name, value| {
             match name {
                 "contentType" => given.metadata.content_type = FromJson::from_json(value)?,

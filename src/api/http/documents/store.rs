@@ -216,7 +216,8 @@ impl Store {
         match &self.kind {
             Kind::Memory(memory) => self.space.expires(memory.sweep(wall())),
             Kind::Files(files) => {
-                let (files, now) = (files.clone(), wall());
+                let files = files.clone();
+                let now = wall();
                 let blocking = tokio::task::spawn_blocking(move || files.sweep(now));
                 self.space.swept(blocking.await.map_err(io::Error::other)??);
             }

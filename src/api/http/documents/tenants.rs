@@ -23,7 +23,8 @@ pub(super) fn for_new(caller: &Caller, given: Option<&str>) -> Result<String, Pr
     }
     let mut tenants = usable(caller);
     let first = tenants.next().unwrap_or(DEFAULT_TENANT);
-    let (only, default) = (tenants.next().is_none(), caller.tenants().any(|t| t == DEFAULT_TENANT));
+    let only = tenants.next().is_none();
+    let default = caller.tenants().any(|t| t == DEFAULT_TENANT);
     match (default, only) {
         (true, _) => Ok(caller.own_tenant(CREATE, DEFAULT_TENANT)?),
         (false, true) => Ok(caller.own_tenant(CREATE, first)?),

@@ -218,7 +218,8 @@ async fn documents_without_a_tenant_field_still_open() {
     assert!(matches!(store.read(&theirs).await, Err(StoreError::NotFound)));
     put(&store, "new", "hello", "{}").await.expect("stored");
     for entry in std::fs::read_dir(folder.path()).expect("readable").flatten() {
-        let (path, is_old) = (entry.path(), entry.file_name() == name);
+        let path = entry.path();
+        let is_old = entry.file_name() == name;
         assert_eq!(mode(&path), 0o700);
         assert!(
             is_old
@@ -288,7 +289,8 @@ fn clearing_deletes_all_documents_and_frees_their_space() {
 async fn a_reopened_store_counts_its_documents_and_keeps_no_other_files() {
     let folder = tempfile::tempdir().expect("a folder");
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
-    let (store, text) = (Store::open(&config, None).expect("a store"), "x".repeat(9_000));
+    let store = Store::open(&config, None).expect("a store");
+    let text = "x".repeat(9_000);
     // The last one needs the space of the expired one.
     for (id, year) in [("1", 2999), ("2", 2020), ("3", 2999), ("4", 2999)] {
         let metadata = format!(r#"{{"expiresAt":"{year}-01-01T00:00:00Z"}}"#);

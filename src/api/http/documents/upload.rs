@@ -60,7 +60,8 @@ pub(super) async fn one(
     let body = body(payload, store.document_max() + OVERHEAD_MAX, body_timeout);
     let read = async {
         let mut form = Form::new(headers, body)?;
-        let (mut file, mut given) = (None, None);
+        let mut file = None;
+        let mut given = None;
         while let Some(head) = form.next_part().await? {
             match head.names.name.as_str() {
                 "file" if file.is_none() => {
@@ -96,7 +97,9 @@ pub(super) async fn many(
     let body = body(payload, store.total_max().saturating_add(OVERHEAD_MAX), body_timeout);
     let read = async {
         let mut form = Form::new(headers, body)?;
-        let (mut files, mut list, mut header_bytes) = (Vec::new(), None, 0);
+        let mut files = Vec::new();
+        let mut list = None;
+        let mut header_bytes = 0;
         while let Some(head) = form.next_part().await? {
             // The names and metadata of all files stay in memory until the response.
             header_bytes += head.length as u64;
@@ -256,7 +259,8 @@ mod tests {
             Payload::from_request(&request, &mut body).into_inner().unwrap()
         };
         for (setting, seconds) in [(5, 5), (90, 90), (0, 600), (700, 600)] {
-            let (began, timeout) = (Instant::now(), Duration::from_secs(setting));
+            let began = Instant::now();
+            let timeout = Duration::from_secs(setting);
             let single = one(request.headers(), silence(), &store, timeout).await.unwrap_err();
             let batch = many(request.headers(), silence(), &store, timeout).await.unwrap_err();
             assert_eq!(began.elapsed().as_secs(), 2 * seconds);

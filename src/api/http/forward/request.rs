@@ -85,8 +85,10 @@ impl PublicAddress {
 
     /// The gateway's URL. A prefix replaces the base path, as it does a cluster's context path.
     pub(super) fn url(&self, base_path: &str) -> Option<String> {
-        let (scheme, authority) = (self.scheme(), self.authority.as_ref()?);
-        let (host, path) = (authority.host(), self.prefix.as_deref().unwrap_or(base_path));
+        let scheme = self.scheme();
+        let authority = self.authority.as_ref()?;
+        let host = authority.host();
+        let path = self.prefix.as_deref().unwrap_or(base_path);
         Some(match self.port {
             None => format!("{scheme}://{authority}{path}"),
             Some(port) if port == self.default_port() => format!("{scheme}://{host}{path}"),

@@ -54,8 +54,10 @@ pub(in crate::http) async fn check(body: Bytes, variables: VariablesOf) -> Resul
 fn has_too_many(mut rest: &[u8], variables: VariablesOf) -> bool {
     // For each open list or object outside of variables, the name of its current item.
     let mut path: Vec<&[u8]> = Vec::new();
-    let (mut items, mut depth_in_variables) = (0, 0_usize);
-    let (mut previous, mut last_string) = (b' ', &b""[..]);
+    let mut items = 0;
+    let mut depth_in_variables = 0_usize;
+    let mut previous = b' ';
+    let mut last_string = &b""[..];
     while let Some(&byte) = rest.split_off_first() {
         if byte.is_ascii_whitespace() {
             continue;
@@ -63,7 +65,8 @@ fn has_too_many(mut rest: &[u8], variables: VariablesOf) -> bool {
         if byte == b'"' {
             last_string = take_string(&mut rest);
         }
-        let (opens, closes) = (matches!(byte, b'[' | b'{'), matches!(byte, b']' | b'}'));
+        let opens = matches!(byte, b'[' | b'{');
+        let closes = matches!(byte, b']' | b'}');
         if depth_in_variables > 0 {
             depth_in_variables = depth_in_variables + usize::from(opens) - usize::from(closes);
             continue;

@@ -101,7 +101,8 @@ impl Tool {
     }
 
     async fn run(&self, api: &Api<'_>, mut arguments: Object) -> Done {
-        let (mut path, mut key) = (self.path.replace("/v2/", ""), Key(0));
+        let mut path = self.path.replace("/v2/", "");
+        let mut key = Key(0);
         if let Some(name) = self.key() {
             let given = arguments.0.shift_remove(name).unwrap_or_default();
             let number = given.read().ok().filter(|key: &Key| key.0 >= 0);

@@ -126,7 +126,8 @@ fn recorded_responses_are_described() {
 
 #[test]
 fn generated_clients_find_parameters_encodings_and_constraints() {
-    let (paths, schemas) = (&document()["paths"], &document()["components"]["schemas"]);
+    let paths = &document()["paths"];
+    let schemas = &document()["components"]["schemas"];
     let resource = &paths["/v2/resources/{resourceKey}"]["get"];
     assert_eq!(resource["parameters"][0]["schema"]["format"], "int64");
     assert_eq!(resource["summary"], "Get the metadata of a deployed resource (8.7).");

@@ -40,8 +40,11 @@ pub(in crate::http) fn evictable(
     let has_pieces = matches!(size, BodySize::Sized(bytes) if bytes > PIECE as u64);
     let Some(charge) = charge.filter(|_| has_pieces) else { return body.boxed() };
     let Some(Connection { activity, .. }) = request.conn_data() else { return body.boxed() };
-    let (body, progress) = (Rc::new(RefCell::new(Some(body))), Rc::new(Notify::new()));
-    let (watched, piece, connection) = (Rc::clone(&body), Rc::clone(&progress), activity.clone());
+    let body = Rc::new(RefCell::new(Some(body)));
+    let progress = Rc::new(Notify::new());
+    let watched = Rc::clone(&body);
+    let piece = Rc::clone(&progress);
+    let connection = activity.clone();
     let watch = task::spawn_local(async move {
         loop {
             tokio::select! {

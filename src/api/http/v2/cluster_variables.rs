@@ -100,7 +100,8 @@ fn write(input: &Input<'_>, name: &str, request: WriteRequest<'_>) -> Result<Com
 }
 
 fn check_metadata(json: &str, violations: &mut Violations) -> Result<(), Problem> {
-    let (mut entries, mut scalar) = (0, true);
+    let mut entries = 0;
+    let mut scalar = true;
     for_each_field(json.as_bytes(), |_, value| {
         entries += 1;
         scalar &= value.starts_with(|c: char| c == '"' || c == '-' || c.is_ascii_digit());

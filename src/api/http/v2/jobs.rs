@@ -144,7 +144,8 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     }
     violations.check()?;
     let mut fields = input.versioned();
-    let (caller, named) = (input.caller, request.tenant_ids.unwrap_or_default());
+    let caller = input.caller;
+    let named = request.tenant_ids.unwrap_or_default();
     let (tenant_ids, mut authorization) = if input.emulate_8_6 {
         (named, caller.default_tenant_authorization())
     } else {

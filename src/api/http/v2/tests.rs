@@ -116,8 +116,10 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
     );
     let found = router.find(&method, path, &headers).expect("an endpoint");
     let key = found.variables[0].map_or(Key::NONE, |(_, text)| Key(text.parse().expect("a key")));
-    let (body, parts) = (body(input), parts(exchange));
-    let (cluster, config) = (ClusterView::default(), beegate_config::Config::defaults());
+    let body = body(input);
+    let parts = parts(exchange);
+    let cluster = ClusterView::default();
+    let config = beegate_config::Config::defaults();
     let caller = &Caller::anonymous(Frontend::Rest, false);
     let kind = match found.endpoint.kind() {
         CallKind::Command(kind) => kind,
@@ -248,7 +250,8 @@ fn responses_have_the_captured_fields() {
     let mut checked = 0;
     for exchange in exchanges() {
         let name = exchange["name"].as_str().expect("a name").to_owned();
-        let (response, result) = (&exchange["response"], &exchange["result"]);
+        let response = &exchange["response"];
+        let result = &exchange["result"];
         if response["recordType"] != "EVENT" || result["http"] != 200 {
             continue;
         }

@@ -105,7 +105,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
             // The library closes the connection, but does not say what it read.
             (self.on_abuse)(reason);
         }
-        let (calls, now) = (self.activity.calls(), self.activity.age());
+        let calls = self.activity.calls();
+        let now = self.activity.age();
         let mut has_advanced = false;
         self.incoming.feed(bytes, |frame: FrameHead| {
             has_advanced |= frame.kind != kind::CONTINUATION;

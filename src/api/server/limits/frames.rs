@@ -98,7 +98,9 @@ impl Scanner {
     /// Scans the server's output.
     #[must_use]
     pub fn of_server() -> Self {
-        let (head, have, skip) = ([0; HEAD], 0, 0);
+        let head = [0; HEAD];
+        let have = 0;
+        let skip = 0;
         Self { head, have, skip, within: None, in_block: false, begun: false }
     }
 
@@ -188,7 +190,9 @@ mod tests {
             cuts in prop::collection::vec(1usize..40, 1..60),
         ) {
             let bytes: Vec<u8> = frames.iter().flat_map(|&(k, f, l)| frame(k, f, l)).collect();
-            let (mut scanner, mut seen, mut rest) = (Scanner::of_server(), Vec::new(), &bytes[..]);
+            let mut scanner = Scanner::of_server();
+            let mut seen = Vec::new();
+            let mut rest = &bytes[..];
             for cut in cuts.iter().cycle() {
                 if rest.is_empty() {
                     break;

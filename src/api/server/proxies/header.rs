@@ -73,10 +73,12 @@ fn named(line: &str) -> Option<Option<SocketAddr>> {
         _ => return None,
     };
     let mut address = || words.next()?.parse::<IpAddr>().ok().filter(of_family);
-    let (source, _destination) = (address()?, address()?);
+    let source = address()?;
+    let _destination = address()?;
     let mut port = || words.next()?.parse::<u16>().ok();
-    let (port, _destination) = (port()?, port()?);
-    words.next().is_none().then_some(Some(SocketAddr::new(source.to_canonical(), port)))
+    let source_port = port()?;
+    let _destination_port = port()?;
+    words.next().is_none().then_some(Some(SocketAddr::new(source.to_canonical(), source_port)))
 }
 
 fn binary(bytes: &[u8]) -> Read {

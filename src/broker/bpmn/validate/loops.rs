@@ -85,7 +85,8 @@ impl Graph<'_> {
 
     /// The elements that follow without a wait.
     fn successors(&self, place @ (at, index): Place) -> Vec<Place> {
-        let (process, element) = (&self.processes[at], self.element(place));
+        let process = &self.processes[at];
+        let element = self.element(place);
         let start = |at: usize, scope| Some((at, self.processes[at].none_start(scope)?));
         match &element.kind {
             ElementKind::SubProcess => return start(at, index).into_iter().collect(),

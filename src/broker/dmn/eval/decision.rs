@@ -127,7 +127,8 @@ impl<'a> Run<'a> {
             decision_type: logic.type_name(),
             ..Evaluated::default()
         };
-        let (scope, outer_warnings) = (Watched::new(scope), std::mem::take(&mut self.warnings));
+        let scope = Watched::new(scope);
+        let outer_warnings = std::mem::take(&mut self.warnings);
         let mut result = match logic {
             Logic::Table(table) => self.table(table, &scope, &mut evaluated),
             logic => self.logic(logic, &scope),

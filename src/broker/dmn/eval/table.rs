@@ -28,7 +28,8 @@ impl Run<'_> {
         for input in &table.inputs {
             let value = self.expression(&input.expression, scope)?;
             charged(self.budget.read(input.id.len() + input.label.len()))?;
-            let (id, label) = (input.id.clone(), input.label.clone());
+            let id = input.id.clone();
+            let label = input.label.clone();
             inputs.push(EvaluatedInput { id, label, value });
         }
         let hits = self.hits(table, scope, inputs, &mut trace.failed_cells)?;

@@ -86,7 +86,8 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     }
 
     fn decision(&mut self, element: &Element<'a, 'input>) -> Decision {
-        let (node, id) = (element.node, element.id.to_owned());
+        let node = element.node;
+        let id = element.id.to_owned();
         if id.is_empty() {
             self.error_at(node, "A decision must have an id.");
         }

@@ -21,7 +21,8 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::NotFound, reason);
     }
     suspension::check(tx, key)?;
-    let (requested, cancel_rest) = (&record.activate_elements, record.cancel_remaining_instances);
+    let requested = &record.activate_elements;
+    let cancel_rest = record.cancel_remaining_instances;
     let plan = element::plan_ad_hoc(tx, key, requested, false, cancel_rest)
         .or_else(|(rejection, reason)| reject(rejection, reason))?;
     element::execute_ad_hoc_plan(tx, key, plan);

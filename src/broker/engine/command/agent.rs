@@ -49,7 +49,8 @@ pub fn report(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         response["agentInstanceKey"] = key.to_string().into();
     }
     // An event's intent is its command's intent plus one.
-    let (value_type, intent) = (command.value_type, command.intent.saturating_add(1));
+    let value_type = command.value_type;
+    let intent = command.intent.saturating_add(1);
     Ok(Outcome::Done(Response::Event {
         key,
         value_type,
@@ -60,7 +61,8 @@ pub fn report(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 
 /// The agent instance that an element instance may report to. A new one has no key yet.
 fn addressed(tx: &Transaction<'_>, command: &CommandInput, key: Key) -> Result<Agent, Problem> {
-    let (state, tenants) = (&*tx.state, &command.access.tenants);
+    let state = &*tx.state;
+    let tenants = &command.access.tenants;
     let instance =
         state.elements.get(key).filter(|found| tenants.contains(&found.definition.tenant));
     let instance = instance.ok_or((NotFound, format!("element instance '{key}' was not found")))?;
@@ -155,7 +157,8 @@ fn append(tx: &mut Transaction<'_>, mut agent: Agent, report: Report, creates: b
             *original = Some(item.key);
         }
     }
-    let (mut items, mut results) = (Vec::new(), Vec::new());
+    let mut items = Vec::new();
+    let mut results = Vec::new();
     for agent_report::ReportedItem { id, mut configuration, content, metrics } in reported {
         let original = repeated.get(&id).copied().flatten();
         let key = original.unwrap_or_else(|| tx.new_key());

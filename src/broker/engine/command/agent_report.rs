@@ -86,7 +86,8 @@ pub fn read(json: &[u8], creates: bool) -> Result<Report, String> {
         let number = key.as_i64().or_else(|| key.as_str()?.parse().ok());
         number.map(Key).ok_or_else(|| format!("{key} is not a key"))
     };
-    let (element_instance, job) = (key(&body.element_instance_key)?, key(&body.job_key)?);
+    let element_instance = key(&body.element_instance_key)?;
+    let job = key(&body.job_key)?;
     require(
         (1..=LEASE_BYTES).contains(&body.job_lease_token.len()),
         "jobLeaseToken is not a token",

@@ -164,7 +164,8 @@ impl<'a> Check<'a> {
         name: &str,
         read: impl Fn(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, DecodeError> {
-        let (mut record, mut found) = (Reader::new(self.value), None);
+        let mut record = Reader::new(self.value);
+        let mut found = None;
         for _ in 0..record.map()? {
             match record.str_bytes()? == name.as_bytes() {
                 true => found = Some(read(&mut record)?),
@@ -217,7 +218,8 @@ impl<'a> Check<'a> {
     /// A command that uses something in the tenant that it names.
     fn uses(&self, permission: Permission, id: &str) -> Checked {
         self.require(permission, id)?;
-        let (tenant, Permission { resource, action }) = (self.named_tenant()?, permission);
+        let tenant = self.named_tenant()?;
+        let Permission { resource, action } = permission;
         if self.access.tenants.contains(tenant) {
             return Ok(());
         }
@@ -279,7 +281,8 @@ impl<'a> Check<'a> {
             return Ok(());
         }
         let record = ProcessInstanceCreationRecord::from_bytes(self.value)?;
-        let (id, key) = (record.bpmn_process_id.as_str(), record.process_definition_key);
+        let id = record.bpmn_process_id.as_str();
+        let key = record.process_definition_key;
         if !is_member {
             let reason = format!(
                 "Expected to create an instance of process with key '{key}', but no such process \

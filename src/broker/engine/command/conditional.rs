@@ -38,7 +38,8 @@ pub fn starts(
     tx: &Transaction<'_>,
     record: &ConditionalEvaluationRecord,
 ) -> Result<Vec<(Arc<Definition>, ElementIndex)>, Refusal> {
-    let (tenant, key) = (&record.tenant_id, record.process_definition_key);
+    let tenant = &record.tenant_id;
+    let key = record.process_definition_key;
     if key >= 0 && tx.state.definitions.get(Key(key), tenant).is_none() {
         let reason = format!(
             "Expected to evaluate conditional for process definition key '{key}', but no such \

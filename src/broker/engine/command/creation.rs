@@ -175,7 +175,9 @@ pub fn find<'a>(
     tag: &str,
 ) -> Result<&'a Arc<Definition>, Refusal> {
     let definitions = &tx.state.definitions;
-    let (tenant, id, version) = (&record.tenant_id, &record.bpmn_process_id, record.version);
+    let tenant = &record.tenant_id;
+    let id = &record.bpmn_process_id;
+    let version = record.version;
     let found = if !tag.is_empty() {
         definitions.tagged(tenant, id, tag)
     } else if !id.is_empty() && version < 0 {

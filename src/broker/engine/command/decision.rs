@@ -46,7 +46,8 @@ pub fn find<'a>(
     tx: &'a Transaction<'_>,
     record: &DecisionEvaluationRecord,
 ) -> Option<&'a DeployedDecision> {
-    let (resources, tenant) = (&tx.state.resources, record.tenant_id.as_str());
+    let resources = &tx.state.resources;
+    let tenant = record.tenant_id.as_str();
     match record.decision_id.as_str() {
         "" => {
             resources.decision(Key(record.decision_key)).filter(|it| *it.resource.tenant == *tenant)

@@ -19,8 +19,11 @@ pub fn on_empty_partition<T>(
     config: &EngineConfig,
     work: impl FnOnce(&mut Transaction<'_>) -> T,
 ) -> T {
-    let (state, streams) = (&mut State::new(config.partition), &mut Streams::default());
-    let (caches, records, out) = (&RefCell::default(), &mut Vec::new(), &mut Vec::new());
+    let state = &mut State::new(config.partition);
+    let streams = &mut Streams::default();
+    let caches = &RefCell::default();
+    let records = &mut Vec::new();
+    let out = &mut Vec::new();
     work(&mut Transaction::new(config, state, streams, caches, records, out, Millis(0)))
 }
 
@@ -43,7 +46,8 @@ pub fn check_subscriptions(
         scope::set_local(trial, key, variables);
         for scope in entered {
             if let Err(failure) = element::check_events(trial, &instance, *scope) {
-                let (id, problem) = (&definition.process.element(*scope).id, failure.message);
+                let id = &definition.process.element(*scope).id;
+                let problem = failure.message;
                 let reason =
                     format!("Expected to subscribe to catch event(s) of '{id}' but {problem}");
                 return reject(RejectionType::InvalidArgument, reason);

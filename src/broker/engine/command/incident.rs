@@ -41,7 +41,9 @@ pub fn resolve(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 /// Removes an incident and retries the operation that failed.
 fn retry(tx: &mut Transaction<'_>, key: Key) {
     let Some(incident) = tx.state.incidents.get(key) else { return };
-    let (element_instance, job, kind) = (incident.element_instance, incident.job, incident.kind);
+    let element_instance = incident.element_instance;
+    let job = incident.job;
+    let kind = incident.kind;
     tx.emit(Event::IncidentRemoved { key });
     if let Some(job) = job {
         return jobs::reactivate(tx, job);

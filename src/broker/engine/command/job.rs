@@ -89,8 +89,8 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     }
     if job.for_ad_hoc {
         let scope = job.element_instance;
-        let (requested, done) =
-            (&result.activate_elements, result.is_completion_condition_fulfilled);
+        let requested = &result.activate_elements;
+        let done = result.is_completion_condition_fulfilled;
         // A result that neither activates nor completes has no effect.
         let cancel_rest = result.is_cancel_remaining_instances && (done || !requested.is_empty());
         let plan = element::plan_ad_hoc(tx, scope, requested, done, cancel_rest)
@@ -219,7 +219,8 @@ pub fn throw_error(tx: &mut Transaction<'_>, command: &CommandInput) -> Processe
 }
 
 fn error_thrown(tx: &mut Transaction<'_>, job: &Job) {
-    let (code, message) = (job.error_code.clone(), job.error_message.clone());
+    let code = job.error_code.clone();
+    let message = job.error_message.clone();
     tx.emit(Event::JobErrorThrown { key: job.key, code, message });
 }
 

@@ -103,7 +103,8 @@ fn take(
     let mut bytes = overhead;
     for key in tx.state.jobs.activatable(&requested.job_type, &tenants, max, permitted) {
         let Some(job) = tx.state.jobs.get(key) else { continue };
-        let (worker, fetch) = (&requested.worker, &requested.variables);
+        let worker = &requested.worker;
+        let fetch = &requested.variables;
         let record = match jobs::activated_record(tx, job, worker, deadline, fetch, with_lease) {
             Ok(record) => record,
             Err(message) => {

@@ -103,7 +103,8 @@ fn plan(
     let mut plan = MigrationPlan::default();
     let mut mapped = BTreeSet::new();
     for mapping in &record.mapping_instructions {
-        let (from, to) = (&mapping.source_element_id, &mapping.target_element_id);
+        let from = &mapping.source_element_id;
+        let to = &mapping.target_element_id;
         for (side, id, process) in [("source", from, source), ("target", to, &target.process)] {
             if process.find(id).is_none()
                 && flow(process, id).is_none()

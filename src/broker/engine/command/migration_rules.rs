@@ -90,13 +90,15 @@ impl Rules<'_> {
 
     /// Mapped catch events must stay with their element, stay separate and keep their type.
     fn catch_events(&self, instance: &ElementInstance, index: ElementIndex) -> Checked {
-        let (from, to) = (&instance.definition.process, &self.target.process);
+        let from = &instance.definition.process;
+        let to = &self.target.process;
         let id = &from.element(instance.element).id;
         let attached = element::catch_events(instance, self.target, index);
         let mut sources = BTreeMap::new();
         for event in element::catch_events(instance, &instance.definition, instance.element) {
             let Some(mapped) = self.plan.elements.get(&event) else { continue };
-            let (old, new) = (from.element(event), to.element(*mapped));
+            let old = from.element(event);
+            let new = to.element(*mapped);
             let problem = if !attached.contains(mapped) {
                 "These mappings detach the catch event from the element in the target process. \
                  Catch events must stay attached to the same element instance."
@@ -148,8 +150,10 @@ impl Rules<'_> {
 
     /// A token at a joining gateway needs a mapping for the gateway and for its flow.
     fn token(&self, scope: &ElementInstance, index: FlowIndex) -> Checked {
-        let (from, to) = (&scope.definition.process, &self.target.process);
-        let (flow, flows) = (from.flow(index), &self.plan.flows);
+        let from = &scope.definition.process;
+        let to = &self.target.process;
+        let flow = from.flow(index);
+        let flows = &self.plan.flows;
         let gateway = from.element(flow.target);
         let Some(mapped) = self.plan.elements.get(&flow.target).map(|it| to.element(*it)) else {
             let problem = format!(

@@ -79,7 +79,8 @@ impl Rules<'_> {
             (true, "both element instance key and element id, but only one of them is allowed"),
         ] {
             let found = request.terminate_instructions.iter().filter_map(|instruction| {
-                let (key, id) = (instruction.element_instance_key, &instruction.element_id);
+                let key = instruction.element_instance_key;
+                let id = &instruction.element_id;
                 ([key > 0, !is_blank(id)] == [is_given; 2]).then(|| format!("({key}, {id})"))
             });
             self.forbid("terminate", fault, found)?;
@@ -144,8 +145,10 @@ impl Rules<'_> {
     }
 
     fn check_elements(self, activations: &[ActivateInstruction]) -> Checked {
-        let (mut unknown, mut after_gateway, mut other, mut types) =
-            (vec![], vec![], vec![], vec![]);
+        let mut unknown = vec![];
+        let mut after_gateway = vec![];
+        let mut other = vec![];
+        let mut types = vec![];
         for ActivateInstruction { element_id, .. } in activations {
             match element::activatable(&self.instance.definition.process, element_id) {
                 Ok(_) => {}
@@ -184,7 +187,8 @@ impl Rules<'_> {
         self.forbid("activate", fault, keys.filter(|key| !self.contains(*key)))?;
         let process = &instance.definition.process;
         let unrelated = activations.iter().filter_map(|given| {
-            let (key, id) = (ancestor_of(given)?, &given.element_id);
+            let key = ancestor_of(given)?;
+            let id = &given.element_id;
             let scope = &process.element(state.elements.get(key)?.element).id;
             let target = element::target_scope(state, instance.key, Some(key), process.find(id)?);
             (target == Err(Unreachable::NoAncestor)).then(|| {

@@ -47,7 +47,8 @@ pub fn reject<T>(rejection: RejectionType, reason: impl Into<String>) -> Result<
 
 /// Rejects variables that exceed the size limit of a command.
 pub fn check_size(tx: &Transaction<'_>, variables: &Document) -> Result<(), Refusal> {
-    let (bytes, limit) = (variables.as_msgpack().len(), tx.config.max_document_bytes);
+    let bytes = variables.as_msgpack().len();
+    let limit = tx.config.max_document_bytes;
     if bytes <= limit {
         return Ok(());
     }

@@ -128,7 +128,8 @@ fn name(kind: ResourceKind) -> &'static str {
 
 /// Reads the id and the version tag of a form or a script.
 fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate, String> {
-    let (what, path) = (name(kind), &file.resource_name);
+    let what = name(kind);
+    let path = &file.resource_name;
     let invalid = |cause: String| format!("Failed to parse {what} JSON. '{path}': {cause}");
     // Like a model, it may start with a byte order mark.
     let content = beegate_bpmn::decode(&file.resource.0).map_err(|error| invalid(error.message))?;
@@ -150,7 +151,8 @@ pub fn check_unique(earlier: &[Candidate], found: &Candidate, problems: &mut Str
         let shared_id = (other.id == found.id).then_some((name(found.kind), &found.id));
         let shared_decision = found.decisions.iter().find(|id| other.decisions.contains(id));
         if let Some((what, id)) = shared_id.or(shared_decision.map(|id| ("decision", id))) {
-            let (first, second) = (shortened(&other.file.resource_name), &found.file.resource_name);
+            let first = shortened(&other.file.resource_name);
+            let second = &found.file.resource_name;
             problems.push_str(&format!(
                 "\nExpected the {what} ids to be unique within a deployment but found a duplicated \
                  id '{id}' in the resources '{first}' and '{second}'."
@@ -229,7 +231,8 @@ pub fn describe(
     }
     let decisions = resource.decisions.iter();
     for deployed in decisions.filter_map(|(key, _)| tx.state.resources.decision(*key)) {
-        let (decision, (key, version)) = (deployed.decision(), deployed.key_and_version());
+        let decision = deployed.decision();
+        let (key, version) = deployed.key_and_version();
         record.decisions_metadata.push(DecisionMetadata {
             decision_id: decision.id.clone(),
             decision_name: decision.name.clone(),

@@ -36,7 +36,8 @@ fn existing(
 fn check_changeable(tx: &Transaction<'_>, task: &UserTask, action: &str) -> Result<(), Refusal> {
     suspension::check(tx, task.element_instance)?;
     let Some(pending) = &task.change else { return Ok(()) };
-    let (key, state) = (task.key, pending.event.name());
+    let key = task.key;
+    let state = pending.event.name();
     let reason =
         format!("Expected to {action} user task with key '{key}', but it is in state '{state}'");
     reject(RejectionType::InvalidState, reason)

@@ -55,7 +55,8 @@ pub fn has_started(tx: &Transaction<'_>, context: &Context) -> bool {
 /// Handles the completion of a listener's job.
 pub fn completed(tx: &mut Transaction<'_>, key: Key, event: ListenerEvent, variables: Entries) {
     let Some(instance) = tx.state.elements.get(key) else { return };
-    let (phase, outside) = (instance.phase, instance.scope);
+    let phase = instance.phase;
+    let outside = instance.scope;
     tx.emit(Event::ListenerDone { key });
     match event {
         ListenerEvent::Start | ListenerEvent::BeforeAll => scope::set_local(tx, key, variables),

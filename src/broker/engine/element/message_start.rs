@@ -50,7 +50,8 @@ fn begin(tx: &mut Transaction<'_>, message: &Message, start: &StartSubscription)
     tx.emit(Event::MessageTaken { message: message.key, process_id: process_id.clone() });
     let labels = Labels::new(Vec::new(), message.business_id.clone());
     let instance = process::start_by_event(tx, &definition, start.event, variables, labels);
-    let (process_instance, event) = (instance, start.event);
+    let process_instance = instance;
+    let event = start.event;
     tx.emit(Event::MessageStartedInstance { message: message.key, process_instance, event });
     if !message.address.correlation_key.is_empty() {
         let lock = StartLock { process_id, address: message.address.clone() };
@@ -74,7 +75,8 @@ pub fn instance_ended(tx: &mut Transaction<'_>, process_instance: Key) {
         Some((start, tx.state.messages.next_for(&address, process_id, may_start)?))
     });
     if let Some((start, message)) = buffered.min_by_key(|(_, message)| message.key) {
-        let (start, message) = (start.clone(), message.clone());
+        let start = start.clone();
+        let message = message.clone();
         begin(tx, &message, &start);
         settle(tx, message.key);
     }

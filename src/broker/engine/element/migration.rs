@@ -119,7 +119,8 @@ fn new_waits(
 fn update_message_waits(tx: &mut Transaction<'_>, context: &Context) {
     for wait in tx.state.waits.of_element_instance(context.key) {
         let interrupting = context.definition.process.element(wait.event).interrupts();
-        let (id, process_id) = (wait.id.clone(), context.definition.process_id().into());
+        let id = wait.id.clone();
+        let process_id = context.definition.process_id().into();
         tx.send(
             wait.partition,
             RemoteCommand::MigrateSubscription { id, process_id, interrupting },
@@ -150,13 +151,15 @@ fn compensations(
     target: &Context,
     plan: &MigrationPlan,
 ) -> Result<Vec<Compensation>, (RejectionType, String)> {
-    let (from, to) = (&instance.definition.process, &target.definition.process);
+    let from = &instance.definition.process;
+    let to = &target.definition.process;
     let mut migrated = Vec::new();
     for done in tx.state.compensations.of_scope(instance.key) {
         let mut mappings = plan.elements.iter().map(|(source, mapped)| (*source, *mapped));
         let found = mappings.find(|(source, _)| handler(from, *source) == Some(done.handler));
         let Some((source, mapped)) = found else { continue };
-        let (source_id, mapped_id) = (&from.element(source).id, &to.element(mapped).id);
+        let source_id = &from.element(source).id;
+        let mapped_id = &to.element(mapped).id;
         let (Some(event), Some(handler)) = (boundary(to, mapped), handler(to, mapped)) else {
             let reason = format!(
                 "the compensation boundary event with id '{source_id}' is mapped to an element \

@@ -160,7 +160,8 @@ pub fn completed(tx: &mut Transaction<'_>, job: &Job, result: JobResult) {
     }
     correct(&task, &mut change, result);
     change.listeners_done += 1;
-    let (key, event) = (task.key, change.event);
+    let key = task.key;
+    let event = change.event;
     store(tx, task, *change);
     match event {
         TaskEvent::Canceling => lifecycle::terminated(tx, job.element_instance),
@@ -226,7 +227,8 @@ fn refuse(tx: &mut Transaction<'_>, task: &UserTask, change: &UserTaskChange, re
         (None, TaskEvent::Updating) => of_task(intents::UPDATE),
         (None, _) => of_task(intents::ASSIGN),
     };
-    let (rejection, key) = (RejectionType::InvalidState, task.key);
+    let rejection = RejectionType::InvalidState;
+    let key = task.key;
     tx.reply(request, Response::Rejection { rejection, reason, value, key, value_type, intent });
 }
 
@@ -289,7 +291,8 @@ fn respond(tx: &mut Transaction<'_>, task: &UserTask, change: &UserTaskChange) {
     if let Some(record) = variable_record(change) {
         let key = tx.new_key();
         tx.emit(Event::KeyUsed { key });
-        let (value_type, intent) = (ValueType::VariableDocument, variable_document::UPDATED);
+        let value_type = ValueType::VariableDocument;
+        let intent = variable_document::UPDATED;
         let value = record.to_bytes();
         return tx.reply(request, Response::Event { key, value_type, intent, value });
     }
@@ -305,7 +308,8 @@ fn respond(tx: &mut Transaction<'_>, task: &UserTask, change: &UserTaskChange) {
         variables: change.variables.clone(),
         ..task.to_record()
     };
-    let (value_type, value) = (ValueType::UserTask, record.to_bytes());
+    let value_type = ValueType::UserTask;
+    let value = record.to_bytes();
     tx.reply(request, Response::Event { key: task.key, value_type, intent, value });
 }
 

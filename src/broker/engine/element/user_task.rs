@@ -209,7 +209,8 @@ pub fn new_task(
 pub fn create(tx: &mut Transaction<'_>, task: OpenTask) {
     let task = OpenTask { key: tx.new_key(), ..task };
     let change = UserTaskChange::new(TaskEvent::Creating, task.clone());
-    let (key, change) = (task.key, Some(Box::new(change)));
+    let key = task.key;
+    let change = Some(Box::new(change));
     tx.emit(Event::UserTaskCreated { task: Box::new(OpenTask { change, ..task }) });
     task_listener::call_next(tx, key);
 }

@@ -147,9 +147,11 @@ fn replace(config: &EngineConfig, document: &Bytes, uses: &[SecretUse]) -> Optio
         // The worker did not ask for the variable, or something has replaced it.
         return Some(document.clone());
     }
-    let (start, value) = (input.position(), input.raw().ok()?);
+    let start = input.position();
+    let value = input.raw().ok()?;
     let Ok(text) = Reader::new(&value).str() else { return unchanged(&value) };
-    let (mut found, mut has_others) = (BTreeSet::new(), false);
+    let mut found = BTreeSet::new();
+    let mut has_others = false;
     let mut parts = text.split(SECRET_PREFIX);
     let mut resolved = parts.next()?.to_owned();
     for part in parts {

@@ -81,8 +81,8 @@ pub fn apply(
         return apply_for_search(state, at, event, records);
     }
     details::amend(&event, records);
-    let (first, mut added) =
-        (records.len(), Vec::from_iter(details::of_event(state, &event, records)));
+    let first = records.len();
+    let mut added = Vec::from_iter(details::of_event(state, &event, records));
     let (deleted, begins) = match &event {
         Event::DefinitionDeleted { key } => (state.definitions.of_any_tenant(*key).cloned(), true),
         other => (left_definition(state, other).cloned(), false),
@@ -149,7 +149,8 @@ fn migration(state: &State, key: Key, mut push: impl FnMut(Change)) {
     }
     let incidents = state.incidents.of_element_instance(key).into_iter();
     for incident in incidents.filter_map(|incident| state.incidents.get(incident)) {
-        let (incident, element_ref) = (Box::new(incident.clone()), element_ref.clone());
+        let incident = Box::new(incident.clone());
+        let element_ref = element_ref.clone();
         push(Change::IncidentMigrated { incident, element_ref });
     }
     if let Some(task) = state.user_tasks.at(key) {
@@ -171,7 +172,8 @@ fn migration(state: &State, key: Key, mut push: impl FnMut(Change)) {
 /// quadratic time and space.
 fn item_collected(state: &State, scope: Key, index: usize, value: &bytes::Bytes) -> Option<Change> {
     let found = state.loops.get(scope)?;
-    let (name, index) = (found.output_name()?.clone(), index.min(found.output_len()));
+    let name = found.output_name()?.clone();
+    let index = index.min(found.output_len());
     Some(Change::ItemCollected { scope, name, index, value: value.clone() })
 }
 

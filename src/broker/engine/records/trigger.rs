@@ -71,7 +71,8 @@ impl TriggerStep {
 
     fn subscription(state: &State, it: &StartSubscription, intent: &'static str) -> Option<Self> {
         let definition = state.definitions.of_any_tenant(it.definition)?.clone();
-        let (event, name) = (it.event, it.name.clone());
+        let event = it.event;
+        let name = it.name.clone();
         Some(Self::StartSubscription(StartStep { intent, definition, event, name }))
     }
 
@@ -116,7 +117,8 @@ impl TriggerStep {
             Some(owner) => (&owner.definition, Some(owner.process_instance)),
             None => (state.definitions.of_any_tenant(timer.owner)?, None),
         };
-        let (timer, definition) = (timer.clone(), definition.clone());
+        let timer = timer.clone();
+        let definition = definition.clone();
         Some(Self::Timer { intent, timer, definition, process_instance, root: None })
     }
 }

@@ -41,7 +41,8 @@ impl ConditionWait {
         if let Some(KeptCondition { feel, on_create, on_update }) = self.kept.as_deref() {
             // It was parsed before, as part of its process.
             let expression = Expression::parse_feel(feel).ok()?;
-            let (on_create, on_update) = (*on_create, *on_update);
+            let on_create = *on_create;
+            let on_update = *on_update;
             return Some(Cow::Owned(Condition { expression, on_create, on_update }));
         }
         let trigger = match &process.element(self.event).kind {

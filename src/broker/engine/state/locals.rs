@@ -155,7 +155,8 @@ mod tests {
         fn it_has_the_content_of_a_map_and_little_more_memory(
             steps in vec((vec(("[abä]{0,2}", vec(any::<u8>(), 0..60)), 0..6), "[abä]{0,3}"), 1..30),
         ) {
-            let (mut locals, mut model) = (Locals::default(), BTreeMap::new());
+            let mut locals = Locals::default();
+            let mut model = BTreeMap::new();
             for (entries, removed) in &steps {
                 let entries = entries.iter().map(|(name, value)| (&**name, &**value));
                 locals.set(entries.clone());
@@ -171,7 +172,8 @@ mod tests {
 
     #[test]
     fn a_counter_does_not_copy_a_large_neighbour_each_time() {
-        let (mut locals, large) = (Locals::default(), vec![0; 1 << 20]);
+        let mut locals = Locals::default();
+        let large = vec![0; 1 << 20];
         locals.set([("large", &large[..])].into_iter());
         let allocated = allocation_counter::measure(|| {
             (0..10_000_u32).for_each(|i| locals.set([("i", &i.to_be_bytes()[..])].into_iter()));

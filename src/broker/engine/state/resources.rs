@@ -231,7 +231,8 @@ impl Resources {
             for (index, (decision, (key, version))) in decisions {
                 let name = (resource.tenant.clone(), decision.id.clone());
                 self.decision_versions.entry(name).or_default().insert(*version, *key);
-                let (resource, graph) = (resource.clone(), graph.clone());
+                let resource = resource.clone();
+                let graph = graph.clone();
                 self.decisions.insert(*key, DeployedDecision { resource, graph, index });
             }
         }

@@ -14,7 +14,8 @@ use beegate_model::Release;
 
 /// A boundary event on `host` that leads to a job of type `at-HOST`.
 fn catching(host: &str, event: &str) -> String {
-    let (id, job) = (format!("on-{host}"), format!("at-{host}"));
+    let id = format!("on-{host}");
+    let job = format!("at-{host}");
     boundary(&id, host, true, event) + &task(&job, &job) + &flows(&format!("{id}>{job}"))
 }
 
@@ -62,7 +63,9 @@ fn outcome(release: Release, handlers: &str, boundaries: &[(&str, &str)]) -> Str
 
 #[test]
 fn every_release_searches_as_camunda_does() {
-    let (a, b, e) = (&*on_error("A"), &*on_error("B"), &*on_escalation("E"));
+    let a = &*on_error("A");
+    let b = &*on_error("B");
+    let e = &*on_escalation("E");
     let any = "<bpmn:errorEventDefinition/>";
     let uncaught = "Expected to throw an error event with the code 'B', but it was not caught.";
     let none_available = &*format!("{uncaught} No error events are available in the scope.");

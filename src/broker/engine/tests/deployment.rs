@@ -193,7 +193,8 @@ fn before_8_8_only_an_unused_version_can_be_deleted_and_its_number_is_not_used_a
 
 #[test]
 fn the_rejection_of_repeated_ids_has_one_short_line_for_each_file() {
-    let (form, model) = (r#"{"id": "a"}"#, one_task("p", "work"));
+    let form = r#"{"id": "a"}"#;
+    let model = one_task("p", "work");
     for (extension, content) in [("form", form), ("bpmn", model.as_str())] {
         let first = format!("{}.{extension}", "a".repeat(10_000));
         let other = format!("b.{extension}");

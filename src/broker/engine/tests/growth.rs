@@ -29,7 +29,8 @@ fn assert_linear(inner: &[String]) {
         let each = sub_process("each", &body.concat());
         cluster.deploy(&process("p", &[start("s"), each, flows("s>each")].concat()));
         cluster.deploy_as("d.dmn", &literal_decision("d", "order.customer"));
-        let (name, value) = ("order".to_owned(), Some(encoded(order(7, lines))));
+        let name = "order".to_owned();
+        let value = Some(encoded(order(7, lines)));
         let change = VariableChange { tenant: None, name, value, has_secrets: false };
         cluster.input(1, Input::ClusterWide(ClusterWide::Variable(change).into()));
         let allocated = allocation_counter::measure(|| {
@@ -44,7 +45,8 @@ fn assert_linear(inner: &[String]) {
         assert_eq!(cluster.running(), 0);
         allocated.bytes_total
     };
-    let (small, large) = (cost(50), cost(200));
+    let small = cost(50);
+    let large = cost(200);
     assert!(large < 5 * small, "{small} bytes, and {large} for four times the lines");
 }
 

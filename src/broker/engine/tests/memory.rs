@@ -69,7 +69,8 @@ fn assert_shared(run: impl FnOnce(&mut Cluster)) {
     let held = |work: &mut dyn FnMut()| allocation_counter::measure(work).bytes_current as usize;
     let mut run = Some(run);
     let running = held(&mut || run.take().unwrap()(&mut cluster));
-    let (log, snapshot) = (cluster.history(1), cluster.engines[0].snapshot().unwrap());
+    let log = cluster.history(1);
+    let snapshot = cluster.engines[0].snapshot().unwrap();
     let mut again = Restoration::new(Engine::new(cluster.engines[0].config.clone()));
     let replayed = held(&mut || again.history(&log).unwrap());
     let mut again = Restoration::new(Engine::new(cluster.engines[0].config.clone()));
@@ -104,7 +105,8 @@ fn loops_over_the_same_list_share_it() {
 fn buffered_messages_share_equal_variables() {
     let mut cluster = Cluster::new(1);
     (0..5).for_each(|_| _ = cluster.publish(1, "m", "k", 1_000, large("x")));
-    let (log, snapshot) = (cluster.history(1), cluster.engines[0].snapshot().unwrap());
+    let log = cluster.history(1);
+    let snapshot = cluster.engines[0].snapshot().unwrap();
     let sizes = [cluster.engines[0].state.variable_bytes(), log.len(), snapshot.len()];
     assert_eq!(sizes.map(|size| size / LARGE), [1, 1, 1]);
 }
@@ -131,7 +133,8 @@ fn the_receivers_of_a_signal_share_its_variables() {
         let body = [start("s"), catch("c", &on_signal("go")), task("t", "work"), flows("s>c>t")];
         cluster.deploy(&process_with("p", &body.concat(), &signal("go")));
         (0..50).for_each(|_| _ = cluster.create(1, "p", json!({})));
-        let (signal_name, variables) = ("go".to_owned(), document(large("x")));
+        let signal_name = "go".to_owned();
+        let variables = document(large("x"));
         let record = SignalRecord { signal_name, variables, ..SignalRecord::default() };
         cluster.call(1, CommandKind::BroadcastSignal, Key::NONE, &record);
     });
@@ -141,7 +144,8 @@ fn the_receivers_of_a_signal_share_its_variables() {
 fn the_log_refers_to_values_of_earlier_writes_but_never_across_a_snapshot() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one_task("p", "work"));
-    let (deployment, now) = (cluster.history(1), cluster.now);
+    let deployment = cluster.history(1);
+    let now = cluster.now;
     let mut engine = cluster.into_engines().remove(0);
     let create = |engine: &mut Engine, letter| {
         let kind = CommandKind::CreateProcessInstance;

@@ -153,7 +153,8 @@ fn the_documented_limitations_are_enforced() {
     };
     let with = |more: &[&String]| more.iter().fold(a.clone(), |all, part| all + part);
     let hour = on_timer("timeDuration", "PT1H");
-    let (timer, second) = (on("b", "a", &hour), on("d", "a", &hour));
+    let timer = on("b", "a", &hour);
+    let second = on("d", "a", &hour);
     let letter = on("b", "a", &on_message("m"));
     let elsewhere = task("x", "x") + &on("b", "x", &hour) + &flows("a>x");
     let watcher = |trigger: &str| event_sub_process("esp", true, trigger, "");

@@ -282,7 +282,8 @@ impl Client {
                 }
             }
             Action::Modify { instance, ended, begun } => {
-                let (key, ended) = (pick(&self.instances, instance), pick(&self.instances, ended));
+                let key = pick(&self.instances, instance);
+                let ended = pick(&self.instances, ended);
                 let record = ProcessInstanceModificationRecord {
                     process_instance_key: key.0,
                     terminate_instructions: vec![TerminateInstruction {

@@ -129,7 +129,8 @@ impl Writer {
                 (ends[0].0.clone(), ends[ends.len() - 1].1.clone())
             }
             Block::Branches(kind, branches) => {
-                let (split, join) = (self.id(), self.id());
+                let split = self.id();
+                let join = self.id();
                 let ends: Vec<_> = branches.iter().map(|(b, _)| self.write(b, out)).collect();
                 let default = &ends[0].0;
                 out.push_str(&match *kind {
@@ -154,7 +155,8 @@ impl Writer {
                 (id.clone(), id)
             }
             Block::AdHoc(inner) => {
-                let (id, mut body) = (self.id(), String::new());
+                let id = self.id();
+                let mut body = String::new();
                 let tool = self.wrap(inner, "", &mut body);
                 let twice =
                     format!(r#"<zeebe:adHoc activeElementsCollection='=["{tool}", "{tool}"]'/>"#);
@@ -162,8 +164,13 @@ impl Writer {
                 (id.clone(), id)
             }
             Block::Scope { inner, interrupting, event_interrupts } => {
-                let (sub, watch, merge) = (self.id(), self.id(), self.id());
-                let (begin, finish, other, event) = (self.id(), self.id(), self.id(), self.id());
+                let sub = self.id();
+                let watch = self.id();
+                let merge = self.id();
+                let begin = self.id();
+                let finish = self.id();
+                let other = self.id();
+                let event = self.id();
                 let mut body = String::new();
                 let (first, last) = self.write(inner, &mut body);
                 body.push_str(&(start(&begin) + &end(&finish)));
@@ -189,7 +196,8 @@ impl Writer {
 
     /// Appends a sub-process around a block and returns its id.
     fn wrap(&mut self, block: &Block, characteristics: &str, out: &mut String) -> String {
-        let (id, begin) = (self.id(), self.id());
+        let id = self.id();
+        let begin = self.id();
         let mut body = characteristics.to_owned() + &start(&begin);
         let (first, _) = self.write(block, &mut body);
         out.push_str(&sub_process(&id, &(body + &flows(&format!("{begin}>{first}")))));
@@ -210,7 +218,8 @@ impl Writer {
             Leaf::ThrowEscalation => throw(&id, &on_escalation("late")),
             Leaf::Compensate => throw(&id, COMPENSATE),
             Leaf::Undoable => {
-                let (watch, undo) = (self.id(), self.id());
+                let watch = self.id();
+                let undo = self.id();
                 let handler = task(&undo, "work").replace("<bpmn:serviceTask", r#"<bpmn:serviceTask isForCompensation="true""#);
                 let link = format!(r#"<bpmn:association id="{watch}-{undo}" sourceRef="{watch}" targetRef="{undo}"/>"#);
                 [task(&id, "work"), boundary(&watch, &id, true, COMPENSATE), handler, link].concat()
@@ -224,7 +233,9 @@ impl Writer {
             )
             .replace("</bpmn:inter", &format!("{}</bpmn:inter", on_message("paid"))),
             Leaf::Race => {
-                let (timer, letter, merge) = (self.id(), self.id(), self.id());
+                let timer = self.id();
+                let letter = self.id();
+                let merge = self.id();
                 out.push_str(&event_gateway(&id, [&timer, &letter]));
                 out.push_str(&catch(&timer, &on_timer("timeDuration", "PT2S")));
                 out.push_str(&catch(&letter, &on_message("paid")));
@@ -233,7 +244,10 @@ impl Writer {
                 return (id, merge);
             }
             Leaf::Terminated => {
-                let (begin, fork, busy, over) = (self.id(), self.id(), self.id(), self.id());
+                let begin = self.id();
+                let fork = self.id();
+                let busy = self.id();
+                let over = self.id();
                 let paths = format!("{begin}>{fork}>{busy}, {fork}>{over}");
                 let terminate = throwing_end(&over, "<bpmn:terminateEventDefinition/>");
                 let body =
@@ -241,7 +255,8 @@ impl Writer {
                 sub_process(&id, &body.concat())
             }
             Leaf::Cancelled => {
-                let (watch, merge) = (self.id(), self.id());
+                let watch = self.id();
+                let merge = self.id();
                 let listener = r#"<zeebe:userTask/><zeebe:taskListeners>
                     <zeebe:taskListener eventType="canceling" type="work"/></zeebe:taskListeners>"#;
                 out.push_str(&element("userTask", &id, listener));
@@ -251,7 +266,8 @@ impl Writer {
                 return (id, merge);
             }
             Leaf::Driven => {
-                let (one, two) = (self.id(), self.id());
+                let one = self.id();
+                let two = self.id();
                 let inner = [task(&one, "work"), task(&two, "work"), flows(&format!("{one}>{two}"))];
                 format!(
                     r#"<bpmn:adHocSubProcess id="{id}"><bpmn:extensionElements><zeebe:taskDefinition
@@ -266,7 +282,10 @@ impl Writer {
                 return (id, target);
             }
             Leaf::Failing => {
-                let (begin, fail, watch, merge) = (self.id(), self.id(), self.id(), self.id());
+                let begin = self.id();
+                let fail = self.id();
+                let watch = self.id();
+                let merge = self.id();
                 let body = [start(&begin), throwing_end(&fail, &on_error("E1")), flows(&format!("{begin}>{fail}"))];
                 out.push_str(&sub_process(&id, &body.concat()));
                 out.push_str(&boundary(&watch, &id, true, &on_error("E1")));

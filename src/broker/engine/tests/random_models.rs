@@ -95,11 +95,13 @@ impl Author {
 
     /// The content of a scope: the blocks between a start and an end event.
     fn scope(&mut self, blocks: &[Block]) -> String {
-        let (first, last) = (self.id("s"), self.id("e"));
+        let first = self.id("s");
+        let last = self.id("e");
         let (inside, begin, finish) = self.sequence(blocks);
         let around = flows(&format!("{first}>{begin}, {finish}>{last}"));
         // Every scope has an event that never fires.
-        let (watcher, over) = (self.id("w"), self.id("e"));
+        let watcher = self.id("w");
+        let over = self.id("e");
         let body = [end(&over), flows(&format!("{watcher}-start>{over}"))].concat();
         let timer = on_timer("timeDuration", "PT1H");
         let watcher = event_sub_process(&watcher, false, &timer, &body);
@@ -134,7 +136,8 @@ impl Author {
                 (text, id.clone(), id)
             }
             Block::Both(kind, one, other) => {
-                let (fork, join) = (self.id("f"), self.id("j"));
+                let fork = self.id("f");
+                let join = self.id("j");
                 let mut text = [gateway(kind, &fork), gateway(kind, &join)].concat();
                 for branch in [one, other] {
                     let (inside, first, last) = self.sequence(branch);
@@ -179,7 +182,8 @@ impl Author {
         let marked = format!("</bpmn:extensionElements>{marker}");
         let text = text.replacen("</bpmn:extensionElements>", &marked, 1);
         // Every activity has an event that never fires too.
-        let (late, after) = (self.id("l"), self.id("m"));
+        let late = self.id("l");
+        let after = self.id("m");
         let watched = [
             text,
             boundary(&late, &id, true, &on_timer("timeDuration", "PT1H")),

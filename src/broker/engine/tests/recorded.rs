@@ -46,7 +46,8 @@ impl Payload {
 /// Replays a recorded request and returns the response with the recorded one.
 fn replay(cluster: &mut Cluster, name: &str) -> (Response, Payload) {
     let request = Payload::read(&format!("{name}.req.hex"));
-    let (key, value) = (request.key(), request.data[0].clone());
+    let key = request.key();
+    let value = request.data[0].clone();
     replay_for(cluster, name, key, value)
 }
 

@@ -28,7 +28,8 @@ fn waiting_for(event: &str, beside: &str) -> String {
 fn jobs_cannot_be_activated_or_completed() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one(&task("t", "work")));
-    let (first, second) = (cluster.create(1, "p", json!({})), cluster.create(1, "p", json!({})));
+    let first = cluster.create(1, "p", json!({}));
+    let second = cluster.create(1, "p", json!({}));
     let (job, _) = cluster.activate(1, "work", 1).remove(0);
     let (_, record) = done::<ProcessInstanceRecord>(&cluster.suspend(first));
     assert_eq!(record.process_instance_key, first.0);

@@ -142,7 +142,8 @@ fn listeners_see_the_action_and_the_attributes_that_differ() {
         (CommandKind::AssignUserTask, "bob", "", "assign"),
         (CommandKind::AssignUserTask, "eve", "delegate", "delegate"),
     ] {
-        let (assignee, action) = (assignee.to_owned(), action.to_owned());
+        let assignee = assignee.to_owned();
+        let action = action.to_owned();
         let record = UserTaskRecord { assignee, action, ..UserTaskRecord::default() };
         cluster.send(1, kind, task, record.to_bytes());
         // The second listener undoes the correction of the first.

@@ -67,7 +67,8 @@ fn begin(tx: &mut Transaction<'_>, id: &SubscriptionId, message: Key) {
     else {
         return;
     };
-    let (to, process_id) = (subscription.partition, subscription.process_id.clone());
+    let to = subscription.partition;
+    let process_id = subscription.process_id.clone();
     let command = CorrelateCommand {
         id: id.clone(),
         message,

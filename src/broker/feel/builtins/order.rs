@@ -169,7 +169,8 @@ fn merge_sort(this: &mut Evaluator<'_>, items: &[Value], precedes: &Function) ->
         let mut to = Vec::with_capacity(from.len());
         for pair in from.chunks(width * 2) {
             let (left, right) = pair.split_at(width.min(pair.len()));
-            let (mut left, mut right) = (left.iter().peekable(), right.iter().peekable());
+            let mut left = left.iter().peekable();
+            let mut right = right.iter().peekable();
             while let (Some(a), Some(b)) = (left.peek(), right.peek()) {
                 let swap = match this.invoke(precedes, vec![(*b).clone(), (*a).clone()])? {
                     Value::Bool(swap) => swap,

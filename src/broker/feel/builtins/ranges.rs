@@ -77,7 +77,8 @@ fn extent(value: &Value) -> Extent<'_> {
 
 fn compare(args: &[Value], holds: fn(&Extent<'_>, &Extent<'_>) -> bool) -> Outcome {
     let [a, b] = args else { return Ok(None) };
-    let (a, b) = (extent(a), extent(b));
+    let a = extent(a);
+    let b = extent(b);
     let comparable = a.start.at.order(b.start.at).and(a.end.at.order(b.end.at)).is_some();
     Ok(comparable.then(|| Value::Bool(holds(&a, &b))))
 }

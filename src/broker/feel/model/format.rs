@@ -126,7 +126,8 @@ fn write_offset(out: &mut impl fmt::Write, zone: &Zone) -> fmt::Result {
     if seconds == 0 {
         return out.write_char('Z');
     }
-    let (sign, total) = (if seconds < 0 { '-' } else { '+' }, seconds.abs());
+    let sign = if seconds < 0 { '-' } else { '+' };
+    let total = seconds.abs();
     write!(out, "{sign}{:02}:{:02}", total / 3_600, total / 60 % 60)?;
     if total % 60 == 0 { Ok(()) } else { write!(out, ":{:02}", total % 60) }
 }
@@ -175,7 +176,8 @@ fn write_hours(out: &mut impl fmt::Write, duration: SignedDuration) -> fmt::Resu
     if duration.is_zero() {
         return out.write_str("PT0S");
     }
-    let (total, nanos) = (duration.as_secs(), duration.subsec_nanos());
+    let total = duration.as_secs();
+    let nanos = duration.subsec_nanos();
     out.write_str("PT")?;
     write_part(out, total / 3_600, "H")?;
     write_part(out, total / 60 % 60, "M")?;

@@ -44,7 +44,8 @@ fn round(mut value: BigDecimal, precision: i64) -> Option<BigDecimal> {
 
 /// The exact product. `BigDecimal`'s operator would drop the scale of a factor such as `1.0`.
 fn product(a: &BigDecimal, b: &BigDecimal) -> BigDecimal {
-    let ((a, a_scale), (b, b_scale)) = (a.as_bigint_and_scale(), b.as_bigint_and_scale());
+    let (a, a_scale) = a.as_bigint_and_scale();
+    let (b, b_scale) = b.as_bigint_and_scale();
     BigDecimal::new(&*a * &*b, a_scale + b_scale)
 }
 
@@ -163,7 +164,8 @@ impl Number {
         // `BigDecimal`'s operator takes no precision: it computes 100 digits, one at a time.
         let shift = PRECISION + 1 + other.digit_count() - self.digit_count();
         let dividend = BigInt::from(self.unscaled()) * BigInt::from(10).pow(shift as u32);
-        let (quotient, remainder) = (&dividend / other.unscaled(), dividend % other.unscaled());
+        let quotient = &dividend / other.unscaled();
+        let remainder = dividend % other.unscaled();
         if remainder.is_zero() {
             let exact = BigDecimal::new(quotient, preferred + shift).normalized();
             let scale = if self.is_zero() { preferred } else { exact.fractional_digit_count() };
@@ -295,7 +297,8 @@ impl Eq for Number {}
 impl Hash for Number {
     /// Equal numbers hash alike, whatever their scale.
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let (mut unscaled, mut scale) = (self.unscaled(), self.scale);
+        let mut unscaled = self.unscaled();
+        let mut scale = self.scale;
         while unscaled != 0 && unscaled % 10 == 0 {
             unscaled /= 10;
             scale -= 1;

@@ -127,8 +127,12 @@ pub(crate) fn parse_parts(text: &str) -> Option<DurationParts> {
         None => (false, text),
     };
     let mut rest = text.strip_prefix('P')?;
-    let (mut months, mut seconds, mut nanos) = (0i64, 0i64, 0i32);
-    let (mut in_time, mut has_months, mut has_exact) = (false, false, false);
+    let mut months = 0i64;
+    let mut seconds = 0i64;
+    let mut nanos = 0i32;
+    let mut in_time = false;
+    let mut has_months = false;
+    let mut has_exact = false;
     // Designators come in this order, each at most once.
     let mut order = "YMWDTHMS";
     while !rest.is_empty() {

@@ -80,7 +80,8 @@ impl Zone {
             let info = region.to_offset_info(at);
             Some((info.dst().is_dst(), info.offset()))
         };
-        let (winter, summer) = (offset(1)?, offset(7)?);
+        let winter = offset(1)?;
+        let summer = offset(7)?;
         let offset = if winter.0 { summer.1 } else { winter.1 };
         Some(Zone { offset, region: Some(region), prefix: None })
     }
@@ -183,7 +184,8 @@ pub(crate) fn parse_offset(text: &str) -> Option<Offset> {
         let part = parts.next().filter(|part| part.len() == 2)?;
         part.bytes().all(|b| b.is_ascii_digit()).then(|| part.parse::<i32>().ok())?
     };
-    let (hours, minutes) = (part()?, part()?);
+    let hours = part()?;
+    let minutes = part()?;
     let seconds = if rest.len() > 5 { part()? } else { 0 };
     if parts.next().is_some() || minutes > 59 || seconds > 59 || hours > MAX_HOURS {
         return None;

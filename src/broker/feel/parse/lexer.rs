@@ -61,7 +61,8 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<Spanned>, FeelError> {
     let mut out = Vec::new();
     loop {
         lexer.skip_blank()?;
-        let (column, start) = (lexer.column, lexer.pos);
+        let column = lexer.column;
+        let start = lexer.pos;
         let token = lexer.next()?;
         let last = token == Token::End;
         out.push(Spanned { token, column, start, end: lexer.pos });

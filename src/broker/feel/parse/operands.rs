@@ -152,7 +152,8 @@ impl Parser<'_> {
     fn function(&mut self) -> Result<Expr, FeelError> {
         self.expect_word("function")?;
         self.expect_sign("(")?;
-        let (mut parameters, mut types) = (Vec::new(), Vec::new());
+        let mut parameters = Vec::new();
+        let mut types = Vec::new();
         while !self.take_sign(")") {
             if !parameters.is_empty() {
                 self.expect_sign(",")?;

@@ -64,7 +64,8 @@ impl Parser<'_> {
 
     /// Parses a test that may be a full condition on `?`.
     fn full_test(&mut self) -> Result<Test, FeelError> {
-        let (start, is_comparison) = (self.pos, self.is_comparison());
+        let start = self.pos;
+        let is_comparison = self.is_comparison();
         let expr = self.expression()?;
         let is_standard = matches!(
             expr,

@@ -59,9 +59,11 @@ fn cost(text: &str, variables: &Context) -> Cost {
 }
 
 fn assert_allocations_are_charged(expressions: impl Iterator<Item = String>) {
-    let (small, large) = (operands(SIZE), operands(SIZE * 10));
+    let small = operands(SIZE);
+    let large = operands(SIZE * 10);
     let uncharged = |text: String| {
-        let (before, after) = (cost(&text, &small), cost(&text, &large));
+        let before = cost(&text, &small);
+        let after = cost(&text, &large);
         let steps = after.steps.saturating_sub(before.steps);
         let bytes = after.bytes.saturating_sub(before.bytes);
         (bytes > steps * BYTES_PER_STEP + FREE_BYTES)
@@ -147,7 +149,8 @@ fn every_operator_is_charged_for_what_it_allocates() {
 
 #[test]
 fn reading_without_allocating_is_charged() {
-    let (small, large) = (operands(100), operands(1_000));
+    let small = operands(100);
+    let large = operands(1_000);
     let readers = [
         "text = text",
         "text < text",

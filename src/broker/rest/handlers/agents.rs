@@ -73,7 +73,8 @@ async fn send(backend: Backend<'_>, intent: u8, key: i64, Call { request, .. }: 
         RejectionType::AlreadyExists | RejectionType::InvalidState => 409,
         _ => 400,
     };
-    let (code, reason) = (response.rejection_type.name(), response.rejection_reason);
+    let code = response.rejection_type.name();
+    let reason = response.rejection_reason;
     let action = if intent == intents::CREATE { "CREATE" } else { "UPDATE" };
     let detail = format!("Command '{action}' rejected with code '{code}': {reason}");
     Ok(ApiResponse::Problem(status, code, detail))

@@ -45,7 +45,8 @@ fn resolve_all(backend: Backend<'_>, call: &Call) -> ApiResult {
         let value = backend.context.and_then(|context| context.secrets.expose(name));
         value.ok_or(("NOT_FOUND", "There is no such secret."))
     };
-    let (mut resolved, mut errors) = (Vec::new(), Vec::new());
+    let mut resolved = Vec::new();
+    let mut errors = Vec::new();
     for (index, reference) in references.iter().enumerate() {
         match value(reference) {
             _ if references[..index].contains(reference) => {}

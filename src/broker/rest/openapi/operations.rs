@@ -38,7 +38,8 @@ pub fn empty(operation: &mut Operation<'_>) {
 
 /// The creation or an update of an agent instance.
 pub fn agent_report(operation: &mut Operation<'_>) {
-    let (key, flag) = (value(Kind::Key), value(Kind::Flag));
+    let key = value(Kind::Key);
+    let flag = value(Kind::Flag);
     let mut request =
         object(json!({"elementInstanceKey": key, "jobKey": key, "jobLeaseToken": text()}));
     request["properties"]["history"] = list(any_object());

@@ -116,7 +116,8 @@ impl Schemas {
     }
 
     fn derived_properties(&mut self, table: &Table) -> Json {
-        let (text, strings) = (self.property(Kind::Text), list(value(Kind::Text)));
+        let text = self.property(Kind::Text);
+        let strings = list(value(Kind::Text));
         let mut variables = list(object(json!({"name": value(Kind::Text), "value": text})));
         variables["description"] = "Variables that must match. Their values are JSON.".into();
         match table.name {

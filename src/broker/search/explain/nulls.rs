@@ -24,7 +24,8 @@ pub fn write(
     expression: &str,
     trace: &Trace,
 ) -> rusqlite::Result<()> {
-    let (key, instance) = (element.key.0, element.process_instance.0);
+    let key = element.key.0;
+    let instance = element.process_instance.0;
     let mut names = variable_names(database, [Some(instance), element.scope.map(|scope| scope.0)])?;
     names.extend(variable_names(database, [Some(key), None])?);
     let mut reads = reads::of(&trace.reads, &trace.warnings, &names);

@@ -66,7 +66,8 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
 async fn a_suspended_batch_operation_does_not_hold_up_a_later_one() {
     let mut fixture = Fixture::new(10);
     fixture.create("o-1");
-    let (now, search) = (Millis(fixture.now), &fixture.search);
+    let now = Millis(fixture.now);
+    let search = &fixture.search;
     let all = json!({"filter": {"processDefinitionId": "order"}});
     let first = key_of(&fixture.query("process-instances/cancellation", all.clone()).await);
     let early = search.apply_action(now, first, BatchAction::Resume, Access::UNRESTRICTED).await;

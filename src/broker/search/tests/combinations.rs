@@ -158,7 +158,8 @@ async fn a_message_that_starts_an_instance_is_a_correlation() {
     let mut fixture = Fixture::new(10);
     let body = [triggered_start("s", &on_message("letter")), end("e"), flows("s>e")].concat();
     fixture.deploy(&process_with("mail", &body, &start_message("letter")));
-    let (name, correlation_key) = ("letter".to_owned(), "k".to_owned());
+    let name = "letter".to_owned();
+    let correlation_key = "k".to_owned();
     let message = MessageRecord { name, correlation_key, ..MessageRecord::default() };
     fixture.command(CommandKind::PublishMessage, Key::NONE, message.to_bytes());
     let instance = fixture.matching("process-instances", json!({})).await.remove(0);

@@ -20,7 +20,8 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
         Arc::new(std::mem::replace(&mut fixture.search, Search::open(None, keep(10)).unwrap()));
     let (report, mut reports) = tokio::sync::mpsc::unbounded_channel();
     let endless = (FOR_LOOKUPS..CONNECTIONS).map(|_| {
-        let (search, report) = (Arc::clone(&search), report.clone());
+        let search = Arc::clone(&search);
+        let report = report.clone();
         tokio::spawn(async move {
             let query = move |database: &Connection| {
                 database
@@ -85,8 +86,8 @@ async fn without_a_temporary_directory_the_database_is_in_memory() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new(10);
     for parent in [dir.path().to_owned(), dir.path().join("missing")] {
-        let (database, metadata) =
-            (Database::temporary(&parent), crate::metadata::Metadata::new(None, &[]));
+        let database = Database::temporary(&parent);
+        let metadata = crate::metadata::Metadata::new(None, &[]);
         fixture.search =
             Search::start(database.unwrap(), keep(10), metadata, Default::default()).unwrap();
         fixture.create("o-1");
@@ -283,7 +284,8 @@ async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
 
 #[tokio::test]
 async fn ten_times_the_data_costs_about_ten_times_as_much() {
-    let (mut small, mut large) = (filled(20).await, filled(200).await);
+    let mut small = filled(20).await;
+    let mut large = filled(200).await;
     let mut too_steep = Vec::new();
     for tenants in [None, Some(vec![DEFAULT_TENANT.to_owned()])] {
         (small.tenants, large.tenants) = (tenants.clone(), tenants.clone());
@@ -322,12 +324,15 @@ async fn a_value_is_found_without_reading_other_instances() {
         ("user-tasks", json!({"localVariables": order(json!(value))})),
         ("process-instances", json!({"$or": [{"variables": order(json!(value))}]})),
     ];
-    let (mut small, mut large) = (filled(3).await, filled(9).await);
+    let mut small = filled(3).await;
+    let mut large = filled(9).await;
     for tenants in [None, Some(vec![DEFAULT_TENANT.to_owned()])] {
         (small.tenants, large.tenants) = (tenants.clone(), tenants);
         for (table, filter) in &searches {
-            let (path, body) = (format!("{table}/search"), json!({"filter": filter}));
-            let (few, many) = (cost(&small, &path, &body).await, cost(&large, &path, &body).await);
+            let path = format!("{table}/search");
+            let body = json!({"filter": filter});
+            let few = cost(&small, &path, &body).await;
+            let many = cost(&large, &path, &body).await;
             assert!(many <= few + 1, "{path} {body}: {few} and {many}");
         }
     }

@@ -87,8 +87,8 @@ async fn old_evaluations_make_room_for_an_instance_that_has_just_ended() {
     let instance = fixture.items("process-instances/search", json!({})).await.remove(0);
     let large = "x".repeat(100_000);
     let mut records: Vec<_> = (0..50).flat_map(|_| fixture.evaluation(&large)).collect();
-    let (key, record) =
-        (combinations::key(&instance, "processInstanceKey"), ProcessInstanceRecord::default());
+    let key = combinations::key(&instance, "processInstanceKey");
+    let record = ProcessInstanceRecord::default();
     records.extend(fixture.execute(CommandKind::CancelProcessInstance, key, record.to_bytes()));
     fixture.search.publish(ONE, records);
     let kept = fixture.items("decision-instances/search", json!({})).await.len();

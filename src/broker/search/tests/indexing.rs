@@ -28,7 +28,8 @@ struct Work {
 /// Runs a writer to its end, with the records of these inputs in its queue.
 fn index(mut database: Connection, retained: usize, inputs: Vec<Vec<Record>>) -> Arc<Work> {
     let work = Arc::new(Work::default());
-    let (writes, steps) = (Arc::clone(&work), Arc::clone(&work));
+    let writes = Arc::clone(&work);
+    let steps = Arc::clone(&work);
     let count = move |action, _: &str, table: &str, _| {
         let mut writes = writes.writes.lock().unwrap();
         *writes.entry(table.to_owned()).or_default() +=
@@ -37,7 +38,8 @@ fn index(mut database: Connection, retained: usize, inputs: Vec<Vec<Record>>) ->
     database.update_hook(Some(count)).unwrap();
     let count = move || steps.steps.fetch_add(1, Ordering::Relaxed) == u64::MAX;
     database.progress_handler(10, Some(count)).unwrap();
-    let (shared, (sender, queue)) = (Arc::new(Shared::default()), mpsc::channel());
+    let shared = Arc::new(Shared::default());
+    let (sender, queue) = mpsc::channel();
     for records in inputs {
         shared.backlog.add(&records);
         sender.send(Task::Write(Write::Records(ONE, records))).unwrap();
@@ -157,7 +159,8 @@ fn a_rejected_record_is_skipped_and_the_others_are_applied_once() {
 #[test]
 fn each_turn_of_a_loop_costs_the_same() {
     let cost = |count| index(empty(), 10, turns(count)).steps.load(Ordering::Relaxed);
-    let (short, long) = (cost(400), cost(4_000));
+    let short = cost(400);
+    let long = cost(4_000);
     assert!(long < short * 11, "{short} and {long}");
 }
 
@@ -170,7 +173,8 @@ fn pruning_the_elements_of_a_loop_does_not_read_those_of_other_instances() {
         database.execute(waiting, [others]).unwrap();
         index(database, 100, turns(300)).steps.load(Ordering::Relaxed)
     };
-    let (alone, beside) = (cost(1), cost(20_000));
+    let alone = cost(1);
+    let beside = cost(20_000);
     assert!(beside < alone + alone / 100, "{alone} and {beside}");
 }
 
@@ -211,7 +215,8 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
 
 #[test]
 fn rows_share_a_statement_only_if_their_columns_and_their_operation_are_the_same() {
-    let (database, mut rows) = (empty(), PendingRows::default());
+    let database = empty();
+    let mut rows = PendingRows::default();
     let job = |key: i64, column| Row::new(&JOBS, key).set(column, column);
     job(5, "worker").put(&database).unwrap();
     rows.put(job(1, "type"));

@@ -50,7 +50,8 @@ impl Fixture {
     fn new(finished: usize) -> Self {
         let config = EngineConfig { keep_records: true, ..EngineConfig::new(ONE, 1) };
         let search = Search::open(None, keep(finished)).unwrap();
-        let (engine, now) = (Engine::new(config), 1_800_000_000_000);
+        let engine = Engine::new(config);
+        let now = 1_800_000_000_000;
         let mut fixture = Self { engine, search, now, caller: None, tenants: None };
         fixture.deploy(&order());
         fixture
@@ -233,7 +234,8 @@ async fn cursors_page_through_any_sort_order() {
     for order in ["ASC", "DESC"] {
         let sort =
             json!([{"field": "endDate", "order": "ASC"}, {"field": "startDate", "order": order}]);
-        let (mut seen, mut page) = (Vec::new(), json!({"limit": 3}));
+        let mut seen = Vec::new();
+        let mut page = json!({"limit": 3});
         loop {
             let body = json!({"sort": sort, "page": page});
             let ApiResponse::Json(outcome) = fixture.query("process-instances/search", body).await

@@ -109,7 +109,8 @@ impl Kind {
     pub fn xml(self, id: &str, name: &str, marker: &str) -> (String, String) {
         let Self { tag, extensions, definition, .. } = self;
         if tag == "eventBasedGateway" {
-            let (arrived, never) = (format!("{name}-arrived"), format!("{name}-never"));
+            let arrived = format!("{name}-arrived");
+            let never = format!("{name}-never");
             let parts = [
                 event_gateway(id, [&arrived, &never]),
                 catch(&arrived, &on_message("go")),

@@ -68,7 +68,8 @@ impl Generator<'_> {
     }
 
     fn event_sub_process(&mut self, depth: usize, may_interrupt: bool) -> String {
-        let (id, (trigger, interrupting)) = (self.id("handler"), self.trigger(false));
+        let id = self.id("handler");
+        let (trigger, interrupting) = self.trigger(false);
         if !self.sometimes(35) || (interrupting && !may_interrupt) {
             return String::new();
         }
@@ -127,8 +128,8 @@ impl Generator<'_> {
     }
 
     fn branches(&mut self, fork: String, depth: usize) -> Block {
-        let (kind, join) =
-            (*["parallel", "inclusive"].choose(self.random).unwrap(), self.id("join"));
+        let kind = *["parallel", "inclusive"].choose(self.random).unwrap();
+        let join = self.id("join");
         let mut xml = gateway(kind, &fork) + &gateway(kind, &join);
         for _ in 0..2 {
             let branch = self.sequence(depth);
@@ -154,7 +155,8 @@ impl Generator<'_> {
             }
             1 => {
                 // An ad-hoc sub-process needs an activity, and `<id>-tool` is what its worker activates.
-                let (tool, Block { xml, first, .. }) = (format!("{id}-tool"), self.sequence(depth));
+                let tool = format!("{id}-tool");
+                let Block { xml, first, .. } = self.sequence(depth);
                 let output = r#"outputCollection="results" outputElement="=result""#;
                 extensions += &match self.sometimes(50) {
                     true => {
@@ -188,8 +190,8 @@ impl Generator<'_> {
         }
         let condition =
             "<bpmn:completionCondition>=numberOfCompletedInstances = 1</bpmn:completionCondition>";
-        let (sequential, condition) =
-            (self.sometimes(50), if self.sometimes(25) { condition } else { "" });
+        let sequential = self.sometimes(50);
+        let condition = if self.sometimes(25) { condition } else { "" };
         format!(
             r#"<bpmn:multiInstanceLoopCharacteristics isSequential="{sequential}"><bpmn:extensionElements>
             <zeebe:loopCharacteristics inputCollection="=items" inputElement="item" outputCollection="outputs"
@@ -202,8 +204,9 @@ impl Generator<'_> {
         let mut xml =
             if self.sometimes(30) { compensated(activity, activity) } else { String::new() };
         if self.sometimes(45) {
-            let (event, next, (trigger, interrupting)) =
-                (self.id("event"), self.id("a"), self.trigger(is_task));
+            let event = self.id("event");
+            let next = self.id("a");
+            let (trigger, interrupting) = self.trigger(is_task);
             xml += &boundary(&event, activity, interrupting, &trigger);
             xml += &(task(&next, "work") + &flows(&format!("{event}>{next}")));
         }

@@ -61,7 +61,8 @@ impl History {
     }
 
     fn began(&mut self, element: &ElementRef) {
-        let (id, parent) = (element.element_id(), parent(element));
+        let id = element.element_id();
+        let parent = parent(element);
         assert!(self.keys.insert(element.key), "the key of {id} is used twice");
         if let Some(parent) = parent {
             assert_eq!(self.elements[&parent].0, "ELEMENT_ACTIVATED", "the parent of {id}");

@@ -78,7 +78,8 @@ const DISTURBANCES: [Disturbance; 14] = {
 
 /// The elements in the container, from `before` on. `version` ends the ids of `x` and `after`.
 fn content(kind: Kind, container: Container, version: &str) -> String {
-    let (x, after) = (format!("x{version}"), format!("after{version}"));
+    let x = format!("x{version}");
+    let after = format!("after{version}");
     let marker = match container {
         Container::Repeated { sequential } => for_each("items", sequential),
         _ => String::new(),

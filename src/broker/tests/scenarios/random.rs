@@ -69,7 +69,8 @@ fn operate(
     element: &ElementRef,
     random: &mut StdRng,
 ) -> Option<()> {
-    let (instance, process) = (element.process_instance, &element.definition.process);
+    let instance = element.process_instance;
+    let process = &element.definition.process;
     // An activated gateway consumes no tokens, which `History` could not detect.
     let targets = process.elements.iter().filter(|it| !it.bpmn_element_type().ends_with("GATEWAY"));
     let target = &targets.choose(random)?.id;

@@ -135,7 +135,8 @@ fn the_outdated_job_of_an_ad_hoc_sub_process_is_canceled() {
     let agent = ad_hoc("a", r#"<zeebe:taskDefinition type="agent"/>"#, &task("tool", "work"));
     world.deploy(&[("p.bpmn", &chain("p", &agent))]);
     world.start("p");
-    let (job, tool) = (only_job(&mut world), json!({"elementId": "tool"}));
+    let job = only_job(&mut world);
+    let tool = json!({"elementId": "tool"});
     world
         .call(CommandKind::CompleteJob, job, json!({"result": {"activateElements": [tool, tool]}}))
         .unwrap();

@@ -29,7 +29,8 @@ fn with_cluster_variables() -> World {
         (None, "list", json!(["camunda.secrets.A"])),
         (None, "plain", json!("camunda.secrets.A")),
     ] {
-        let (value, has_secrets) = (Some(msgpack(&value)), name != "plain");
+        let value = Some(msgpack(&value));
+        let has_secrets = name != "plain";
         let change = VariableChange { tenant, name: name.to_owned(), value, has_secrets };
         world.input(Input::ClusterWide(ClusterWide::Variable(change).into()));
     }

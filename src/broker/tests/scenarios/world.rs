@@ -144,7 +144,8 @@ impl World {
             resource_name: (*name).to_owned(),
             resource: Binary(Bytes::copy_from_slice(content.as_bytes())),
         };
-        let (resources, tenant_id) = (files.iter().map(resource).collect(), TENANT.to_owned());
+        let resources = files.iter().map(resource).collect();
+        let tenant_id = TENANT.to_owned();
         let record = DeploymentRecord { resources, tenant_id, ..DeploymentRecord::default() };
         let deployed = self.send(CommandKind::Deploy, Key::NONE, record.to_bytes());
         DeploymentRecord::from_bytes(&deployed.unwrap_or_else(|reason| panic!("{reason}"))).unwrap()

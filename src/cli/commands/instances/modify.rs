@@ -57,7 +57,8 @@ pub struct MoveArguments {
 }
 
 pub(crate) async fn set(arguments: &SetArguments, client: &Client) -> Result<ExitCode, CallError> {
-    let (key, variables) = (arguments.key, variables::object(&arguments.variables)?);
+    let key = arguments.key;
+    let variables = variables::object(&arguments.variables)?;
     let request = object! {"variables": variables, "local": arguments.local};
     let path = format!("element-instances/{key}/variables");
     client.command(("active instance or element", key), Method::PUT, &path, &request).await?;

@@ -54,7 +54,8 @@ pub(crate) async fn run(
     let created = run::start(client, creation).await?;
     if !client.json {
         let names = if names.is_empty() { "no variables".to_owned() } else { names.join(", ") };
-        let (process, version) = (&created.bpmn_process_id, created.version);
+        let process = &created.bpmn_process_id;
+        let version = created.version;
         print(printable(&format!("process {process}, version {version}, with {names}")));
     }
     run::follow_to_end(client, Key(created.process_instance_key), None, arguments.gateway.timeout)

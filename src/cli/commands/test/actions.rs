@@ -158,7 +158,8 @@ impl<'a> Driver<'a> {
                 variables,
                 create_local_variables: local,
             } => {
-                let (element, state) = (element_selector.as_ref(), Some(State::Active));
+                let element = element_selector.as_ref();
+                let state = Some(State::Active);
                 let scope =
                     select::scope(broker, process_instance_selector, element, state).await?;
                 let path = format!("element-instances/{scope}/variables");

@@ -29,7 +29,8 @@ pub(super) async fn check(broker: &Broker, assertion: &Assertion) -> Verdict {
         Assertion::Decision(expected) => decision(broker, expected).await,
         Assertion::Element { process_instance_selector, element_selector, state, amount } => {
             let all = select::elements(broker, process_instance_selector).await?;
-            let (state, amount) = (state.state(), amount.unwrap_or(1));
+            let state = state.state();
+            let amount = amount.unwrap_or(1);
             let count =
                 element_selector.among(&all).filter(|element| element.state == state).count();
             let times = if amount == 1 { "once".to_owned() } else { format!("{amount} times") };

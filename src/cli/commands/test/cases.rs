@@ -99,7 +99,8 @@ fn looks_like_cases(path: &Path, text: &str, is_named: bool) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let is_setting =
         !text.trim().is_empty() && SETTINGS.iter().any(|word| name.contains(&format!("{word}.")));
-    let (lower, json) = (text.to_lowercase(), serde_json::from_str::<Object>(text).ok());
+    let lower = text.to_lowercase();
+    let json = serde_json::from_str::<Object>(text).ok();
     let has = |word: &str| lower.contains(word);
     let is_schema = json.as_ref().is_some_and(|json| json.0.contains_key("$id"));
     let is_expected = is_named

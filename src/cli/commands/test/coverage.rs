@@ -126,7 +126,8 @@ impl<'a> Hits<'a> {
         id: &Id,
         key: Key,
     ) -> Result<Vec<&'a ModelFile>, CallError> {
-        let (project, (kind, name)) = (self.project, id);
+        let project = self.project;
+        let (kind, name) = id;
         let path = format!("{kind}-definitions/{key}/xml");
         let xml = if_served(broker.client.fetch(Method::GET, &path, String::new()).await)?;
         let Some(xml) = xml else { return Ok(Vec::new()) };

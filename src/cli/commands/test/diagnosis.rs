@@ -51,7 +51,8 @@ pub(super) async fn describe(
     instances.sort_by_key(|instance| {
         (!stuck.contains(&instance.process_instance_key), instance.state != State::Active)
     });
-    let (now, mut lines) = (broker.now().await?, Vec::new());
+    let now = broker.now().await?;
+    let mut lines = Vec::new();
     for instance in instances.iter().take(SHOWN_MAX) {
         let Instance { process_instance_key: key, process_definition_id: id, state, .. } = instance;
         let caller = instances.iter().find(|other| {
@@ -84,7 +85,8 @@ pub(super) async fn describe(
     }
     let messages: Vec<PublishedMessage> = broker.client.all(json!({})).await?;
     lines.extend(limited(messages.into_iter().filter_map(|message| {
-        let (name, key) = (message.message_name, with_key(message.correlation_key.as_deref()));
+        let name = message.message_name;
+        let key = with_key(message.correlation_key.as_deref());
         Some(format!("message `{name}`{key} reached no instance: {}", message.explanation?))
     })));
     Ok(lines.iter().map(|line| printable(line)).collect())

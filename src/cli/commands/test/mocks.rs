@@ -63,7 +63,8 @@ pub(super) fn is_mock(id: &str, xml: &str) -> bool {
 
 /// A value in FEEL, whose numbers have no exponents.
 fn literal(value: &Json) -> Result<String, Failure> {
-    let (mut in_string, mut is_escaped) = (false, false);
+    let mut in_string = false;
+    let mut is_escaped = false;
     let is_separator = |c: char| {
         in_string ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;

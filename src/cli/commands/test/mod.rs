@@ -230,7 +230,8 @@ async fn run_cases(
     started: Instant,
 ) -> Result<ExitCode, CallError> {
     let mut suite = Suite::new(broker, project, workers);
-    let (mut outcomes, mut warnings) = (Vec::<Outcome>::new(), Vec::new());
+    let mut outcomes = Vec::<Outcome>::new();
+    let mut warnings = Vec::new();
     let mut record = |mut outcome: Outcome| {
         if arguments.strict && !outcome.warnings.is_empty() {
             outcome.failure.get_or_insert_with(|| Explained::error(STRICT.to_owned()));

@@ -106,7 +106,8 @@ impl<'a> Planner<'a> {
         mocked: &[Id],
         from: &Path,
     ) -> Result<Plan<'a>, String> {
-        let (mut plan, mut seen) = (Plan { models, ..Plan::default() }, BTreeSet::new());
+        let mut plan = Plan { models, ..Plan::default() };
+        let mut seen = BTreeSet::new();
         while let Some(need) = needs.pop() {
             let mut files =
                 if seen.insert(need.clone()) { self.claimants(&need) } else { continue };

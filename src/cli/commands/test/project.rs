@@ -107,7 +107,8 @@ impl Project {
     }
 
     fn add_namesakes(&mut self, paths: &[PathBuf], excluded: &Gitignore) {
-        let (here, searched) = (resolved(".".as_ref()), self.searched.len());
+        let here = resolved(".".as_ref());
+        let searched = self.searched.len();
         for root in paths.iter().filter_map(|path| root_of(&resolved(path))) {
             if !self.searched.iter().any(|path| resolved(path) == root) {
                 self.searched.push(if root == here { ".".into() } else { root });
@@ -201,7 +202,8 @@ impl Project {
                 continue;
             }
             let model = read(file)?;
-            let (outline, is_excluded) = (model.outline(), matches(excluded, &model.path));
+            let outline = model.outline();
+            let is_excluded = matches(excluded, &model.path);
             let is_known = outline.ids.iter().any(|id| self.definitions.contains_key(id));
             if outline.ids.is_empty() {
                 self.damaged.push(self.models.len());
@@ -269,7 +271,8 @@ pub(super) fn stamps(paths: &[PathBuf]) -> Stamps {
 
 /// The working directory and the roots of the project, nearest first.
 fn surroundings(paths: &[PathBuf], lacks_models: bool) -> Vec<PathBuf> {
-    let (here, start) = (resolved(".".as_ref()), resolved(&paths[0]));
+    let here = resolved(".".as_ref());
+    let start = resolved(&paths[0]);
     let repository = start.ancestors().find(|folder| folder.join(".git").exists());
     let mut roots = Vec::from_iter(start.ancestors().skip(1).map(Path::to_owned));
     roots.retain(|folder| {

@@ -108,7 +108,8 @@ pub(super) fn junit(outcomes: &[Outcome], warnings: &[String]) -> String {
         lines.push(format!(r#"  <testsuite name="{file}" {}>"#, totals(suite)));
         for Outcome { name, seconds, failure, warnings, .. } in suite {
             let failure = failure.as_ref().map(|failure| {
-                let (summary, text) = (escaped(&failure.summary()), escaped(&failure.text()));
+                let summary = escaped(&failure.summary());
+                let text = escaped(&failure.text());
                 format!(r#"<failure message="{summary}">{text}</failure>"#)
             });
             lines.push(format!(

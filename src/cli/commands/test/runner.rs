@@ -65,7 +65,8 @@ impl<'a> Runner<'a> {
     }
 
     async fn step(&mut self, index: usize, step: &'a Instruction) -> Result<(), Failure> {
-        let (started, start_time) = (Instant::now(), self.driver.now());
+        let started = Instant::now();
+        let start_time = self.driver.now();
         loop {
             // Read first, so that the step sees all that a worker did before it ended.
             let obstacle = self.workers.as_mut().map(|it| it.obstacle(started)).transpose()?;

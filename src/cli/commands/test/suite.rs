@@ -49,25 +49,29 @@ impl<'a> Suite<'a> {
         project: &'a Project,
         workers: Option<&'a mut Workers>,
     ) -> Self {
-        let (planner, hits) = (Planner::new(project), Hits::new(project));
+        let planner = Planner::new(project);
+        let hits = Hits::new(project);
         let (sent, rejected) = Default::default();
         Self { broker, project, planner, workers, sent, rejected, hits }
     }
 
     /// Runs one case of a file.
     pub(super) async fn run(&mut self, file: &CaseFile, case: &Case) -> Result<Outcome, CallError> {
-        let (started, mut warnings) = (Instant::now(), Vec::new());
+        let started = Instant::now();
+        let mut warnings = Vec::new();
         let failure = match read(case, &mut warnings) {
             Ok(steps) => self.execute(file, case, &steps, &mut warnings).await?,
             Err(failure) => Some(failure),
         };
-        let (file, name) = (file.path.display().to_string(), case.name.clone());
+        let file = file.path.display().to_string();
+        let name = case.name.clone();
         Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
     }
 
     /// Warns of the models that `beegate check --strict` refuses, and of those that conflict.
     pub(super) async fn check_models(&mut self) -> Result<BTreeSet<String>, CallError> {
-        let (mut warnings, release) = (BTreeSet::new(), self.broker.release().await?);
+        let mut warnings = BTreeSet::new();
+        let release = self.broker.release().await?;
         for file in self.project.models.iter().filter(|file| !file.is_excluded) {
             let path = file.model.path.as_path();
             if !self.sent.contains(path) {
@@ -87,9 +91,11 @@ impl<'a> Suite<'a> {
 
     /// Warns of the files that no case uses because of another file or a rule, whatever the filter.
     pub(super) fn unused_files(&self) -> Vec<String> {
-        let (mut used, mut shadowed) = (BTreeSet::new(), BTreeMap::new());
+        let mut used = BTreeSet::new();
+        let mut shadowed = BTreeMap::new();
         for file in &self.project.files {
-            let (location, has_workers) = (models::resolved(&file.path), self.workers.is_some());
+            let location = models::resolved(&file.path);
+            let has_workers = self.workers.is_some();
             let cases = file.cases.iter().flatten();
             for plan in cases.flat_map(|case| self.planner.of_case(case, &location, has_workers)) {
                 used.extend(plan.models.into_iter().map(|file| &file.location));
@@ -114,7 +120,8 @@ impl<'a> Suite<'a> {
         steps: &[Instruction],
         warnings: &mut Vec<String>,
     ) -> Result<Option<Explained>, CallError> {
-        let (broker, location) = (self.broker, models::resolved(&file.path));
+        let broker = self.broker;
+        let location = models::resolved(&file.path);
         let plan = match self.planner.of_case(case, &location, self.workers.is_some()) {
             Ok(plan) => plan,
             Err(tie) => return Ok(Some(Explained::error(tie))),

@@ -66,7 +66,8 @@ impl Workers {
                 environment::connect(shell, &broker.addresses, &broker.addresses.monitoring);
             })?;
             workers.commands.push((line.clone(), shell));
-            let (known, started) = (workers.asked.len(), Instant::now());
+            let known = workers.asked.len();
+            let started = Instant::now();
             while workers.asked.len() == known {
                 tokio::time::sleep(POLL).await;
                 let obstacle = workers.obstacle(started)?;
@@ -108,11 +109,13 @@ impl Workers {
     /// Waits until the engine is idle, and the workers have ended, failed or kept their jobs.
     /// Otherwise an assertion that denies something would pass before they have acted.
     pub(super) async fn idle(&mut self, broker: &Broker) -> Result<Idle, CallError> {
-        let (started, mut finished) = (Instant::now(), None);
+        let started = Instant::now();
+        let mut finished = None;
         loop {
             let is_over = self.obstacle(started)?.is_some() || started.elapsed() > JOB_WAIT;
             self.note_asked(broker).await?;
-            let (types, engine) = (&self.asked - &self.paused, broker.idle().await?);
+            let types = &self.asked - &self.paused;
+            let engine = broker.idle().await?;
             let mut jobs: Vec<Job> = broker.client.all(json!({})).await?;
             let count = jobs.len();
             jobs.retain(|job| {

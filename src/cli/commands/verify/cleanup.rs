@@ -31,7 +31,8 @@ pub(super) struct Cleanup {
 impl Cleanup {
     /// Notes what a call has created or deleted, or may have created.
     pub(super) fn note(&self, call: &str, request: &Fields, result: &Result<Value, CallError>) {
-        let (declared, mut created) = (&TABLE.calls[call], false);
+        let declared = &TABLE.calls[call];
+        let mut created = false;
         if let Ok(response) = result {
             // A canceled instance may still be terminating.
             if let Some(key) = request.get("key").filter(|_| call != CANCEL) {

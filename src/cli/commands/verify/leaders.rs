@@ -35,7 +35,8 @@ pub(super) async fn check(gateway: &Gateway, topology: &TopologyResponse, apis: 
             )
         };
         let mut results = stream::iter(1..=count).map(probe).buffered(CONCURRENT_CALLS);
-        let (mut unreached, mut cause) = (Vec::new(), None);
+        let mut unreached = Vec::new();
+        let mut cause = None;
         while let Some((partition, result)) = results.next().await {
             accepted |= result.is_ok();
             if let Some(error) = result.err().filter(|error| error.rejection().is_none()) {

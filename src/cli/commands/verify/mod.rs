@@ -148,7 +148,8 @@ async fn run_processes(
     })?;
     let id = &format!("{VERIFY}-{:08x}", uuid::Uuid::new_v4().as_fields().0);
     let cleanup = &Cleanup::default();
-    let (rest, reads) = (report.has_passed("rest"), report.has_passed("reads"));
+    let rest = report.has_passed("rest");
+    let reads = report.has_passed("reads");
     let whole = arguments.only.is_none();
     // A gateway may serve an older API than its brokers.
     let served = Release::of(&topology.gateway_version);

@@ -148,7 +148,8 @@ impl Run<'_> {
             }
         }
         if missing.is_empty() {
-            let (count, partitions) = (self.instances.len(), self.topology.partitions_count);
+            let count = self.instances.len();
+            let partitions = self.topology.partitions_count;
             return Ok(pass(format!("{count} instances on all {partitions} partitions")));
         }
         let missing = listed(&Vec::from_iter(missing));
@@ -194,7 +195,9 @@ impl Run<'_> {
         pushes: &mut mpsc::Receiver<Result<ActivatedJob, Status>>,
     ) -> (Jobs, Result<Jobs, Finding>) {
         let deadline = Instant::now() + self.arguments.wait;
-        let (mut existing, mut pushed, mut error) = (Jobs::new(), Jobs::new(), None);
+        let mut existing = Jobs::new();
+        let mut pushed = Jobs::new();
+        let mut error = None;
         loop {
             match timeout_at(Instant::now() + PUSH_WINDOW, pushes.recv()).await {
                 Ok(Some(Ok(job))) => {
@@ -249,7 +252,8 @@ impl Run<'_> {
             tenant_ids: self.tenants(),
             ..Default::default()
         };
-        let (mut client, mut task) = (self.gateway.grpc(), JoinSet::new());
+        let mut client = self.gateway.grpc();
+        let mut task = JoinSet::new();
         let (sender, receiver) = mpsc::channel(64);
         task.spawn(async move {
             let stream = async {
@@ -295,7 +299,8 @@ impl Run<'_> {
     }
 
     fn require_all(&self, jobs: &Jobs, cause: &str, cure: &str) -> Result<(), Finding> {
-        let (missing, wait) = (self.missing(jobs), self.arguments.wait);
+        let missing = self.missing(jobs);
+        let wait = self.arguments.wait;
         match missing.is_empty() {
             true => Ok(()),
             false => Err(fail(

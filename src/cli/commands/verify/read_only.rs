@@ -41,7 +41,8 @@ pub(super) fn predates(topology: &TopologyResponse, release: Release) -> bool {
 
 /// Every partition has a healthy leader, and no broker is missing.
 pub(super) fn topology(topology: &TopologyResponse) -> Outcome {
-    let (known, size) = (topology.brokers.len(), topology.cluster_size);
+    let known = topology.brokers.len();
+    let size = topology.cluster_size;
     if known == 0 {
         let cure = "check cluster.initial_contact_points and cluster.name, and that the brokers can \
                     reach the gateway's cluster port; /ready on its monitoring port gives the reason";
@@ -66,7 +67,8 @@ pub(super) fn version(topology: &TopologyResponse) -> Outcome {
         return Ok(skip("no leader reports a version"));
     };
     let detail = format!("gateway {}, oldest leader {version}", topology.gateway_version);
-    let (first, last) = (Release::OLDEST, Release::SUPPORTED);
+    let first = Release::OLDEST;
+    let last = Release::SUPPORTED;
     Ok(if release(&topology.gateway_version).is_none_or(|gateway| gateway < oldest) {
         let cure = "clients switch newer features off: upgrade the gateway, or unset \
                     compatibility.exact";

@@ -77,7 +77,8 @@ impl Scenarios<'_> {
         if scenario.starts_instances() && !self.may_cancel {
             return Ok(skip("depends on the check `cancellation`"));
         }
-        let (mut counts, mut incomplete) = (Vec::new(), None);
+        let mut counts = Vec::new();
+        let mut incomplete = None;
         for &api in self.apis {
             let (mut result, ours) = self.run(scenario, self.gateway, api, "a").await;
             if let Some(compared) = &self.compared {

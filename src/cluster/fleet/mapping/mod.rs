@@ -196,7 +196,8 @@ impl Group<'_> {
         let mut held: Vec<usize> =
             self.eligible.iter().filter_map(|target| counts.get(*target).copied()).collect();
         held.sort_unstable();
-        let (mut left, mut level) = (self.group.len(), held.first().copied().unwrap_or_default());
+        let mut left = self.group.len();
+        let mut level = held.first().copied().unwrap_or_default();
         for lowest in 1..=held.len() {
             let next = held.get(lowest).copied().unwrap_or(usize::MAX);
             let step = (left / lowest).min(next - level);

@@ -211,13 +211,15 @@ fn few_partitions_move_when_a_gateway_joins_or_leaves() {
     for (n, k) in [(3, 3), (12, 3), (12, 4), (30, 5), (48, 8)] {
         let leaders = vec![Some(0); n];
         let before = fleet(&vec![""; k]);
-        let (mut moved, clients) = (0, 300);
+        let mut moved = 0;
+        let clients = 300;
         for client in 0..clients {
             let client = format!("client-{client}");
             let of = |gateways| mapped(gateways, &leaders, &[], &client, None);
             let mut after = before.clone();
             after.remove(&format!("g{}", client.len() % k));
-            let (one, two) = (of(&before), of(&after));
+            let one = of(&before);
+            let two = of(&after);
             moved += one.iter().zip(&two).filter(|(one, two)| one.gateway != two.gateway).count();
         }
         let moved = moved as f64 / f64::from(clients);

@@ -41,7 +41,8 @@ fn names(fleet: &Fleet) -> Vec<&str> {
 #[test]
 fn only_gateways_of_this_fleet_are_members() {
     use MemberState::{Alive, Suspect};
-    let (own_id, own) = (MemberId::new("g-0"), announcement("a", 0));
+    let own_id = MemberId::new("g-0");
+    let own = announcement("a", 0);
     let mut gossip = Gossip::default();
     gossip.0.insert(MemberId::new("0"), (Alive, None));
     gossip.set("g-1", Alive, &announcement("b", 1));
@@ -105,7 +106,8 @@ fn a_restarted_gateway_replaces_its_old_entry() {
 #[test]
 fn peers_without_a_valid_mac_are_listed_as_unauthenticated() {
     let secret = Secret::new("0123456789abcdef", false);
-    let (id, replayer) = (MemberId::new("g-1"), MemberId::new("g-2"));
+    let id = MemberId::new("g-1");
+    let replayer = MemberId::new("g-2");
     let sealed =
         announcement("b", 1).to_sealed_property(&secret, &seal_context(&id, &"host:1"), Millis(0));
     let mut gossip = Gossip::default();
@@ -153,7 +155,8 @@ fn an_admitted_unauthenticated_peer_does_not_displace_a_member() {
 fn without_an_id_a_gateway_stays_alone() {
     let mut gossip = Gossip::default();
     gossip.set("g-1", MemberState::Alive, &announcement("b", 1));
-    let (own_id, own) = (MemberId::new("g-0"), announcement("a", 0));
+    let own_id = MemberId::new("g-0");
+    let own = announcement("a", 0);
     let own = Announcement { cluster_id: String::new(), ..own };
     let mut fleet = Fleet::new("");
     fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers());
@@ -171,7 +174,8 @@ fn the_fleet_size_is_bounded() {
             &announcement(&format!("m{number}"), 0),
         );
     }
-    let (own_id, own) = (MemberId::new("own"), announcement("z", 0));
+    let own_id = MemberId::new("own");
+    let own = announcement("z", 0);
     let mut fleet = Fleet::new("blue");
     fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers());
     assert_eq!((fleet.view().members.len(), fleet.view().ignored.surplus), (256, 45));

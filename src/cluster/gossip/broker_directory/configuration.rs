@@ -69,7 +69,8 @@ impl Configuration {
     }
 
     fn is_of_other_cluster(&self, other: &Self) -> bool {
-        let (ours, theirs) = (&self.topology.cluster_id, &other.topology.cluster_id);
+        let ours = &self.topology.cluster_id;
+        let theirs = &other.topology.cluster_id;
         !ours.is_empty() && !theirs.is_empty() && ours != theirs
     }
 

@@ -212,7 +212,8 @@ fn gateways_and_suspicion_change_nothing_and_garbage_is_an_error() {
 
 #[test]
 fn lost_leader_is_doubted_until_timeout_or_confirmation() {
-    let (one, zero) = (PartitionId(1), BrokerId(0));
+    let one = PartitionId(1);
+    let zero = BrokerId(0);
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     assert!(!directory.leader_lost(NOW, one, BrokerId(9), 1), "it does not lead");
@@ -246,7 +247,8 @@ fn lost_leader_is_doubted_until_timeout_or_confirmation() {
 
 #[test]
 fn doubt_period_backs_off_to_two_seconds_and_resets_on_a_response() {
-    let (one, zero) = (PartitionId(1), BrokerId(0));
+    let one = PartitionId(1);
+    let zero = BrokerId(0);
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     let mut now = NOW;
@@ -279,11 +281,13 @@ fn doubts_about_two_partitions_end_each_at_its_own_time() {
 
 #[test]
 fn each_doubt_and_its_end_make_a_new_view_that_says_why() {
-    let (one, zero) = (PartitionId(1), BrokerId(0));
+    let one = PartitionId(1);
+    let zero = BrokerId(0);
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     for (step, source) in (1..).zip(["doubted", "reply", "doubted", "gossip, doubt ended"]) {
-        let (now, version) = (NOW + Millis(250 * step), directory.version());
+        let now = NOW + Millis(250 * step);
+        let version = directory.version();
         assert!(match source {
             "doubted" => directory.leader_lost(now, one, zero, 1),
             "reply" => directory.leader_confirmed(now, one, zero, 1),
@@ -305,7 +309,8 @@ fn each_doubt_and_its_end_make_a_new_view_that_says_why() {
 
 #[test]
 fn stale_report_does_not_depose_a_new_leader() {
-    let (one, zero) = (PartitionId(1), BrokerId(0));
+    let one = PartitionId(1);
+    let zero = BrokerId(0);
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     // The same broker leads again, and a command from its earlier term is rejected only now.

@@ -11,7 +11,8 @@ fn visits(fixture: &mut Fixture, seconds: i64) -> (Vec<u16>, Vec<u16>) {
         Request::ProbeFor(_) => Input::Response { token, response: Response::Reachable(true) },
         _ => Input::RequestFailed { token },
     });
-    let (mut probed, mut synced) = (Vec::new(), Vec::new());
+    let mut probed = Vec::new();
+    let mut synced = Vec::new();
     for output in outputs {
         match output {
             Output::Send { to, request: Request::Probe { .. }, .. } => probed.push(to.port),

@@ -10,7 +10,8 @@ fn broker(tenants: u32, info: &str) -> Member {
 
 #[test]
 fn a_broker_with_hundreds_of_physical_tenants_is_decoded_and_admitted() {
-    let (mut fixture, broker) = (Fixture::new(vec![]), broker(300, &"x".repeat(150)));
+    let mut fixture = Fixture::new(vec![]);
+    let broker = broker(300, &"x".repeat(150));
     let payload = Request::Sync(Box::new(broker.clone())).encode();
     fixture.receive(RequestKind::Sync.decode_request(&payload).unwrap());
     assert_eq!(fixture.swim.member(&broker.id).unwrap().member, broker);

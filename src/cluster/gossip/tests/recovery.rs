@@ -77,7 +77,8 @@ fn invited_probes_do_not_replace_our_own() {
 
 #[test]
 fn extra_syncs_take_turns_at_a_bounded_rate_and_wait_for_no_response() {
-    let (mut fixture, mut asked) = (Fixture::new(vec![]), Vec::new());
+    let mut fixture = Fixture::new(vec![]);
+    let mut asked = Vec::new();
     assert_eq!(fixture.input(Input::SyncWith(vec![])), []);
     for millis in 0..1_000 {
         fixture.now = START + Millis(millis);

@@ -99,7 +99,8 @@ fn only_the_latest_deaths_are_remembered_and_not_for_ever() {
     let mut config = SwimConfig::default();
     config.limits.members_max = 2;
     let memory = config.tombstone_ttl;
-    let (mut fixture, ids) = (Fixture::configured(config, &[]), ["gw-0", "gw-1", "gw-2"]);
+    let mut fixture = Fixture::configured(config, &[]);
+    let ids = ["gw-0", "gw-1", "gw-2"];
     let members = ids.map(|id| other(id, 2, 10));
     for member in &members {
         fixture.input(gossip(vec![member.clone(), in_state(member, MemberState::Dead)]));

@@ -5,7 +5,8 @@ use super::*;
 /// The seconds, out of 150, in which we synchronise with a peer that probes us every second.
 /// `peer_at` returns that peer and the other members it reports at a given second.
 fn synchronisations(peer_at: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
-    let (mut fixture, mut seconds) = (Fixture::new(vec![]), Vec::new());
+    let mut fixture = Fixture::new(vec![]);
+    let mut seconds = Vec::new();
     for second in 0..150 {
         fixture.now = START + Millis(second * 1_000);
         let (peer, others) = peer_at(second);

@@ -221,10 +221,12 @@ impl Driver {
         }
         let broker = brokers[self.invitations % brokers.len()];
         self.invitations += 1;
-        let (to, messenger) = (broker.member.address.clone(), outbound.messenger.clone());
+        let to = broker.member.address.clone();
+        let messenger = outbound.messenger.clone();
         let request = self.swim.invitation();
         task::spawn(async move {
-            let (subject, payload) = (request.kind().subject(), request.encode().into());
+            let subject = request.kind().subject();
+            let payload = request.encode().into();
             if let Err(error) =
                 messenger.request_fresh(&to, subject, payload, INVITE_INTERVAL).await
             {
@@ -326,7 +328,8 @@ impl Driver {
 
 impl Outbound {
     fn send_request(&self, to: Address, token: RequestToken, request: Request, timeout: Millis) {
-        let (messenger, responses) = (self.messenger.clone(), self.responses.clone());
+        let messenger = self.messenger.clone();
+        let responses = self.responses.clone();
         let needs_check = self.checks_contacts
             && matches!(&request, Request::Probe { target, .. } if target.state.is_none());
         task::spawn(async move {

@@ -264,7 +264,8 @@ async fn wildcard_covers_ipv4_and_ipv6() {
 
 #[tokio::test]
 async fn gossip_is_also_received_over_tcp() {
-    let (mut node, unknown) = (start("0", Vec::new()).await, start("1", Vec::new()).await);
+    let mut node = start("0", Vec::new()).await;
+    let unknown = start("1", Vec::new()).await;
     harness::eventually("it runs", || unknown.membership.members().own.is_some()).await;
     let gossip = beegate_wire::swim::encode_gossip(unknown.membership.members().own.as_slice());
     let messenger = Messenger::new(crate::tests::endpoint(9), MessengerOptions::default());
@@ -281,7 +282,8 @@ async fn syncs_share_a_connection_and_replace_it_once_when_it_falls_silent() {
     let mut gateway = start_with_timeout("gateway", Vec::new(), Millis(2_000)).await;
     let relay = tokio::net::TcpListener::bind(harness::ports::address()).await.unwrap();
     let address = Address::new("127.0.0.1", relay.local_addr().unwrap().port());
-    let (membership, port) = (gateway.membership.clone(), broker.address.port);
+    let membership = gateway.membership.clone();
+    let port = broker.address.port;
     tokio::spawn(async move {
         loop {
             membership.sync_with(vec![address.clone()]);

@@ -58,7 +58,8 @@ async fn many_requests_share_one_connection() {
     let address = serve(ServeOptions { connections: 1, ..ServeOptions::default() }).await;
     let messenger = messenger(MessengerOptions::default());
     let pending = (0..500_u16).map(|n| {
-        let (messenger, address) = (messenger.clone(), address.clone());
+        let messenger = messenger.clone();
+        let address = address.clone();
         async move {
             let body = Bytes::copy_from_slice(&n.to_be_bytes());
             let timeout = Duration::from_secs(5);

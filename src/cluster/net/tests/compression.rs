@@ -19,7 +19,8 @@ async fn transfer(
         endpoint.framed::<DuplexStream>(read, write, ProtocolVersion::V2, BytesMut::new()).unwrap()
     };
     let (near, far) = tokio::io::duplex(100);
-    let (mut writer, mut reader) = (open(near, sender).writer, open(far, receiver).reader);
+    let mut writer = open(near, sender).writer;
+    let mut reader = open(far, receiver).reader;
     for payload in payloads {
         writer.request(1, "echo", payload).unwrap();
         // Cancelled once the pipe is full.

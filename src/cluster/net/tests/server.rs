@@ -192,9 +192,11 @@ async fn a_helper_serves_every_second_connection() {
         responder.reply(vec![u8::from(std::thread::current().name() == Some("helper"))].into());
     });
     let listener = listener.with_runtimes(vec![helper.handle().clone()]);
-    let (options, stop) = (ServeOptions::default(), CancellationToken::new());
+    let options = ServeOptions::default();
+    let stop = CancellationToken::new();
     tokio::spawn(listener.serve(endpoint(address.port), Arc::new(handlers), options, stop));
-    let (messenger, mut helped) = (Messenger::new(endpoint(1), Default::default()), Vec::new());
+    let messenger = Messenger::new(endpoint(1), Default::default());
+    let mut helped = Vec::new();
     for _ in 0..4 {
         let pending =
             messenger.request_fresh(&address, "helped", Bytes::new(), harness::TEST_TIMEOUT);

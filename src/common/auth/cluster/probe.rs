@@ -109,7 +109,8 @@ async fn has_wrong_path(api: &Api) -> bool {
 async fn probe(api: &Api) -> Protection {
     let mut probes = JoinSet::new();
     for address in &api.addresses {
-        let (client, url) = (api.client.clone(), format!("{address}{PATH}"));
+        let client = api.client.clone();
+        let url = format!("{address}{PATH}");
         probes.spawn(async move {
             let response = client.send(Method::GET, &url, None).await;
             match response.map(|(status, body)| (status.as_u16(), is_json_object(&body))) {

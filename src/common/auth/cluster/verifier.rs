@@ -291,7 +291,8 @@ impl Cluster {
     ) -> Result<bool, Refusal> {
         let check = async {
             let _permit = self.permission_checks.acquire().await.map_err(|_| Refusal::Busy)?;
-            let (api, request) = (Arc::clone(&self.api), Arc::clone(request));
+            let api = Arc::clone(&self.api);
+            let request = Arc::clone(request);
             let task =
                 self.runtime.spawn(async move { api.permits(&request.header(), &query).await });
             task.await.unwrap_or(Err(Refusal::ClusterUnavailable))
@@ -437,7 +438,8 @@ impl Cluster {
         if tenants.is_empty() && !self.multi_tenancy {
             tenants.push(DEFAULT_TENANT.to_owned());
         }
-        let (subject, tenants) = (subject.into(), Some(tenants.into()));
+        let subject = subject.into();
+        let tenants = Some(tenants.into());
         let identity = Identity { subject, tenants, expires };
         Ok(Accepted { identity, current_user, tenant_checks })
     }
@@ -488,7 +490,9 @@ mod tests {
         let mut config = Config::defaults();
         config.rest.reads_from = vec![format!("http://{}", api.local_addr().unwrap())];
         let cluster = Cluster::start(&config).unwrap();
-        let (password, lasting, brief) = ([0; 32], [1; 32], [2; 32]);
+        let password = [0; 32];
+        let lasting = [1; 32];
+        let brief = [2; 32];
         for (digest, lifetime) in [(password, None), (lasting, Some(3_600_000)), (brief, Some(1))] {
             let expires = lifetime.map(|millis| clock::wall() + Millis(millis));
             let subject = Subject::user("demo").into();
@@ -511,7 +515,8 @@ mod tests {
             let authorization = value.as_bytes().into();
             let request =
                 Request { authorization, is_verified: false, peer: None, physical_tenant: None };
-            let (request, last) = (Arc::new(request), LastToken::default());
+            let request = Arc::new(request);
+            let last = LastToken::default();
             soon(cluster.decide(&request, Some(&last))).await;
             let kept = last.digest(value.as_bytes(), Digest::default);
             assert_eq!(kept == cluster.digest(&request), is_kept, "{value}");

@@ -136,7 +136,8 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn it_keeps_its_capacity_and_loses_no_entry(steps: [Option<(u8, u8)>; 30]) {
-            let (mut queue, mut waiting) = (FairQueue::new(3), std::collections::BTreeSet::new());
+            let mut queue = FairQueue::new(3);
+            let mut waiting = std::collections::BTreeSet::new();
             for (entry, step) in steps.into_iter().enumerate() {
                 let (left, is_due) = if let Some((address, name)) = step {
                     waiting.insert(entry);

@@ -42,7 +42,8 @@ impl PrincipalClaims {
         let client_id = self.client_id(claims)?;
         let is_user = client_id.is_none() || (self.prefer_username && username.is_some());
         let (username, client_id) = if is_user { (username, None) } else { (None, client_id) };
-        let (groups, token) = (self.groups(claims)?, claims.stable(&self.omitted));
+        let groups = self.groups(claims)?;
+        let token = claims.stable(&self.omitted);
         Ok(Subject { username, client_id, groups, token, ..Subject::default() })
     }
 

@@ -60,7 +60,8 @@ impl Rules {
             && claims.string("iss") != Some(issuer)
         {
             let found = shortened(claims.string("iss").unwrap_or_default());
-            let (found, issuer) = (found.escape_debug(), SecretUrl::from(issuer));
+            let found = found.escape_debug();
+            let issuer = SecretUrl::from(issuer);
             let text =
                 format!("the token's issuer is '{found}', but authentication.issuer is '{issuer}'");
             return Err(Refusal::Issuer(text.into()));

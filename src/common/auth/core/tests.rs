@@ -420,7 +420,8 @@ fn a_full_table_of_absent_keys_drops_only_its_expired_entries() {
 
 #[test]
 fn a_rotated_key_is_found_at_once_and_a_withdrawn_one_is_noticed() {
-    let (old, new) = (key(&rsa()), key(&Signer::rsa("k2", RSA_2, "RS256")));
+    let old = key(&rsa());
+    let new = key(&Signer::rsa("k2", RSA_2, "RS256"));
     let mut cache = cache();
     assert!(cache.begin(Millis(0)));
     assert!(!cache.fetched(Some(vec![old.clone()]), Millis(0)));
@@ -440,7 +441,8 @@ fn an_outage_of_an_hour_is_not_noticed_by_valid_tokens() {
     let mut cache = cache();
     assert!(cache.begin(Millis(0)));
     cache.fetched(Some(vec![key(&rsa())]), Millis(0));
-    let (mut now, mut attempts) = (0, 0);
+    let mut now = 0;
+    let mut attempts = 0;
     while now < 600 * SECOND + HOUR {
         now += SECOND / 2;
         assert_eq!(found(&mut cache, "k1", now), "found");

@@ -147,9 +147,11 @@ async fn calls_with_the_same_credentials_share_one_check() {
 #[tokio::test]
 async fn a_flood_is_refused_without_delaying_others() {
     let passwords = Passwords::new(&settings(vec![user("demo", "s3cret")])).expect("starts");
-    let (flood, other) = (Some(IpAddr::from([10, 0, 0, 1])), Some(IpAddr::from([10, 0, 0, 2])));
+    let flood = Some(IpAddr::from([10, 0, 0, 1]));
+    let other = Some(IpAddr::from([10, 0, 0, 2]));
     let attempt = |from, user: &str, number: usize| {
-        let (user, password) = (user.to_owned(), number.to_be_bytes().to_vec());
+        let user = user.to_owned();
+        let password = number.to_be_bytes().to_vec();
         let Lookup::Pending(receiver) = passwords.begin(Credentials { user, password }, from)
         else {
             panic!("must not be cached");
@@ -181,7 +183,8 @@ async fn a_flood_is_refused_without_delaying_others() {
 #[test]
 fn a_new_hash_has_a_fresh_salt_and_matches_its_password() {
     let hash = |password: &[u8]| hashed(password, FEW).expect("random numbers");
-    let (one, other) = (hash(b"s3cret"), hash(b"s3cret"));
+    let one = hash(b"s3cret");
+    let other = hash(b"s3cret");
     assert_ne!(one.to_string(), other.to_string());
     assert_eq!(PasswordHash::try_from(one.to_string()), Ok(one.clone()));
     assert!(matches(&one, b"s3cret") && !matches(&one, b"s3cres"));

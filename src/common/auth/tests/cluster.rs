@@ -35,7 +35,8 @@ async fn an_acceptance_is_cached_only_for_the_same_header_and_physical_tenant() 
         (&format!("{PASSWORD}a"), Some("b"), Some(Refusal::Rejected)),
         (PASSWORD, Some("ab"), None),
     ] {
-        let (value, scope) = (Some(header.as_bytes()), physical_tenant.map(Arc::from));
+        let value = Some(header.as_bytes());
+        let scope = physical_tenant.map(Arc::from);
         let access = authenticator.authenticate(None, value, None, None, scope.as_ref());
         assert_eq!(access.await.err(), refusal, "{header} {physical_tenant:?}");
     }
@@ -78,7 +79,8 @@ async fn the_cluster_is_asked_for_its_settings_once_and_never_who_may_start_a_pr
 #[tokio::test]
 async fn a_token_whose_acceptance_is_stale_waits_for_the_verdict() {
     let (server, config) = cluster(&[200, 401], Duration::from_millis(1));
-    let (authenticator, token) = (start(&config), bearer("demo", 3_600));
+    let authenticator = start(&config);
+    let token = bearer("demo", 3_600);
     call(&authenticator, &token).await.unwrap();
     tokio::time::sleep(Duration::from_millis(5)).await;
     server.routes.lock().get_mut(ME).unwrap().delay = Duration::from_millis(100);
@@ -135,7 +137,8 @@ async fn only_a_valid_token_outlasts_an_outage_and_never_after_a_refusal() {
 
 #[tokio::test]
 async fn a_refusal_counts_whatever_its_body_and_a_failed_address_is_not_asked_again() {
-    let ((failed, mut config), second) = (cluster(&[503], Duration::ZERO), Server::start());
+    let (failed, mut config) = cluster(&[503], Duration::ZERO);
+    let second = Server::start();
     second.set(ME, &[401, 403], " ".repeat(2 << 20));
     config.rest.reads_from.push(second.url);
     let authenticator = start(&config);

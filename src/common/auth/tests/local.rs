@@ -24,7 +24,8 @@ fn config(mode: Mode) -> Config {
 
 #[tokio::test]
 async fn a_certificate_replaces_only_absent_credentials_and_only_if_that_is_allowed() {
-    let (token, expired) = (bearer("demo", 3_600), bearer("demo", -1));
+    let token = bearer("demo", 3_600);
+    let expired = bearer("demo", -1);
     for (mode, right, wrong, absent, refusal) in [
         (Mode::Oidc, &*token, &*expired, Refusal::Missing, Refusal::Expired),
         (Mode::Basic, PASSWORD, WRONG_PASSWORD, Refusal::NoCredentials, Refusal::Password),
@@ -61,7 +62,8 @@ async fn a_physical_tenant_must_be_granted_to_all_or_by_a_tenant_in_it() {
     let mut config = config(Mode::Basic);
     config.authentication.physical_tenants = vec!["shared".into()];
     config.authentication.users[0].tenants = vec!["billing/acme".into(), "sales".into()];
-    let (authenticator, header) = (start(&config), Some(PASSWORD.as_bytes()));
+    let authenticator = start(&config);
+    let header = Some(PASSWORD.as_bytes());
     let refusal = async |name: &str| {
         authenticator.authenticate(None, header, None, None, Some(&name.into())).await.err()
     };
@@ -73,14 +75,16 @@ async fn a_physical_tenant_must_be_granted_to_all_or_by_a_tenant_in_it() {
 
 #[tokio::test]
 async fn each_reload_applies_to_the_next_call_and_a_lost_tenant_ends_open_ones() {
-    let (token, client) = (bearer("demo", 3_600), certificate());
+    let token = bearer("demo", 3_600);
+    let client = certificate();
     for (mode, header, rule) in [
         (Mode::Oidc, Some(token.as_bytes()), json!({"claim": "sub", "value": "demo"})),
         (Mode::Basic, Some(PASSWORD.as_bytes()), json!({"user": "demo"})),
         (Mode::Certificate, None, json!({"certificate": WORKER})),
     ] {
         let mut config = config(mode);
-        let (authenticator, last) = (start(&config), crate::LastToken::default());
+        let authenticator = start(&config);
+        let last = crate::LastToken::default();
         let mut revoked = authenticator.grant(header, Some(&client)).unwrap().revoked().boxed();
         let mut rule: TenantRule = serde_json::from_value(rule).unwrap();
         for (granted, end) in [("a", None), ("a b", None), ("a c", Some(Refusal::Changed))] {

@@ -12,7 +12,8 @@ const TENANTS: &str = "/api/tenants/for-token as caller";
 
 /// Calls over one connection, and returns the caller's name.
 fn connection(config: &Config) -> impl AsyncFn(&str) -> Result<String, Refusal> {
-    let (authenticator, last) = (start(config), LastToken::default());
+    let authenticator = start(config);
+    let last = LastToken::default();
     async move |header| {
         let header = Some(header.as_bytes());
         soon(authenticator.authenticate(Some(&last), header, None, None, None)).await.map(name)
@@ -21,7 +22,8 @@ fn connection(config: &Config) -> impl AsyncFn(&str) -> Result<String, Refusal> 
 
 #[tokio::test]
 async fn nothing_that_resembles_the_last_token_of_a_connection_passes_as_it() {
-    let (config, token) = (Server::start().config(Mode::Oidc), bearer("ann", 3_600));
+    let config = Server::start().config(Mode::Oidc);
+    let token = bearer("ann", 3_600);
     let call = connection(&config);
     let mut forged = vec![bearer("", 3_600), format!("{token}A"), format!("{token}.")];
     for at in "Bearer ".len()..token.len() {
@@ -38,7 +40,8 @@ async fn nothing_that_resembles_the_last_token_of_a_connection_passes_as_it() {
 #[tokio::test]
 async fn a_cached_token_is_refused_once_it_has_expired() {
     let config = Server::start().config(Mode::Oidc);
-    let (call, mut retry) = (connection(&config), Retry::default());
+    let call = connection(&config);
+    let mut retry = Retry::default();
     let mut token = bearer("ann", 1);
     while call(&token).await.is_err() {
         retry.pause("no token is accepted before it expires").await;
@@ -50,11 +53,13 @@ async fn a_cached_token_is_refused_once_it_has_expired() {
 
 #[tokio::test]
 async fn a_cached_token_is_refused_each_time_its_key_is_withdrawn() {
-    let (server, token) = (Server::start(), bearer("ann", 3_600));
+    let server = Server::start();
+    let token = bearer("ann", 3_600);
     let mut config = server.config(Mode::Oidc);
     config.authentication.keys_refresh = Duration::from_millis(20);
     config.authentication.keys_cooldown = Duration::from_millis(20);
-    let (call, successor) = (connection(&config), Signer::ecdsa("k1", "ES256"));
+    let call = connection(&config);
+    let successor = Signer::ecdsa("k1", "ES256");
     let turns = [(&*SIGNER, None), (&successor, Some(Refusal::Signature))];
     for (signer, refusal) in turns.into_iter().cycle().take(4) {
         server.set("/keys", &[200], jwks(&[signer]));
@@ -85,7 +90,8 @@ async fn discovered_keys_are_used_only_if_the_document_names_the_issuer() {
 
 #[tokio::test]
 async fn keys_that_the_backend_address_lacks_come_from_the_public_one() {
-    let (public, backend) = (Server::start(), Server::start());
+    let public = Server::start();
+    let backend = Server::start();
     let document = json!({"issuer": public.url, "jwks_uri": format!("{}/keys", public.url)});
     backend.set("/.well-known/openid-configuration", &[200], document);
     backend.set("/keys", &[404], "");
@@ -137,7 +143,8 @@ async fn keycloak_needs_no_discovery_document() {
 
 #[tokio::test]
 async fn a_new_key_that_was_used_during_the_cooldown_is_fetched_right_after_it() {
-    let (server, token) = (Server::start(), bearer("ann", 3_600));
+    let server = Server::start();
+    let token = bearer("ann", 3_600);
     server.set("/keys", &[200], jwks(&[&Signer::ecdsa("old", "ES256")]));
     let mut config = server.config(Mode::Oidc);
     config.authentication.keys_cooldown = Duration::from_secs(1);
@@ -179,7 +186,8 @@ async fn concurrent_calls_share_one_request_for_tenants_and_a_claim_needs_none()
     ] {
         let (server, mut config) = with_identity(&[status]);
         config.authentication.tenants_claim = claim.parse().unwrap();
-        let (authenticator, token) = (start(&config), bearer("ann", 3_600));
+        let authenticator = start(&config);
+        let token = bearer("ann", 3_600);
         eventually("it has the keys", || authenticator.obstacle().is_none()).await;
         let mut calls = pin!(maybe_done(join_all([(); 3].map(|()| call(&authenticator, &token)))));
         {
@@ -200,7 +208,8 @@ async fn tenants_outlast_an_outage_of_identity_unless_it_has_refused_the_token()
     for (status, is_kept) in [(500, true), (429, true), (401, false), (403, false), (404, false)] {
         let (server, mut config) = with_identity(&[200, status, 503]);
         config.authentication.tenants_cache = Duration::ZERO;
-        let (authenticator, token) = (start(&config), bearer("ann", 3_600));
+        let authenticator = start(&config);
+        let token = bearer("ann", 3_600);
         let began = Instant::now();
         for is_accepted in [true, is_kept, is_kept] {
             assert_eq!(call(&authenticator, &token).await.is_ok(), is_accepted, "{status}");
@@ -214,7 +223,8 @@ async fn tenants_outlast_an_outage_of_identity_unless_it_has_refused_the_token()
 async fn each_change_of_tenants_applies_once_the_cache_time_has_passed() {
     let (server, mut config) = with_identity(&[200]);
     config.authentication.tenants_cache = Duration::from_millis(300);
-    let (authenticator, token) = (start(&config), bearer("ann", 3_600));
+    let authenticator = start(&config);
+    let token = bearer("ann", 3_600);
     for tenant in ["a", "b", "c"] {
         server.set(TENANTS, &[200], json!([{"tenantId": tenant}]));
         tokio::time::sleep(Duration::from_millis(310)).await;

@@ -36,7 +36,8 @@ mod tests {
 
     #[test]
     fn a_listener_is_found_at_an_address_that_overlaps_with_its_own() {
-        let (all, local) = (Ipv4Addr::UNSPECIFIED, Ipv4Addr::LOCALHOST);
+        let all = Ipv4Addr::UNSPECIFIED;
+        let local = Ipv4Addr::LOCALHOST;
         for (theirs, ours) in [(all, local), (local, all)] {
             let listener = TcpListener::bind((theirs, 0)).unwrap();
             let address = listener.local_addr().unwrap();

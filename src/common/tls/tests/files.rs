@@ -17,7 +17,8 @@ use beegate_config::AuthenticationMode;
 
 #[test]
 fn every_block_is_read_or_is_an_error() {
-    let (first, second) = (valid().chain, valid().chain);
+    let first = valid().chain;
+    let second = valid().chain;
     let labelled = |label| second.replace("CERTIFICATE", label);
     let prefixed = |prefix| second.lines().map(|line| format!("\n{prefix}{line}")).collect();
     for (appended, expected) in [
@@ -140,8 +141,10 @@ fn a_port_expires_with_its_intermediate() {
     let until = |year| move |it: &mut CertificateParams| it.not_after = date_time_ymd(year, 1, 1);
     let root = Cert::self_signed("root", ca);
     let middle = root.issue("middle", ca);
-    let (leaf, direct) = (middle.issue("leaf", until(2200)), root.issue("leaf", until(2200)));
-    let (earlier, ended) = (root.reissue(&middle, until(2100)), root.reissue(&middle, expired));
+    let leaf = middle.issue("leaf", until(2200));
+    let direct = root.issue("leaf", until(2200));
+    let earlier = root.reissue(&middle, until(2100));
+    let ended = root.reissue(&middle, expired);
     // Clients take the root from their own store, so they need neither of these.
     let cross = Cert::self_signed("old root", ca).reissue(&root, expired);
     let old_root = root.reissue(&root, expired);

@@ -46,8 +46,10 @@ impl Member {
 
 #[test]
 fn gateways_work_with_each_broker_throughout_a_rolling_restart() {
-    let (root, next_root) = (Cert::self_signed("root", ca), Cert::self_signed("next", ca));
-    let (first, second) = (root.issue("member", plain), root.issue("member", plain));
+    let root = Cert::self_signed("root", ca);
+    let next_root = Cert::self_signed("next", ca);
+    let first = root.issue("member", plain);
+    let second = root.issue("member", plain);
     let foreign = next_root.issue("member", plain);
     let cross = root.reissue(&next_root, plain);
     for (what, old, new, old_stays_trusted) in [
@@ -101,8 +103,10 @@ fn gateways_work_with_each_broker_throughout_a_rolling_restart() {
 #[test]
 fn a_new_gateway_joins_an_embedded_broker_that_has_reloaded() {
     let root = Cert::self_signed("root", ca);
-    let (old, new) = (root.issue("member", plain), root.issue("member", plain));
-    let (mut broker, gateway) = (Member::start(1, &[&old]), Member::start(2, &[&old]));
+    let old = root.issue("member", plain);
+    let new = root.issue("member", plain);
+    let mut broker = Member::start(1, &[&old]);
+    let gateway = Member::start(2, &[&old]);
     broker.tls = broker.tls.presenting_newest();
     assert!(gateway.works_with(&broker));
     broker.renew(&[&new]);
@@ -115,7 +119,8 @@ fn a_new_gateway_joins_an_embedded_broker_that_has_reloaded() {
 fn the_certificate_of_the_start_outlasts_many_renewals_and_gives_the_expiry() {
     let end = date_time_ymd(2100, 1, 1);
     let old = Cert::self_signed("member", |it| it.not_after = end);
-    let (gateway, broker) = (Member::start(1, &[&old]), Member::start(2, &[&old]));
+    let gateway = Member::start(1, &[&old]);
+    let broker = Member::start(2, &[&old]);
     let renewed = [(); 4].map(|()| Cert::self_signed("member", plain));
     for new in &renewed {
         assert_eq!(logged(|| gateway.renew(&[new])), "tls_renewal_pending tls_reloaded");
@@ -131,7 +136,8 @@ fn the_certificate_of_the_start_outlasts_many_renewals_and_gives_the_expiry() {
 
 #[test]
 fn a_withdrawn_authority_is_distrusted_at_once() {
-    let (own, root) = (Cert::self_signed("own", plain), Cert::self_signed("root", ca));
+    let own = Cert::self_signed("own", plain);
+    let root = Cert::self_signed("root", ca);
     let gateway = Member::start(1, &[&own, &root]);
     let broker = Member::start(2, &[&root.issue("broker", plain), &own]);
     assert!(gateway.works_with(&broker));
@@ -144,7 +150,8 @@ fn a_member_that_has_left_keeps_the_old_certificate_trusted_for_ten_minutes() {
     let at =
         |seconds: u64| UnixTime::since_unix_epoch(Duration::from_secs(2_000_000_000 + seconds));
     let [old, new] = ["old", "new"].map(|name| Cert::self_signed(name, plain));
-    let (mut renewal, host) = (Renewal::default(), IpAddr::from([127, 0, 0, 1]));
+    let mut renewal = Renewal::default();
+    let host = IpAddr::from([127, 0, 0, 1]);
     for cert in [&old, &new] {
         load(&mut renewal, &[cert], at(0));
     }
@@ -177,10 +184,12 @@ fn load(renewal: &mut Renewal, files: &[&Cert], now: UnixTime) {
 
 #[test]
 fn an_earlier_certificate_outlives_its_end_only_while_a_member_presents_it() {
-    let (before, after) = (start_of(2099), start_of(2101));
+    let before = start_of(2099);
+    let after = start_of(2101);
     let root = Cert::self_signed("root", ca);
     let [old, unknown] = [(); 2].map(|()| root.issue("member", until(2100)));
-    let (new, mut renewal) = (root.issue("member", plain), Renewal::default());
+    let new = root.issue("member", plain);
+    let mut renewal = Renewal::default();
     load(&mut renewal, &[&old, &root], before);
     load(&mut renewal, &[&new, &root], before);
     for now in [before, after] {
@@ -198,7 +207,8 @@ fn an_earlier_certificate_outlives_its_end_only_while_a_member_presents_it() {
 
 #[test]
 fn brokers_from_many_renewals_all_stay_trusted() {
-    let (root, mut renewal) = (Cert::self_signed("root", ca), Renewal::default());
+    let root = Cert::self_signed("root", ca);
+    let mut renewal = Renewal::default();
     let all = [(); 6].map(|()| root.issue("member", until(2100)));
     for (broker, cert) in all.iter().enumerate() {
         load(&mut renewal, &[cert, &root], start_of(2099));
@@ -213,7 +223,8 @@ fn brokers_from_many_renewals_all_stay_trusted() {
 fn an_earlier_certificate_keeps_no_withdrawn_authority_trusted() {
     let [root, withdrawn] = ["root", "withdrawn"].map(|name| Cert::self_signed(name, ca));
     let old = [&root.issue("member", plain), &root, &withdrawn];
-    let (gateway, broker) = (Member::start(1, &old), Member::start(2, &old));
+    let gateway = Member::start(1, &old);
+    let broker = Member::start(2, &old);
     assert_eq!(logged(|| gateway.renew(&[&root.issue("member", plain), &root])), "tls_reloaded");
     assert!(gateway.works_with(&broker));
     assert_eq!(gateway.calls(&Member::start(3, &[&withdrawn.issue("member", plain)])), None);
@@ -222,7 +233,8 @@ fn an_earlier_certificate_keeps_no_withdrawn_authority_trusted() {
 #[test]
 fn an_older_certificate_is_reported_from_the_renewal_until_the_restart() {
     let root = Cert::self_signed("root", ca);
-    let (old, new) = (root.issue("member", until(2100)), root.issue("member", plain));
+    let old = root.issue("member", until(2100));
+    let new = root.issue("member", plain);
     for (old, new) in [(vec![&old], vec![&new]), (vec![&old, &root], vec![&new, &root])] {
         let gateway = Member::start(1, &old);
         let older_end = || gateway.tls.older_validity().map(|validity| validity.end);

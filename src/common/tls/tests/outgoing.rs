@@ -11,8 +11,10 @@ use crate::{Egress, HttpClient, Peer};
 
 #[tokio::test]
 async fn a_client_follows_its_file_and_resumes_no_session_of_a_removed_entry() {
-    let (old, new) = (valid(), valid());
-    let (folder, old_server) = (Folder::new(&old), server(&old));
+    let old = valid();
+    let new = valid();
+    let folder = Folder::new(&old);
+    let old_server = server(&old);
     let client = folder.trusting("chain.pem");
     let calls_old = || shake(client.clone(), old_server.clone(), Peer::Gateway).is_ok();
     assert!(calls_old());
@@ -23,8 +25,10 @@ async fn a_client_follows_its_file_and_resumes_no_session_of_a_removed_entry() {
 
 #[tokio::test]
 async fn an_http_client_explains_a_refusal_and_sends_credentials_only_to_a_trusted_server() {
-    let (issued, timeout) = (valid(), Duration::from_secs(90));
-    let (listener, config) = (TcpListener::bind("127.0.0.1:0").unwrap(), server(&issued));
+    let issued = valid();
+    let timeout = Duration::from_secs(90);
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let config = server(&issued);
     let url = format!("https://Aladdin:open%20sesame@{}/", listener.local_addr().unwrap());
     let serving = std::thread::spawn(move || {
         let mut received = Vec::new();
@@ -66,7 +70,8 @@ async fn a_connection_that_a_gateway_is_about_to_close_is_not_used_again() {
             lines.next();
         }
     });
-    let (folder, timeout) = (Folder::new(&valid()), Duration::from_secs(90));
+    let folder = Folder::new(&valid());
+    let timeout = Duration::from_secs(90);
     let tls = crate::client("the_key", &folder.config.grpc.tls.certificate_chain_file).unwrap();
     let client = HttpClient::new(tls, Peer::Gateway, timeout, Egress::Direct);
     for idle_seconds in [0, 4] {

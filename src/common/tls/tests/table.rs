@@ -26,7 +26,8 @@ struct Row {
 }
 
 fn row(what: &'static str, file: &[&Cert], presented: &[&Cert], all: Expected) -> Row {
-    let (file, presented) = (chain(file).chain, chain(presented));
+    let file = chain(file).chain;
+    let presented = chain(presented);
     Row { what, file, presented, server: all, client: all, member: all }
 }
 
@@ -39,7 +40,8 @@ fn unknown_extension(params: &mut CertificateParams) {
 fn issued_rows() -> Vec<Row> {
     let root = Cert::self_signed("root", ca);
     let middle = root.issue("middle", ca);
-    let (leaf, old_middle) = (middle.issue("leaf", plain), root.reissue(&middle, expired));
+    let leaf = middle.issue("leaf", plain);
+    let old_middle = root.reissue(&middle, expired);
     let by_root = |what, change: fn(&mut CertificateParams), all| {
         row(what, &[&root], &[&root.issue("leaf", change)], all)
     };
@@ -47,7 +49,8 @@ fn issued_rows() -> Vec<Row> {
         let entry = Cert::self_signed("entry", change);
         row(what, &[&root, &entry], &[&entry.issue("leaf", plain), &entry], Err("no authority"))
     };
-    let (unknown, other) = (Err("unknown authority"), leaf.issue("other", plain));
+    let unknown = Err("unknown authority");
+    let other = leaf.issue("other", plain);
     vec![
         row("a whole chain", &[&root], &[&leaf, &middle], Ok(())),
         row("an intermediate as the entry", &[&middle], &[&leaf], Ok(())),
@@ -147,7 +150,8 @@ fn old_versions_and_unsupported_algorithms_are_named() {
 
 #[test]
 fn the_newest_revocation_list_of_an_issuer_counts_in_any_order() {
-    let (root, other) = (Cert::self_signed("root", ca), Cert::self_signed("other", ca));
+    let root = Cert::self_signed("root", ca);
+    let other = Cert::self_signed("other", ca);
     let worker = root.issue("worker", plain);
     let revoking = root.list(5, 5, true);
     for (what, first, second, expected) in [
@@ -178,7 +182,8 @@ fn intermediates_are_revoked_too_even_by_a_list_among_the_authorities() {
     let root = Cert::self_signed("root", ca);
     let middle = root.issue("middle", ca);
     let worker = chain(&[&middle.issue("worker", plain), &middle]);
-    let (good, revoked) = (root.list(1, 1, false), root.list(1, 1, true));
+    let good = root.list(1, 1, false);
+    let revoked = root.list(1, 1, true);
     let own = middle.list(1, 1, false);
     for (what, appended, lists, expected) in [
         ("both lists", "", format!("{own}{good}"), Ok(())),
@@ -196,7 +201,8 @@ fn intermediates_are_revoked_too_even_by_a_list_among_the_authorities() {
 fn a_listed_certificate_is_subject_to_the_lists_of_its_path() {
     let root = Cert::self_signed("root", ca);
     let middle = root.issue("middle", ca);
-    let (worker, namesake) = (middle.issue("worker", plain), Cert::self_signed("middle", ca));
+    let worker = middle.issue("worker", plain);
+    let namesake = Cert::self_signed("middle", ca);
     for (what, is_middle_revoked, signer, expected) in [
         ("nothing revoked", false, &middle, Ok(())),
         ("a revoked intermediate", true, &middle, Err("revoked")),
@@ -225,7 +231,8 @@ fn a_list_that_is_dated_ahead_hides_no_revocation() {
 
 #[test]
 fn lists_are_due_with_the_earliest_that_counts() {
-    let (root, other) = (Cert::self_signed("root", ca), Cert::self_signed("other", ca));
+    let root = Cert::self_signed("root", ca);
+    let other = Cert::self_signed("other", ca);
     let lists = [root.list(1, 1, false), root.list(3, 2, false), other.list(2, 1, false)].concat();
     let callers =
         Callers::read(root.pem.as_bytes(), Some(lists.as_bytes()), UnixTime::now()).unwrap();
@@ -275,7 +282,8 @@ fn sessions_resume_only_without_client_certificates_and_until_a_renewal() {
             let mut folder = Folder::guarded(&root.pem, "");
             folder.config.grpc.tls.client_certificates = policy;
             folder.put(&issue());
-            let (tls, mut client) = (folder.load(), stock_client(version, &root, &issue()));
+            let tls = folder.load();
+            let mut client = stock_client(version, &root, &issue());
             client.alpn_protocols.push(b"h2".into());
             let server = Arc::new(tls.server_config(&[b"h2"]).unwrap());
             let connect = || shake(client.clone(), server.clone(), Peer::Gateway).unwrap();

@@ -51,7 +51,8 @@ pub(super) struct FailedJobs {
 
 impl FailedJobs {
     pub(super) fn new() -> Self {
-        let (failed, new) = (LruCache::new(FAILED_MAX), LruCache::new(NEW_MAX));
+        let failed = LruCache::new(FAILED_MAX);
+        let new = LruCache::new(NEW_MAX);
         Self { failed, new, events: VecDeque::new() }
     }
 

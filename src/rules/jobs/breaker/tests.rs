@@ -11,7 +11,8 @@ use super::*;
 use crate::scope::Scope;
 
 fn scope(tenant: Option<&str>) -> Scope {
-    let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "pay".to_owned());
+    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let job_type = "pay".to_owned();
     Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) }
 }
 
@@ -136,7 +137,8 @@ fn after_a_slow_free_attempt_all_retries_make_way_for_new_jobs() {
 
 #[test]
 fn a_failure_long_after_the_last_held_job_begins_a_new_outage() {
-    let (breakers, hour) = (open(), 3_600_000);
+    let breakers = open();
+    let hour = 3_600_000;
     breakers.failed(failed(4), Millis(hour));
     assert_eq!(judge(&breakers, failed(4), hour), hold(5_000));
     assert_eq!(breakers.open(Millis(hour + 6_000))[&scope(Some("a"))], Millis(6_000));
@@ -152,7 +154,8 @@ fn it_is_shown_while_a_free_attempt_waits_for_its_workers_backoff() {
 
 #[test]
 fn a_new_rule_for_a_tenant_leaves_no_open_breaker_behind() {
-    let (breakers, settings) = (open(), Protection::default());
+    let breakers = open();
+    let settings = Protection::default();
     breakers.set_rules([(&scope(None), settings), (&scope(Some("a")), settings)].into_iter());
     assert_eq!(judge(&breakers, held(1), 5_000), hold(5_000));
     breakers.completed(new(4), Millis(6_000));
@@ -195,7 +198,8 @@ fn a_hold_keeps_the_whole_characters_in_the_first_500_bytes_of_the_error() {
 
 #[test]
 fn a_last_retry_waits_five_seconds_even_if_its_hold_fails() {
-    let (breakers, last) = (closed(), JobFacts { retries: 1, ..failed(1) });
+    let breakers = closed();
+    let last = JobFacts { retries: 1, ..failed(1) };
     let delay = Hold { backoff: Millis(5_000), message: "refused".to_owned() };
     assert_eq!(judge(&breakers, last, 0), delay);
     assert_eq!(judge(&closed(), JobFacts { backoff: Millis(5_000), ..last }, 5_000), Deliver);
@@ -206,14 +210,16 @@ fn a_last_retry_waits_five_seconds_even_if_its_hold_fails() {
 
 #[test]
 fn a_job_with_its_workers_own_backoff_is_held_only_before_its_last_retry() {
-    let (breakers, job) = (open(), JobFacts { backoff: Millis(2_000), ..failed(2) });
+    let breakers = open();
+    let job = JobFacts { backoff: Millis(2_000), ..failed(2) };
     assert_eq!(judge(&breakers, job, 2_000), Deliver);
     assert_eq!(judge(&breakers, JobFacts { retries: 1, ..job }, 4_000), hold(5_000));
 }
 
 #[test]
 fn a_failure_without_a_message_shows_in_its_reply_or_in_the_retries() {
-    let (breakers, silent) = (open(), |key| JobFacts { error: "", ..failed(key) });
+    let breakers = open();
+    let silent = |key| JobFacts { error: "", ..failed(key) };
     let expected = Hold { backoff: Millis(5_000), message: format!("{HELD}no message") };
     breakers.failed(silent(4), Millis(0));
     assert_eq!(judge(&breakers, silent(4), 1_000), expected);
@@ -225,7 +231,8 @@ fn a_failure_without_a_message_shows_in_its_reply_or_in_the_retries() {
 
 #[test]
 fn gateways_count_together_whatever_their_clocks_show() {
-    let (activating, other) = (closed(), closed());
+    let activating = closed();
+    let other = closed();
     let ahead = 900_000;
     let exchange = |now| activating.merge(&other.evidence(Millis(now + ahead)), Millis(now));
     other.completed(new(9), Millis(ahead));
@@ -241,7 +248,8 @@ fn gateways_count_together_whatever_their_clocks_show() {
 
 #[test]
 fn after_a_restart_a_held_job_opens_it_although_a_peer_knows_an_old_completion() {
-    let (restarted, peer) = (closed(), closed());
+    let restarted = closed();
+    let peer = closed();
     peer.completed(new(9), Millis(0));
     for (job, now) in [(held(1), 60_000), (failed(2), 61_000)] {
         restarted.merge(&peer.evidence(Millis(now)), Millis(now));
@@ -251,8 +259,10 @@ fn after_a_restart_a_held_job_opens_it_although_a_peer_knows_an_old_completion()
 
 #[test]
 fn a_rule_for_one_tenant_comes_before_that_for_all() {
-    let (breakers, strict) = (Breakers::default(), protection(1, 50));
-    let (all, only_a) = (scope(None), scope(Some("a")));
+    let breakers = Breakers::default();
+    let strict = protection(1, 50);
+    let all = scope(None);
+    let only_a = scope(Some("a"));
     breakers.set_rules([(&only_a, strict), (&all, Protection::default())].into_iter());
     for (tenant, expected) in [("a", hold(5_000)), ("b", Deliver)] {
         let job = JobFacts { tenant, ..failed(1) };

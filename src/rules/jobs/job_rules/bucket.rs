@@ -53,8 +53,12 @@ impl State {
 impl Bucket {
     /// An empty bucket, so that a new limit starts without a burst.
     pub(super) fn new(rate: f64, now: Millis) -> Self {
-        let (gateways, tokens, usage) = (1.0, 0.0, 0.0);
-        let (updated, demanded, rests_until) = (now, false, now);
+        let gateways = 1.0;
+        let tokens = 0.0;
+        let usage = 0.0;
+        let updated = now;
+        let demanded = false;
+        let rests_until = now;
         Self(Mutex::new(State { rate, gateways, tokens, usage, updated, demanded, rests_until }))
     }
 

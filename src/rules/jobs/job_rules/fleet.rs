@@ -428,7 +428,8 @@ impl JobRules {
             }
         }
         self.update_buckets(now);
-        let (mut limits, mut protected) = (Vec::new(), Vec::new());
+        let mut limits = Vec::new();
+        let mut protected = Vec::new();
         for rule in self.active.values() {
             match rule.effect {
                 Effect::Concurrency(jobs) => limits.push((&rule.scope, jobs)),

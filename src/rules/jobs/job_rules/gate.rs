@@ -204,7 +204,9 @@ impl Gate {
         let Some(restrictions) = self.types.get(job_type).filter(|_| !self.closed) else {
             return Admission::Wait(NEVER);
         };
-        let (mut excluded, mut complete_at, mut open) = (Vec::new(), NEVER, Vec::new());
+        let mut excluded = Vec::new();
+        let mut complete_at = NEVER;
+        let mut open = Vec::new();
         for restriction in restrictions.iter().filter(|one| one.applies_to(tenants)) {
             match restriction.bound.available(now) {
                 Ok(jobs) => open.push((restriction, jobs)),

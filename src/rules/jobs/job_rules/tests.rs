@@ -11,7 +11,8 @@ use crate::breaker::Protection;
 use crate::long_poll::{LongPolls, NewPoll, Output, PartitionResponse, QueueKey, Settings, Wait};
 
 fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
-    let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
+    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let job_type = "t".to_owned();
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         effect: jobs_per_second.map_or(Effect::Pause, Effect::Limit),
@@ -77,7 +78,8 @@ fn protected(grace: Option<i64>) -> Rule {
 #[test]
 fn a_grace_period_survives_an_older_release_that_passes_its_rule_on() {
     let rule = protected(Some(60_000));
-    let (mut origin, mut restarted) = (alone(std::slice::from_ref(&rule)), alone(&[]));
+    let mut origin = alone(std::slice::from_ref(&rule));
+    let mut restarted = alone(&[]);
     let mut relayed = serde_json::json!(origin.update_for("older", Millis(0)));
     relayed.as_object_mut().unwrap().remove("activity").unwrap();
     let fields = relayed["breakers"][0][0]["rule"].as_object_mut().unwrap();
@@ -209,7 +211,8 @@ fn a_removal_wins_over_a_stale_copy_and_a_clock_that_is_ahead() {
 
 #[test]
 fn every_change_reaches_a_peer_that_was_up_to_date() {
-    let (mut a, mut b) = (alone(&[]), alone(&[]));
+    let mut a = alone(&[]);
+    let mut b = alone(&[]);
     let mut rate_at_peer = |a: &mut JobRules| {
         exchange(("a", a), ("b", &mut b), 0);
         assert!(serde_json::json!(a.update_for("b", Millis(0)))["rules"].is_null(), "sent once");
@@ -227,7 +230,8 @@ fn every_change_reaches_a_peer_that_was_up_to_date() {
 
 #[test]
 fn a_configured_rule_holds_while_its_gateway_is_a_member() {
-    let (mut a, mut b) = (alone(&[]), alone(&[]));
+    let mut a = alone(&[]);
+    let mut b = alone(&[]);
     let configured = |rate| Rule { source: Source::Configuration, ..rule(None, Some(rate)) };
     let rates = |rules: &JobRules| {
         rules.active().map(|it| EffectFields::from(it.effect).jobs_per_second).collect::<Vec<_>>()
@@ -263,7 +267,8 @@ fn a_new_gateway_activates_nothing_until_it_has_the_rules() {
     let mut second = joined(&[("first", false)]);
     exchange(("second", &mut second), ("first", &mut first), 60_001);
     assert!(is_open(&mut second, 60_001));
-    let (mut a, mut b) = (joined(&[("b", false)]), joined(&[("a", false)]));
+    let mut a = joined(&[("b", false)]);
+    let mut b = joined(&[("a", false)]);
     exchange(("a", &mut a), ("b", &mut b), 60_001);
     assert!(!is_open(&mut a, 60_999) && is_open(&mut a, 61_000), "its peer is new, too");
 }
@@ -322,7 +327,8 @@ fn the_wait_after_an_outage_does_not_end_while_the_brokers_stall() {
 
 #[test]
 fn a_configured_pause_holds_if_its_gateway_calls_before_gossip_reveals_it() {
-    let (mut old, mut new) = (alone(&[]), JobRules::new(true, Millis(0)));
+    let mut old = alone(&[]);
+    let mut new = JobRules::new(true, Millis(0));
     old.configure(vec![Rule { source: Source::Configuration, ..rule(None, None) }]);
     exchange(("old", &mut old), ("new", &mut new), 0);
     new.set_peers(&[], true, Millis(1));
@@ -377,7 +383,8 @@ fn kinds(rules: &mut JobRules, now: i64) -> Vec<RuleKind> {
 
 #[test]
 fn a_limit_on_jobs_in_progress_spreads_beside_a_rate_and_the_lowest_configured_one_wins() {
-    let (mut a, mut b) = (alone(&[rule(None, Some(5.0)), concurrency(7)]), alone(&[]));
+    let mut a = alone(&[rule(None, Some(5.0)), concurrency(7)]);
+    let mut b = alone(&[]);
     let configured = |jobs| Rule { source: Source::Configuration, ..concurrency(jobs) };
     let limit = |rules: &JobRules| {
         rules.active().find_map(|rule| EffectFields::from(rule.effect).concurrent)
@@ -431,7 +438,8 @@ fn an_older_release_removes_a_rule_without_giving_it_an_end() {
 fn a_rule_lasts_for_its_duration_whatever_the_clocks_show() {
     let pause = Rule { expires_at: Some(Millis(60_000)), ..rule(None, None) };
     for (ahead, step) in [(90_000, 0), (-90_000, 0), (0, 300_000), (90_000, -300_000)] {
-        let (mut a, mut b) = (alone(std::slice::from_ref(&pause)), alone(&[]));
+        let mut a = alone(std::slice::from_ref(&pause));
+        let mut b = alone(&[]);
         a.set_wall_clock(Millis(step), Millis(0));
         b.respond("a", a.update_for("b", Millis(10_000)), Millis(ahead + 10_000));
         b.set_wall_clock(Millis(ahead - step), Millis(ahead));
@@ -445,7 +453,8 @@ fn a_rule_lasts_for_its_duration_whatever_the_clocks_show() {
 #[test]
 fn a_copy_that_waited_at_a_frozen_gateway_is_corrected_by_the_next() {
     let pause = Rule { expires_at: Some(Millis(60_000)), ..rule(None, None) };
-    let (mut a, mut frozen) = (alone(&[pause]), alone(&[]));
+    let mut a = alone(&[pause]);
+    let mut frozen = alone(&[]);
     for sent in [0, 30_000] {
         frozen.respond("a", a.update_for("frozen", Millis(sent)), Millis(30_000));
     }
@@ -481,7 +490,8 @@ fn a_command_knows_the_one_that_undid_it() {
 
 #[test]
 fn a_removal_names_the_configured_rule_or_the_wider_pause_that_remains() {
-    let (pause, rate) = (|tenant| rule(tenant, None), |tenant| rule(tenant, Some(1.0)));
+    let pause = |tenant| rule(tenant, None);
+    let rate = |tenant| rule(tenant, Some(1.0));
     for (remaining, removed, expected) in [
         (pause(None), pause(None), Some("paused by workers.paused in the configuration of g")),
         (rate(None), rate(None), Some("limited by workers.limits in the configuration of g")),
@@ -503,11 +513,13 @@ fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
     let mut rules = alone(&[Rule { effect: Effect::Concurrency(1), ..rule(None, None) }]);
     let probe_interval = Millis(10_000);
     let settings = Settings { probe_interval, polls_per_queue: 9, overload_ends_polls: false };
-    let (mut polls, mut out) = (LongPolls::new(settings), Vec::new());
+    let mut polls = LongPolls::new(settings);
+    let mut out = Vec::new();
     polls.set_partitions(vec![PartitionId(1), PartitionId(2)], Millis(0), &mut out);
     polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut out);
     for _ in 0..2 {
-        let (queue, wait) = (QueueKey::new("t", &[]), Wait::For(Millis(60_000)));
+        let queue = QueueKey::new("t", &[]);
+        let wait = Wait::For(Millis(60_000));
         let poll = NewPoll { queue, params: 0, max_jobs: 1, wait, connection: None };
         polls.arrive(poll, Millis(0), &mut out).unwrap();
     }
@@ -537,7 +549,8 @@ fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
 
 #[test]
 fn a_configured_rule_names_the_peer_that_has_it() {
-    let (mut a, mut b) = (alone(&[]), alone(&[]));
+    let mut a = alone(&[]);
+    let mut b = alone(&[]);
     a.configure(vec![Rule { gateway: None, ..rule(None, Some(1.0)) }]);
     exchange(("a", &mut a), ("b", &mut b), 0);
     assert_eq!(b.active().next().unwrap().gateway.as_deref(), Some("a"));

@@ -373,7 +373,8 @@ fn a_request_to_recreate_streams_does_not_cancel_a_removal() {
 #[test]
 fn clients_take_turns_whatever_their_results() {
     let mut rig = Rig::new();
-    let (a, b) = (rig.join(true), rig.join(true));
+    let a = rig.join(true);
+    let b = rig.join(true);
     rig.push(4);
     rig.finish(b, 2);
     rig.push(3);

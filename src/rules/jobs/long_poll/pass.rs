@@ -64,7 +64,8 @@ impl LongPolls {
             let job_bytes = self.queues.get(&poll.queue).and_then(|queue| queue.job_bytes);
             if self.memory.bytes.room(job_bytes, 0, &poll.readers) > 0 {
                 // It stays counted meanwhile, so that no release goes unnoticed.
-                let (key, _waiter) = (poll.queue.clone(), self.memory.polls.remove(&id));
+                let key = poll.queue.clone();
+                let _waiter = self.memory.polls.remove(&id);
                 self.step(id, now, out);
                 self.wake(&key, now, out);
             }
@@ -115,7 +116,8 @@ impl LongPolls {
         }
         let is_stuck = self.stuck.contains(&partition);
         let wanted = if is_sample || is_stuck { 1 } else { jobs.min(room).min(batch_max) };
-        let (key, wanted) = (&poll.queue, i32::try_from(wanted).unwrap_or(i32::MAX));
+        let key = &poll.queue;
+        let wanted = i32::try_from(wanted).unwrap_or(i32::MAX);
         let permit = match self.gate.admit(&key.job_type, &key.tenant_ids, wanted, now) {
             Admission::Free => None,
             Admission::Permit(permit) => {

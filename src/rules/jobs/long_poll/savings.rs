@@ -80,7 +80,8 @@ mod tests {
     }
 
     fn arrive(polls: &mut LongPolls, wait: Wait) -> Vec<Output> {
-        let (queue, mut out) = (QueueKey::new("t", &[]), Vec::new());
+        let queue = QueueKey::new("t", &[]);
+        let mut out = Vec::new();
         let new = NewPoll { queue, params: 0, max_jobs: 32, wait, connection: None };
         polls.arrive(new, Millis(0), &mut out).unwrap();
         out

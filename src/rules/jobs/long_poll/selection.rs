@@ -45,7 +45,8 @@ pub(super) fn select(
     // Rule 3: a poll's only request is free, and so are those that are due. Others need savings.
     let is_only_request = poll.requests == 0;
     let affordable = queue.savings.available(ring.len(), clock.now) + usize::from(is_only_request);
-    let (mut due, mut others) = (0, 0);
+    let mut due = 0;
+    let mut others = 0;
     let mut best = None;
     for &partition in &poll.todo {
         let state = queue.partitions.get(&partition).copied().unwrap_or_default();

@@ -205,7 +205,8 @@ fn one_job_costs_at_most_one_request_per_partition() {
             respond_all_empty(&mut polls, out, 0);
         }
         let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
-        let (mut sent, mut served) = (Vec::new(), 0);
+        let mut sent = Vec::new();
+        let mut served = 0;
         while let Some(output) = out.pop() {
             let Output::Activate { activation, partition, .. } = output else { continue };
             sent.push(partition);

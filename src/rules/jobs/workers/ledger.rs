@@ -267,7 +267,8 @@ impl Ledger {
     fn update_calls(&mut self, now: Millis) {
         self.clients.values_mut().for_each(|client| client.open = 0);
         for calls in std::mem::take(&mut self.open) {
-            let (open, worker) = (Arc::strong_count(&calls) - 1, &calls.worker);
+            let open = Arc::strong_count(&calls) - 1;
+            let worker = &calls.worker;
             let at = if open > 0 { now } else { Millis(calls.last_seen.load(Relaxed)) };
             self.touch_worker(worker, at);
             let job_type = self.touch_type(worker.type_id, &worker.job_type, at);
@@ -330,7 +331,8 @@ impl Ledger {
             _ => {}
         }
         if let Activation { traceparent: Some(traceparent), worker, .. } = job {
-            let (job_type, worker) = (worker.job_type.job_type.clone(), worker.name.clone());
+            let job_type = worker.job_type.job_type.clone();
+            let worker = worker.name.clone();
             traced.push(TracedJob { traceparent, job_type, worker, result });
         }
         is_own

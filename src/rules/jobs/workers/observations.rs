@@ -301,7 +301,8 @@ impl Observations {
     /// collected before the activation of its job.
     #[must_use]
     pub fn take_results(&mut self) -> Self {
-        let (results, lost_results) = (self.results.drain(..).collect(), self.lost_results);
+        let results = self.results.drain(..).collect();
+        let lost_results = self.lost_results;
         self.lost_results = false;
         self.requested = None;
         Self { results, lost_results, ..Self::default() }

@@ -144,7 +144,8 @@ fn a_fleet_knows_at_which_gateways_jobs_time_out() {
 
 #[test]
 fn a_result_at_another_gateway_is_counted_once_and_is_no_timeout() {
-    let (mut a, mut b) = (Gateway::new(true), Gateway::new(true));
+    let mut a = Gateway::new(true);
+    let mut b = Gateway::new(true);
     a.activate("w", &[1, 2], 0);
     b.finish("w", 1, Outcome::Completed, 900);
     assert_eq!(a.report(1_500).job_types[0].jobs.timed_out, 0);
@@ -169,7 +170,8 @@ fn a_result_at_another_gateway_is_counted_once_and_is_no_timeout() {
 
 #[test]
 fn a_job_type_is_flagged_while_no_gateway_has_a_worker_for_it() {
-    let (mut a, mut b) = (Gateway::new(true), Gateway::new(true));
+    let mut a = Gateway::new(true);
+    let mut b = Gateway::new(true);
     let flagged = |a: &mut Gateway, b: &mut Gateway, now| {
         Report::merge([a.report(now), b.report(now)]).job_types[0].without_worker
     };
@@ -187,7 +189,8 @@ fn a_job_type_is_flagged_while_no_gateway_has_a_worker_for_it() {
 
 #[test]
 fn user_tasks_need_no_worker_unless_they_had_one() {
-    let (mut gateway, job_type) = (Gateway::new(false), "io.camunda.zeebe:userTask");
+    let mut gateway = Gateway::new(false);
+    let job_type = "io.camunda.zeebe:userTask";
     gateway.seen.announced("default", job_type, Millis(0));
     assert!(!gateway.report(60_000).job_types[0].without_worker);
     gateway.open(worker(job_type, "w"), 60_000).close(Millis(60_000));
@@ -375,7 +378,8 @@ fn an_adopted_job_times_out_for_its_observer_unless_its_worker_was_released() {
     for (name, job_type, times_out) in
         [("w", None, false), ("w", Some("t"), false), ("w", Some("u"), true), ("v", None, true)]
     {
-        let (mut gateway, ends) = (Gateway::new(false), Arc::new(Mutex::new(Vec::new())));
+        let mut gateway = Gateway::new(false);
+        let ends = Arc::new(Mutex::new(Vec::new()));
         let watch = Watch::new(Some(ends.clone()), Default::default());
         let job = NewJob {
             key: Key(1),
@@ -412,7 +416,8 @@ fn workers_without_a_series_are_summed() {
 
 #[test]
 fn only_the_latest_poll_of_a_worker_counts() {
-    let (pollers, poller) = (Pollers::default(), worker("t", "w").poller(&[]));
+    let pollers = Pollers::default();
+    let poller = worker("t", "w").poller(&[]);
     for size in [32, 1].map(PollSize::FreeCapacity) {
         pollers.record(poller, size, HOUR);
         assert_eq!(pollers.latest(poller, HOUR), Some((size, HOUR)));

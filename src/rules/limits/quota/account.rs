@@ -105,8 +105,8 @@ impl Account {
     }
 
     pub(super) fn set_limits(&self, limits: &QuotaLimits) {
-        let (rate, burst) =
-            (self.rate.swap(limits.rate, Relaxed), self.burst.swap(limits.burst, Relaxed));
+        let rate = self.rate.swap(limits.rate, Relaxed);
+        let burst = self.burst.swap(limits.burst, Relaxed);
         if (rate, burst) != (limits.rate, limits.burst) {
             self.bucket.fill();
         }

@@ -32,7 +32,8 @@ proptest! {
     ) {
         let account = accounts(limits(rate, burst, 0, 0)).of(Source::Token, "a", NOW);
         let max = f64::from(if burst == 0 { rate } else { burst });
-        let (mut now, mut passed) = (NOW, Vec::new());
+        let mut now = NOW;
+        let mut passed = Vec::new();
         for pause in pauses {
             now += Duration::from_micros(pause);
             match account.enter(Use::Call, now) {
@@ -86,7 +87,8 @@ proptest! {
         let mut accounts = Accounts::new(FEW);
         let special = limits(0, 0, 9, 0);
         accounts.set_limits(limits(1, 1, 0, 0), vec![("zz".to_owned(), special)]);
-        let (mut now, mut held) = (NOW, Vec::new());
+        let mut now = NOW;
+        let mut held = Vec::new();
         for (source, name, keep, pause) in names {
             now += Duration::from_millis(pause);
             let source = [Source::Token, Source::Certificate, Source::Address][usize::from(source)];

@@ -164,7 +164,8 @@ impl PartitionHealth {
     /// Whether the caller should log the partition's state now.
     pub fn should_log(&self, now: Millis) -> bool {
         let mut state = self.state.lock();
-        let (ejected, ejections) = (state.ejected().is_some(), state.ejections);
+        let ejected = state.ejected().is_some();
+        let ejections = state.ejections;
         state.log.should_log(ejected, ejections, now)
     }
 }

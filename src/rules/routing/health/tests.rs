@@ -108,7 +108,10 @@ proptest! {
     #[test]
     fn faults_are_detected_in_time_and_only_with_cause(steps in steps()) {
         let mut detector = FailureDetector::new(at(0));
-        let (mut now, mut waiting, mut last_byte, mut waits_since) = (0i64, 0u32, 0i64, 0i64);
+        let mut now = 0i64;
+        let mut waiting = 0u32;
+        let mut last_byte = 0i64;
+        let mut waits_since = 0i64;
         for step in steps {
             match step {
                 Step::Send => {
@@ -139,7 +142,8 @@ proptest! {
                 Step::Pass(time) => {
                     let target = now + time;
                     while let Some(due) = detector.next_check().filter(|due| *due <= at(target)) {
-                        let (before, pings) = (detector.fault(), detector.take_ping(due));
+                        let before = detector.fault();
+                        let pings = detector.take_ping(due);
                         detector.check(due);
                         let progress = pings || detector.fault() != before;
                         prop_assert!(progress, "a timer without effect would spin");

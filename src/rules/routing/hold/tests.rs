@@ -54,8 +54,9 @@ fn completions_leave_first_and_the_rest_follows_as_the_leader_responds() {
 /// The times at which 20 commands are sent to a leader that refuses them until `resumed_at`. It
 /// responds to the commands that it accepts only if `responds`.
 fn attempts(resumed_at: i64, responds: bool) -> Vec<i64> {
-    let (mut queue, mut times, mut running) =
-        (HoldQueue::new(Windows::new(32)), Vec::new(), Vec::new());
+    let mut queue = HoldQueue::new(Windows::new(32));
+    let mut times = Vec::new();
+    let mut running = Vec::new();
     for _ in 0..20 {
         let place = queue.new_place(Class::Completion, Millis(0), Millis(5_000));
         queue.hold(place, ONE, place, Millis(0));

@@ -103,7 +103,8 @@ fn rank(state: BackupStatusCode) -> u8 {
 fn aggregate(id: i64, mut details: Vec<PartitionBackup>) -> Backup {
     details.sort_by_key(|detail| detail.partition_id);
     let has = |state| details.iter().any(|detail| detail.state == state);
-    let (failed, missing) = (BackupStatusCode::Failed, BackupStatusCode::DoesNotExist);
+    let failed = BackupStatusCode::Failed;
+    let missing = BackupStatusCode::DoesNotExist;
     let in_progress = has(BackupStatusCode::InProgress);
     let state = if has(failed) {
         BackupState::Failed

@@ -83,7 +83,8 @@ pub fn locate(target: &Target, view: &ClusterView) -> Result<Destination, Manage
     let at = |partition, id: BrokerId| {
         let broker = view.broker(id);
         let broker = broker.ok_or(ManagementError::NoBroker { partition, broker: id.0 })?;
-        let (address, release) = (broker.command_address.clone(), broker.release());
+        let address = broker.command_address.clone();
+        let release = broker.release();
         Ok(Destination { address, broker: Some(id), release })
     };
     match target {
@@ -250,7 +251,8 @@ fn complete(partition: &PartitionView, view: &ClusterView) -> Result<(), Managem
     if partition.leader.is_none() {
         return Err(ManagementError::IncompleteTopology(format!("partition {id} has no leader")));
     }
-    let (known, wanted) = (members(partition).count(), view.replication_factor);
+    let known = members(partition).count();
+    let wanted = view.replication_factor;
     if usize::try_from(wanted) == Ok(known) {
         return Ok(());
     }

@@ -15,7 +15,8 @@ fn ids(ids: &[&str]) -> Vec<MemberId> {
 
 fn partition(id: u16, leader: Option<i32>, followers: &[i32], inactive: &[i32]) -> PartitionView {
     let brokers = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
-    let (followers, inactive) = (brokers(followers), brokers(inactive));
+    let followers = brokers(followers);
+    let inactive = brokers(inactive);
     PartitionView { followers, inactive, ..views::partition(id, leader) }
 }
 
@@ -64,7 +65,8 @@ fn exporting_is_for_every_replica_and_needs_them_all() {
 
 #[test]
 fn operations_target_leaders_or_all_replicas() {
-    let (both, view) = (vec![leader(1), leader(2)], view());
+    let both = vec![leader(1), leader(2)];
+    let view = view();
     for operation in [
         ManagementOperation::Rebalance,
         ManagementOperation::FlowControl,

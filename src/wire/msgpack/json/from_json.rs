@@ -40,8 +40,8 @@ fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError
     if dialect == JsonDialect::Lenient && text.trim_start().is_empty() {
         return Ok((Bytes::from_static(&[EMPTY_MAP]), text.len()));
     }
-    let (mut out, mut patches) =
-        (Vec::with_capacity(text.len() + MAX_STR_HEADER + WINDOW), Patches::default());
+    let mut out = Vec::with_capacity(text.len() + MAX_STR_HEADER + WINDOW);
+    let mut patches = Patches::default();
     let lenient = dialect == JsonDialect::Lenient;
     let pos = if lenient && text.starts_with('\u{feff}') { 3 } else { 0 };
     let mut converter = Converter {
@@ -121,7 +121,8 @@ struct Converter<'a> {
 impl Converter<'_> {
     #[inline(always)]
     fn run(&mut self, limit: usize, patches: &mut Patches) -> Result<(), Stop> {
-        let (mut inner, mut outer) = (Open::default(), Vec::new());
+        let mut inner = Open::default();
+        let mut outer = Vec::new();
         // Output offsets of the entries of the open maps, recorded only to find duplicates.
         let mut entries = Vec::with_capacity(if self.lenient { 0 } else { 32 });
         loop {
@@ -137,7 +138,8 @@ impl Converter<'_> {
                     return Err(Stop::Error(JsonError::TooDeep { limit }));
                 }
                 outer.push(inner);
-                let (at, first_entry) = (self.out.len() as u32, entries.len() as u32);
+                let at = self.out.len() as u32;
+                let first_entry = entries.len() as u32;
                 inner = Open { is_map, at, size: 0, first_entry };
                 self.out.push(inner.header());
                 if self.token() != Some(inner.end()) {
@@ -281,7 +283,8 @@ impl Converter<'_> {
     /// Slow path for strings that are long or contain escapes.
     #[inline(always)]
     fn any_string(&mut self, quote: u8) -> Result<(), Stop> {
-        let (text, pos) = (self.text, self.pos);
+        let text = self.text;
+        let pos = self.pos;
         self.pos = self.out.append(|out| put_string(text, pos, quote, out))?;
         Ok(())
     }
@@ -316,7 +319,8 @@ fn fill(window: &mut Window, put: impl FnOnce(&mut &mut [u8])) -> usize {
 #[inline(never)]
 fn put_string(text: &[u8], pos: usize, quote: u8, out: &mut Vec<u8>) -> Result<usize, Fault> {
     let rest = text.get(pos..).unwrap_or_default();
-    let (plain, start) = (plain_prefix(rest, quote), out.len());
+    let plain = plain_prefix(rest, quote);
+    let start = out.len();
     put_str_header(out, plain);
     let content = out.len();
     out.extend_from_slice(&rest[..plain]);
@@ -325,7 +329,8 @@ fn put_string(text: &[u8], pos: usize, quote: u8, out: &mut Vec<u8>) -> Result<u
     }
     // The length is known only after unescaping, and may need a longer header.
     let end = unescape(text, pos + plain, quote, out)?;
-    let (mut header, len) = ([0; WINDOW], out.len() - content);
+    let mut header = [0; WINDOW];
+    let len = out.len() - content;
     let header_len = fill(&mut header, |header| put_str_header(header, len));
     if start + header_len > content {
         out.resize(start + header_len + len, 0);

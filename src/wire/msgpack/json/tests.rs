@@ -21,8 +21,8 @@ fn value() -> impl Strategy<Value = Value> {
     let decimal = || {
         (1..10_000_000_i32, 0..7_u32, 0..4, any::<bool>()).prop_map(
             |(digits, cut, places, negative)| {
-                let (digits, sign) =
-                    ((digits / 10_i32.pow(cut)).max(1), if negative { "-" } else { "" });
+                let digits = (digits / 10_i32.pow(cut)).max(1);
+                let sign = if negative { "-" } else { "" };
                 Value::from(format!("{sign}{digits}e-{places}").parse::<f64>().unwrap())
             },
         )
@@ -126,7 +126,8 @@ proptest! {
 
     #[test]
     fn both_directions_match_serde(value in value(), capacity in 0..600_usize) {
-        let (text, msgpack) = (value.to_string(), Bytes::from(rmp_serde::to_vec(&value).unwrap()));
+        let text = value.to_string();
+        let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
         for text in [&text, &format!("{value:#}")] {
             for dialect in [JsonDialect::Lenient, JsonDialect::Strict] {
                 prop_assert_eq!(&json_to_msgpack(text, dialect).unwrap(), &msgpack);
@@ -141,7 +142,8 @@ proptest! {
     #[test]
     fn truncated_input_fails_after_printing_a_correct_prefix(value in value(), cut in 1..50_usize) {
         let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
-        let (short, mut out) = (msgpack.slice(..msgpack.len().saturating_sub(cut)), Vec::new());
+        let short = msgpack.slice(..msgpack.len().saturating_sub(cut));
+        let mut out = Vec::new();
         prop_assert_eq!(write_json(&short, &mut out), Reader::new(&short).skip());
         prop_assert!(msgpack_to_json(&msgpack).unwrap().as_bytes().starts_with(&out));
     }

@@ -90,7 +90,8 @@ impl Document<'_, '_> {
     }
 
     fn fast_path(&mut self) -> Pause {
-        let (mut rest, mut padding) = (&self.bytes[self.read..], 0);
+        let mut rest = &self.bytes[self.read..];
+        let mut padding = 0;
         let mut padded;
         if rest.len() < ENTRY {
             padded = [NEVER_USED; 2 * ENTRY];

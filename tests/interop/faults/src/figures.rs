@@ -171,8 +171,9 @@ mod tests {
             failure,
         };
         let failure = Some((Code::Unavailable, String::new()));
-        let (early, failed, late) =
-            (sample(2, 0, None), sample(9, 15, failure), sample(9, 1, None));
+        let early = sample(2, 0, None);
+        let failed = sample(9, 15, failure);
+        let late = sample(9, 1, None);
         assert_eq!(longest_pause(&[&failed], seconds(1)), seconds(8));
         assert_eq!(longest_pause(&[&early, &failed], seconds(1)), seconds(7));
         assert_eq!(longest_pause(&[&early, &failed, &late], seconds(1)), seconds(8));

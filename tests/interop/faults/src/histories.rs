@@ -43,7 +43,8 @@ pub struct Run {
 pub fn play(binary: &Path, options: &Options) -> Result<Vec<Run>> {
     let seeds = options.seeds.clone().unwrap_or(if options.short { 1..=1 } else { 1..=6 });
     ensure!(!seeds.is_empty(), "there is no seed in {seeds:?}");
-    let (seeds, cache) = (Mutex::new(seeds), xtask::cache()?);
+    let seeds = Mutex::new(seeds);
+    let cache = xtask::cache()?;
     let runs = xtask::concurrently(1..=options.parallel.get(), |block| {
         let run = |seed| {
             let folder = cache.join(format!("history-{seed}"));

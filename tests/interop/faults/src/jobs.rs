@@ -71,9 +71,11 @@ pub fn fresh_type(name: &str) -> String {
 async fn wake(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result<()> {
     const ROUNDS: usize = 9;
     let job_type = fresh_type("wake");
-    let (mut times, mut creations) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut creations = Vec::new();
     for _ in 0..ROUNDS {
-        let (mut poller, polled) = (stage.client(), job_type.clone());
+        let mut poller = stage.client();
+        let polled = job_type.clone();
         let poll = tokio::spawn(async move {
             let mut answers = poller.poll(&polled, 1, JOB_TIMEOUT, POLL).await?;
             while let Some(answer) = answers.message().await? {
@@ -97,7 +99,8 @@ async fn wake(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result
     times.sort_unstable();
     creations.sort_unstable();
     // Waking takes one more broker command, so the bound depends on the broker's current latency.
-    let (median, longest) = (times[ROUNDS / 2], times[ROUNDS - 1]);
+    let median = times[ROUNDS / 2];
+    let longest = times[ROUNDS - 1];
     let bound = WAKE + creations[ROUNDS / 2] * 3;
     verdicts.check(
         "a parked poll is woken at once",

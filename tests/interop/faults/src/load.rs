@@ -70,7 +70,8 @@ impl Load {
         let keyed = stage.anchors().iter();
         let keyed = keyed.map(|(&partition, &key)| (Kind::Keyed(partition), key));
         for (kind, key) in keyed.chain([(Kind::Create, 0)]) {
-            let (client, samples) = (stage.client(), load.samples.clone());
+            let client = stage.client();
+            let samples = load.samples.clone();
             let pacer = Pacer { kind, key, client, began: load.began, samples };
             load.pacers.spawn(pacer.run(rate, stopped.clone()));
         }
@@ -148,8 +149,11 @@ impl Pacer {
     }
 
     fn one(&self) -> impl Future<Output = ()> + Send + 'static {
-        let (kind, key) = (self.kind, self.key);
-        let (mut client, samples, began) = (self.client.clone(), self.samples.clone(), self.began);
+        let kind = self.kind;
+        let key = self.key;
+        let mut client = self.client.clone();
+        let samples = self.samples.clone();
+        let began = self.began;
         async move {
             let start = began.elapsed();
             let call = async {

@@ -80,7 +80,8 @@ struct Seen {
 
 /// Runs the case.
 pub async fn play(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
-    let (jobs, instances) = (jobs(stage).await?, instances(stage).await?);
+    let jobs = jobs(stage).await?;
+    let instances = instances(stage).await?;
     limit(stage, Some(LIMIT)).await?;
     let played = press(stage, jobs, instances).await;
     limit(stage, None).await?;
@@ -127,7 +128,8 @@ async fn jobs(stage: &Stage) -> Result<Vec<i64>> {
     for _ in 0..ENDINGS {
         client.create_work(&job_type).await?;
     }
-    let (began, mut keys) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut keys = Vec::new();
     while keys.len() < ENDINGS {
         ensure!(began.elapsed() < DEADLINE * 3, "only {} jobs came", keys.len());
         let most = i32::try_from(ENDINGS - keys.len())?;
@@ -151,10 +153,13 @@ async fn instances(stage: &Stage) -> Result<Vec<i64>> {
 
 /// Creates instances continuously while finishing the existing jobs and instances.
 async fn press(stage: &Stage, jobs: Vec<i64>, instances: Vec<i64>) -> Result<Seen> {
-    let (creations, over) = (Arc::new(Tally::default()), Arc::new(AtomicBool::new(false)));
+    let creations = Arc::new(Tally::default());
+    let over = Arc::new(AtomicBool::new(false));
     let mut creators = JoinSet::new();
     for _ in 0..CREATORS {
-        let (mut client, noted, over) = (stage.client(), creations.clone(), over.clone());
+        let mut client = stage.client();
+        let noted = creations.clone();
+        let over = over.clone();
         creators.spawn(async move {
             while !over.load(Relaxed) {
                 if noted.note(&client.create_tick(DEADLINE).await) {
@@ -189,7 +194,8 @@ async fn each<F>(client: &Client, keys: Vec<i64>, act: impl Fn(Client, i64) -> F
 where
     F: Future<Output = Result<(), Status>> + Send + 'static,
 {
-    let (tally, mut open) = (Tally::default(), JoinSet::new());
+    let tally = Tally::default();
+    let mut open = JoinSet::new();
     for key in keys {
         if open.len() == AT_ONCE
             && let Some(Ok(answer)) = open.join_next().await

@@ -60,11 +60,14 @@ pub async fn run(options: &SoakOptions) -> Result<()> {
 
 /// Measures beegate's resource use when idle.
 async fn idle(stage: &Stage, minutes: u64) -> Result<()> {
-    let (pid, span) = (stage.beegate.pid(), IDLE.min(Duration::from_secs(10 * minutes)));
-    let (before, began) = (cpu(pid)?, Instant::now());
+    let pid = stage.beegate.pid();
+    let span = IDLE.min(Duration::from_secs(10 * minutes));
+    let before = cpu(pid)?;
+    let began = Instant::now();
     tokio::time::sleep(span).await;
     let share = 100.0 * (cpu(pid)? - before).as_secs_f64() / began.elapsed().as_secs_f64();
-    let (span, rss) = (span.as_secs(), rss_kb(pid)?);
+    let span = span.as_secs();
+    let rss = rss_kb(pid)?;
     println!("  idle for {span} s: {share:.2} % of a core, RSS {rss} KB");
     Ok(())
 }

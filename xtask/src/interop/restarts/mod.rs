@@ -183,7 +183,8 @@ impl<'a> Stage<'a> {
         let began = std::mem::replace(&mut self.phase_began, ended);
         let calls = Calls::read(&self.log)?;
         calls.check_failures(name, began..ended, &self.kills)?;
-        let (hung, unfinished) = (calls.open_since(ended), calls.unfinished(safe_since..ended));
+        let hung = calls.open_since(ended);
+        let unfinished = calls.unfinished(safe_since..ended);
         finished.with_context(|| format!("{name}: open calls {hung:#?}, unfinished {unfinished:?}"))
     }
 

@@ -53,7 +53,8 @@ impl Application {
         let link = Arc::new(Link::new(party.rate, party.round_trip, connections));
         let connect = |_| Arc::new(Connection::new(party.clone(), Arc::clone(&link), port, stalls));
         let connections: Vec<_> = (0..connections).map(connect).collect();
-        let (brokers, tally) = (brokers.to_vec(), Mutex::default());
+        let brokers = brokers.to_vec();
+        let tally = Mutex::default();
         let this = Arc::new(Self { link, name, party: party.clone(), brokers, stalls, tally });
         let callers = connections.into_iter().cycle().take(party.callers).enumerate();
         if matches!(party.role, Role::Polls | Role::Streams) {
@@ -164,7 +165,8 @@ impl Application {
     async fn stream(self: &Arc<Self>, connection: &Arc<Connection>, job_type: &str) -> Result<()> {
         let receive = |message| {
             let result = Call::result(Protocol::Grpc, calls::pushed_key(message)?, 0);
-            let (this, connection) = (Arc::clone(self), Arc::clone(connection));
+            let this = Arc::clone(self);
+            let connection = Arc::clone(connection);
             tokio::spawn(async move { this.execute(&connection, &result).await });
             Ok(())
         };

@@ -49,7 +49,8 @@ impl Broker {
         broker.state().jobs.batch_bytes_max = Some(BATCH_BYTES);
         let this = Arc::clone(&broker);
         on_commands(&mut joining.handlers, "", &[partition], move |command| {
-            let (event, delay) = (this.execute(&command), this.state().delay);
+            let event = this.execute(&command);
+            let delay = this.state().delay;
             tokio::spawn(async move {
                 tokio::time::sleep(delay).await;
                 command.send(&event);

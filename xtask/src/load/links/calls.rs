@@ -71,7 +71,8 @@ impl Call {
 
     pub fn message(protocol: Protocol, partition: u16, payload: usize) -> Self {
         // The hash of one character is its code, and that of `0` is a multiple of three.
-        let (key, variables) = ((partition - 1).to_string(), variables(payload));
+        let key = (partition - 1).to_string();
+        let variables = variables(payload);
         if protocol != Protocol::Grpc {
             let body =
                 format!(r#"{{"name":"paid","correlationKey":"{key}","variables":{variables}}}"#);
@@ -107,7 +108,8 @@ pub async fn read(
     if protocol != Protocol::Grpc {
         return receive(body.collect().await?.to_bytes());
     }
-    let (mut end, mut buffer) = (head.headers, BytesMut::new());
+    let mut end = head.headers;
+    let mut buffer = BytesMut::new();
     while let Some(frame) = body.frame().await {
         match frame?.into_data() {
             Ok(data) => buffer.extend_from_slice(&data),

@@ -135,7 +135,8 @@ impl Dice {
 
     /// Each order of magnitude is equally likely.
     fn size(&mut self, range: RangeInclusive<usize>) -> usize {
-        let (low, high) = (*range.start() as f64, *range.end() as f64);
+        let low = *range.start() as f64;
+        let high = *range.end() as f64;
         (low * (high / low).powf(self.0.random())).round() as usize
     }
 
@@ -185,7 +186,8 @@ impl Dice {
 
     /// So many small calls at once that their headers take longer than `abuse.header_timeout`.
     fn burst(&mut self) -> Party {
-        let (callers, token) = (self.size(200..=400), self.size(4 * KB..=8 * KB));
+        let callers = self.size(200..=400);
+        let token = self.size(4 * KB..=8 * KB);
         Party {
             protocol: self.pick([Protocol::Grpc, Protocol::RestHttp2]),
             callers,

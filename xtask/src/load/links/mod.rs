@@ -88,7 +88,8 @@ pub fn run(Options { at_once, seeds }: Options) -> Result<()> {
         seeds.into_iter().flatten().collect()
     };
     ensure!(!seeds.is_empty(), "there is nothing to run");
-    let (binary, next) = (crate::gateway::build()?, AtomicUsize::new(0));
+    let binary = crate::gateway::build()?;
+    let next = AtomicUsize::new(0);
     let verdicts = crate::concurrently(0..at_once.get(), |_| {
         let taken = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)).copied());
         Ok(taken.map(|seed| (seed, judge(&binary, seed))).collect::<Vec<_>>())
@@ -133,7 +134,8 @@ fn compare(binary: &Path, draw: &Draw) -> Result<(Verdict, String)> {
     let references = lifted.tallies()?;
     let more = wait(&stages, ticks / 2 + GRACE, || defaults.is_settled())?;
     let mut findings = Vec::new();
-    let (mut done, mut work) = (0, 0);
+    let mut done = 0;
+    let mut work = 0;
     for ((party, tally), reference) in draw.healthy.iter().zip(defaults.tallies()?).zip(references)
     {
         done += tally.done;

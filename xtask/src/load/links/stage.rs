@@ -52,8 +52,11 @@ pub struct Stage<'a> {
 impl<'a> Stage<'a> {
     /// Starts the brokers, and a gateway with these further settings.
     pub fn start(binary: &Path, draw: &'a Draw, settings: &[&str]) -> Result<Self> {
-        let (runtime, background, last_broker) = (thread()?, thread()?, thread()?);
-        let (ports, was_paused) = (Ports::free()?, Arc::default());
+        let runtime = thread()?;
+        let background = thread()?;
+        let last_broker = thread()?;
+        let ports = Ports::free()?;
+        let was_paused = Arc::default();
         runtime.spawn(watch_for_pauses(Arc::clone(&was_paused)));
         let start = |partition| {
             let runtime = if partition == PARTITIONS { &last_broker } else { &background };
@@ -62,7 +65,8 @@ impl<'a> Stage<'a> {
         let brokers: Vec<_> = (1..=PARTITIONS).map(start).collect();
         let contacts: Vec<_> = brokers.iter().map(|broker| broker.address()).collect();
         let folder = TempDir::new()?;
-        let (settings, log) = ([COMMON, settings].concat(), folder.path().join("beegate.log"));
+        let settings = [COMMON, settings].concat();
+        let log = folder.path().join("beegate.log");
         let stage = Self {
             draw,
             gateway: Gateway::start_on(
@@ -129,7 +133,8 @@ impl<'a> Stage<'a> {
         };
         let stalls = matches!(trouble, Trouble::Client(Fault::Stalled | Fault::Dead));
         let _context = self.background.enter();
-        let (name, ports) = ("troubled".to_owned(), self.gateway.ports());
+        let name = "troubled".to_owned();
+        let ports = self.gateway.ports();
         self.troubled = Some(Application::start(name, troubled, brokers, ports, stalls)?);
         Ok(())
     }
@@ -141,7 +146,8 @@ impl<'a> Stage<'a> {
         }
         let _context = self.runtime.enter();
         for (number, party) in self.draw.healthy.iter().enumerate() {
-            let (name, ports) = (format!("healthy-{number}"), self.gateway.ports());
+            let name = format!("healthy-{number}");
+            let ports = self.gateway.ports();
             self.healthy.push(Application::start(
                 name,
                 party,

@@ -90,7 +90,8 @@ mod tests {
     /// many jobs, and each job takes a second.
     fn next_poll(library: Library, polls: &[usize]) -> (u128, usize) {
         let start = Instant::now();
-        let (mut worker, mut next) = (Worker::new(library, SECOND, start), start);
+        let mut worker = Worker::new(library, SECOND, start);
+        let mut next = start;
         for (number, jobs) in (1..).zip(polls) {
             let now = start + number * Duration::from_millis(400);
             for _ in 0..*jobs {

@@ -10,7 +10,8 @@ fn with_grace(seed: u64) -> (World, i64) {
 
 /// The time from a job's first failure to its incident, if it has one.
 fn time_to_incident(job: &Job) -> Option<i64> {
-    let ((first, _), (last, _)) = (job.attempts.first()?, job.attempts.last()?);
+    let (first, _) = job.attempts.first()?;
+    let (last, _) = job.attempts.last()?;
     (job.record.retries == 0).then_some(last - first)
 }
 
@@ -53,7 +54,8 @@ fn on_one_gateway_a_bad_job_among_good_ones_gets_its_incident_within_two_more_mi
         let record = world.jobs[0].record.clone();
         let deadline = grace + 2 * MINUTE;
         for due in (0..deadline).step_by(10_000) {
-            let (record, attempts) = (record.clone(), Vec::new());
+            let record = record.clone();
+            let attempts = Vec::new();
             world.jobs.push(Job { record, due, is_bad: false, attempts, is_completed: false });
         }
         world.run(deadline);

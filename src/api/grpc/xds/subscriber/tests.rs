@@ -83,7 +83,8 @@ fn a_client_is_led_from_the_name_to_the_endpoints_of_its_rack() {
 #[test]
 fn only_changes_are_sent_and_a_rejected_version_is_not_resent() {
     use ResourceType::{Cluster, Endpoints};
-    let (before, after) = ([endpoint(1, "")], [endpoint(1, ""), endpoint(2, "")]);
+    let before = [endpoint(1, "")];
+    let after = [endpoint(1, ""), endpoint(2, "")];
     let mut one = subscriber();
     assert!(response_to(&mut one, subscribe_request(Cluster, &[FLEET], ""), &before).is_some());
     let update = response_to(&mut one, subscribe_request(Endpoints, &[FLEET], ""), &before)
@@ -249,7 +250,8 @@ impl Scenario {
 
     fn say(&mut self, kind: usize, error: bool) {
         let names = self.names[kind].clone().unwrap_or_default();
-        let (of, nonce) = (ResourceType::ALL[kind], self.nonce[kind].clone());
+        let of = ResourceType::ALL[kind];
+        let nonce = self.nonce[kind].clone();
         let request = if error {
             refuse(of, &names, &nonce, "no")
         } else {

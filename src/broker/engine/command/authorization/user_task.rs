@@ -19,7 +19,8 @@ type Property = (&'static str, bool);
 pub fn check(access: &Access, task: &UserTask, kind: Kind, assignee: &str) -> Result<(), String> {
     let is_caller = |name: &String| access.username() == Some(name.as_str());
     let is_member = |group| access.grants.iter().any(|grants| grants.groups.contains(group));
-    let (groups, users) = (&task.candidate_groups, &task.candidate_users);
+    let groups = &task.candidate_groups;
+    let users = &task.candidate_users;
     let properties = [
         (!task.assignee.is_empty()).then(|| ("assignee", is_caller(&task.assignee))),
         (!groups.is_empty()).then(|| ("candidateGroups", groups.iter().any(is_member))),
@@ -45,7 +46,8 @@ fn any_of(
     actions: &[Action],
     properties: &[Property],
 ) -> Result<(), String> {
-    let (process, key) = (task.definition.process_id(), task.key.to_string());
+    let process = task.definition.process_id();
+    let key = task.key.to_string();
     let on_process = actions.iter().map(|(action, _)| Permission::process(action));
     let on_task = actions.iter().map(|(_, action)| Permission::new("USER_TASK", action));
     let covers_task = |permission| {

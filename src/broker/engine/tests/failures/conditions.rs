@@ -145,7 +145,8 @@ impl Run {
     }
 
     fn set_secret_variable(&mut self, value: &Json) {
-        let (name, value) = ("login".to_owned(), Some(encode(value)));
+        let name = "login".to_owned();
+        let value = Some(encode(value));
         let change = VariableChange { tenant: None, name, value, has_secrets: true };
         Arc::make_mut(&mut self.cluster.engines[0].config.cluster_wide).variables.apply(&change);
     }

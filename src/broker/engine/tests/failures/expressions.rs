@@ -120,7 +120,8 @@ fn work(cluster: &mut Cluster) -> Option<String> {
     let state = &cluster.engines[0].state;
     let job = state.jobs.iter().find(|job| job.state == JobState::Activatable);
     if let Some(job) = job {
-        let (key, name) = (job.key, format!("job {}", job.job_type));
+        let key = job.key;
+        let name = format!("job {}", job.job_type);
         let result =
             JobResult { is_completion_condition_fulfilled: job.for_ad_hoc, ..JobResult::default() };
         done::<JobRecord>(&cluster.complete_with(key, json!({}), &result));

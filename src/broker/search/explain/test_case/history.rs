@@ -188,7 +188,8 @@ fn assignments(
     );
     let mut select = database.prepare_cached(&sql)?;
     let mut rows = select.query([instances, instances])?;
-    let (mut all, mut bytes) = (Vec::new(), 0);
+    let mut all = Vec::new();
+    let mut bytes = 0;
     while let Some(row) = rows.next()? {
         let value: Option<String> = row.get(1)?;
         bytes += value.as_ref().map_or(0, String::len);

@@ -44,7 +44,9 @@ pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
         return Err(format!("it needed a repair of an incident at '{element}'; run it again"));
     }
     let root = history.root();
-    let (mut steps, mut timers, mut is_started) = (Vec::new(), Vec::new(), false);
+    let mut steps = Vec::new();
+    let mut timers = Vec::new();
+    let mut is_started = false;
     let mut correlations: Vec<&Correlation> = history.correlations.iter().collect();
     let mut nodes: Vec<&Node> = history.nodes.iter().collect();
     nodes.sort_by_key(|node| node.key);
@@ -145,7 +147,8 @@ fn check_reached(history: &History<'_>, node: &Node, element: &Element) -> Resul
 
 /// The steps that ended the jobs and the user task of a node.
 fn work(node: &Node) -> Result<Vec<Step<'_>>, Unfit> {
-    let (element, process) = (&node.element_id, &node.process_definition_id);
+    let element = &node.element_id;
+    let process = &node.process_definition_id;
     let selector = json!({"elementId": element, "processDefinitionId": process});
     let mut steps = Vec::new();
     for job in node.jobs.iter().filter(|job| job.state != "CANCELED") {
@@ -268,7 +271,8 @@ fn duration(timer: &Timer) -> Option<i64> {
 
 /// The element instance whose start set the timer of an event, unless that is the event itself.
 fn owner<'a>(history: &History<'a>, event: &Node) -> Option<&'a Node> {
-    let (process, element) = (history.process(event)?, history.element(event)?);
+    let process = history.process(event)?;
+    let element = history.element(event)?;
     let source = match &element.kind {
         ElementKind::StartEvent(_) => return history.parent(history.parent(event)?),
         ElementKind::BoundaryEvent(boundary) => process.element(boundary.attached_to),

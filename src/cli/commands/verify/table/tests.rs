@@ -41,7 +41,9 @@ fn sent(is_wanted: impl Fn(&Row) -> bool) -> BTreeSet<String> {
 fn every_rpc_and_request_field_has_a_row_or_a_reason() {
     let has_reason = |name: &String| TABLE.left_out.iter().any(|it| it.names.contains(name));
     for api in ["grpc", "rest"] {
-        let (definitions, mut covered, mut total) = (official(api), 0, 0);
+        let definitions = official(api);
+        let mut covered = 0;
+        let mut total = 0;
         for (name, operation) in definitions["operations"].as_object().expect("operations") {
             let parts =
                 name.split('/').map(|part| if part.starts_with('{') { "{key}" } else { part });

@@ -17,14 +17,18 @@ fn configuration(mode: u8, replica_state: u8, rest: &[u8]) -> Arc<Configuration>
     let global = field(2, &[&entry("0", &[&[0x18, ACTIVE]])]);
     let replica = field(3, &[&[0x08, 1], &field(2, &[&[0x08, replica_state]])]);
     let member = entry("0", &[&replica, &[0x20, mode]]);
-    let (default, billing) = (entry("default", &[&member]), entry("billing", &[&member, rest]));
+    let default = entry("default", &[&member]);
+    let billing = entry("billing", &[&member, rest]);
     Arc::new(Configuration::read(&field(2, &[&global, &default, &billing])).unwrap().unwrap())
 }
 
 #[test]
 fn a_group_without_brokers_exists_while_its_newest_availability_enables_it() {
-    let (enabled, disabled, removed) = (0, 1, 2);
-    let (mut groups, mut known) = (Groups::default(), configuration(PROCESSING, ACTIVE, &[]));
+    let enabled = 0;
+    let disabled = 1;
+    let removed = 2;
+    let mut groups = Groups::default();
+    let mut known = configuration(PROCESSING, ACTIVE, &[]);
     for (version, state, exists) in [
         (0, enabled, true),
         (1, disabled, false),
@@ -50,7 +54,8 @@ fn the_configuration_gives_the_transition_of_a_replica() {
     use ReplicaTransition::{Joining, Learner, Leaving, Recovering};
 
     let transition = |mode, replica_state, role, health| {
-        let (roles, health) = (vec![(PartitionId(1), role)], vec![(PartitionId(1), health)]);
+        let roles = vec![(PartitionId(1), role)];
+        let health = vec![(PartitionId(1), health)];
         let mut directory = BrokerDirectory::new();
         directory.apply(NOW, &added(&BrokerInfo { roles, health, ..three_partitions() })).unwrap();
         directory.configure(NOW, Some(configuration(mode, replica_state, &[])));

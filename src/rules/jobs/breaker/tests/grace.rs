@@ -3,7 +3,8 @@
 use super::*;
 
 fn with_grace(seconds: i64) -> Breakers {
-    let (breakers, grace) = (Breakers::default(), Some(Millis(seconds * 1_000)));
+    let breakers = Breakers::default();
+    let grace = Some(Millis(seconds * 1_000));
     breakers.set_rules([(&scope(None), Protection { grace, ..Protection::default() })].into_iter());
     breakers
 }
@@ -27,7 +28,8 @@ fn retried_jobs(breakers: &Breakers, now: i64) -> u64 {
 
 #[test]
 fn the_waits_double_up_to_a_minute_and_the_last_ends_with_the_period() {
-    let (breakers, mut now) = (with_grace(230), 0);
+    let breakers = with_grace(230);
+    let mut now = 0;
     for seconds in [5, 5, 10, 20, 40, 60, 60] {
         assert_eq!(judge(&breakers, last(1), now), wait(seconds * 1_000));
         now += seconds * 1_000;
@@ -121,7 +123,8 @@ fn a_job_is_reported_until_it_ends_or_is_a_minute_overdue() {
 
 #[test]
 fn in_a_fleet_only_the_gateway_that_had_a_job_last_reports_it() {
-    let (first, second) = (with_grace(600), with_grace(600));
+    let first = with_grace(600);
+    let second = with_grace(600);
     let reported = |now| {
         first.merge_activity(&second.activity(Millis(now)), Millis(now));
         second.merge_activity(&first.activity(Millis(now)), Millis(now));
@@ -140,7 +143,8 @@ fn in_a_fleet_only_the_gateway_that_had_a_job_last_reports_it() {
 
 #[test]
 fn other_gateways_learn_of_a_job_that_fails_without_a_message() {
-    let (first, second) = (with_grace(600), with_grace(600));
+    let first = with_grace(600);
+    let second = with_grace(600);
     let silent = JobFacts { error: "", ..last(1) };
     first.failed(silent, Millis(0));
     second.merge_activity(&first.activity(Millis(1_000)), Millis(1_000));

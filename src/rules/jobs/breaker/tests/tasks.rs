@@ -47,7 +47,8 @@ fn a_held_job_opens_it_only_if_the_gateway_has_missed_its_failure() {
 
 #[test]
 fn other_gateways_learn_of_a_task_apart_from_the_tenants() {
-    let (activating, other) = (closed(), open_task());
+    let activating = closed();
+    let other = open_task();
     assert_eq!(other.evidence(Millis(1_000)).len(), 1);
     activating.merge_activity(&other.activity(Millis(1_000)), Millis(1_000));
     assert_eq!(judge(&activating, failed(1), 1_000), hold(5_000));
@@ -73,7 +74,8 @@ fn any_completion_of_its_tenant_at_an_older_release_closes_it() {
         rules
     };
     for (is_older, expected) in [(true, Deliver), (false, hold(5_000))] {
-        let (mut own, peer) = (gateway(), gateway());
+        let mut own = gateway();
+        let peer = gateway();
         judge(&own.breakers(), held(1), 0);
         peer.breakers().completed(of_other_task(new(9)), Millis(500));
         let mut message = serde_json::json!(peer.update_for("own", Millis(1_000)));

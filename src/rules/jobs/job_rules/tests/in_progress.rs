@@ -95,9 +95,11 @@ impl Fleet {
 #[test]
 fn the_limit_holds_however_late_messages_arrive_and_no_slot_is_lost() {
     for seed in 0..20 {
-        let (mut fleet, mut rng) = (Fleet::new(6, [0; 3]), StdRng::seed_from_u64(seed));
+        let mut fleet = Fleet::new(6, [0; 3]);
+        let mut rng = StdRng::seed_from_u64(seed);
         for _ in 0..1_000 {
-            let (at, messages) = (rng.random_range(0..3), fleet.under_way.len());
+            let at = rng.random_range(0..3);
+            let messages = fleet.under_way.len();
             match rng.random_range(0..16) {
                 0 => fleet.now += rng.random_range(0..3_000),
                 1 => fleet.workers[at] = rng.random_range(0..3) * 3,
@@ -251,7 +253,8 @@ fn the_slots_of_a_gateway_that_has_left_return_early_only_if_it_handed_its_jobs_
 fn a_lower_limit_and_an_adopted_job_count_before_the_next_round() {
     let mut fleet = Fleet::new(9, [9, 0, 0]);
     fleet.run(1_000);
-    let (rules, now) = (&mut fleet.gateways[0], Millis(fleet.now));
+    let rules = &mut fleet.gateways[0];
+    let now = Millis(fleet.now);
     fleet.jobs[0].clear();
     let adopted = rules.adopt(&[concurrency(3).scope], Millis(JOB_TIMEOUT), now);
     rules.configure(vec![concurrency(3)]);
@@ -267,7 +270,8 @@ fn peers_count_an_adopted_job_at_once_and_after_a_crash_whichever_side_has_asked
         let mut fleet = Fleet::new(3, [0, 9, 0]);
         fleet.run(1_000);
         fleet.jobs[1].clear();
-        let (scopes, now) = ([concurrency(3).scope], Millis(fleet.now));
+        let scopes = [concurrency(3).scope];
+        let now = Millis(fleet.now);
         let _adopted = fleet.gateways[0].adopt(&scopes, Millis(JOB_TIMEOUT), now);
         fleet.now += 250;
         fleet.send_requests(1);

@@ -26,7 +26,8 @@ fn a_peer_is_contacted_once_a_second_unless_the_gateway_needs_its_claims_or_rule
         (JobRules::new(true, Millis(0)), vec![0, 250, 500, 750, 1_000]),
     ] {
         let mut rules = with_peer(lone, "b");
-        let (mut now, mut sent_at) = (Millis(0), Vec::new());
+        let mut now = Millis(0);
+        let mut sent_at = Vec::new();
         for _ in 0..5 {
             sent_at.extend(rules.requests(now).iter().map(|_| now.0));
             assert!(rules.requests(now).is_empty());

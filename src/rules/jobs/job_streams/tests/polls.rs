@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn each_client_gets_a_backlog_up_to_its_limit_and_pushes_beyond_it() {
     let mut rig = Rig::new();
-    let (hung, healthy) = (rig.join(true), rig.join(true));
+    let hung = rig.join(true);
+    let healthy = rig.join(true);
     rig.serve_backlog();
     assert_eq!(rig.info().blocked_since, Some(rig.now));
     rig.finish(healthy, 10);

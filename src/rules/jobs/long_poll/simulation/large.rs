@@ -49,7 +49,8 @@ impl Cluster {
         };
         let memory = ResponseBytes::new(BUDGET);
         let mut polls = LongPolls::with_ids_from(settings, 0, memory.clone());
-        let (now, mut out) = (Millis(1_000_000), Vec::new());
+        let now = Millis(1_000_000);
+        let mut out = Vec::new();
         polls.set_partitions((1..=PARTITIONS).map(PartitionId).collect(), now, &mut out);
         let leader = |partition: u16| {
             let broker = BrokerId((partition % BROKERS).into());

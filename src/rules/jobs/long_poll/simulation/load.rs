@@ -90,7 +90,8 @@ struct Simulation {
 
 impl Simulation {
     fn new(load: Load, saves: bool) -> Self {
-        let (now, mut out) = (Millis(0), Vec::new());
+        let now = Millis(0);
+        let mut out = Vec::new();
         let mut polls = LongPolls::new(Settings {
             probe_interval: Millis(10_000),
             polls_per_queue: 1_000,
@@ -138,7 +139,8 @@ impl Simulation {
         let last = backlog_partitions.min(self.last_working());
         (1..=last).filter(|_| backlog > 0).for_each(|partition| self.add(partition, backlog));
         if let Some(effect) = limit {
-            let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), JOB_TYPE.to_owned());
+            let physical_tenant = DEFAULT_GROUP.to_owned();
+            let job_type = JOB_TYPE.to_owned();
             let scope = Scope { physical_tenant, job_type, tenant: None };
             let rule = Rule::new(scope, effect, Source::Admin);
             self.rules.set(rule, self.now).unwrap();
@@ -231,7 +233,8 @@ impl Simulation {
         let mut jobs = Vec::new();
         if let PartitionResponse::Jobs { count: count @ 1.., .. } = response {
             self.polls.measured(activation, 1_000);
-            let (mut permit, now) = (self.polls.permit(activation), self.now);
+            let mut permit = self.polls.permit(activation);
+            let now = self.now;
             jobs.resize_with(count, || {
                 permit.as_mut().map(|it| it.charge(DEFAULT_TENANT, now)).unwrap_or_default()
             });
@@ -269,7 +272,8 @@ fn run(load: Load, saves: bool) -> Outcome {
 /// Panics if a load loses over a tenth of the throughput that it has with unlimited savings.
 fn assert_throughput(loads: &[Load]) {
     let loses = |load: &&Load| {
-        let (ours, unlimited) = (run(**load, true), run(**load, false));
+        let ours = run(**load, true);
+        let unlimited = run(**load, false);
         println!("{load:?}\n{ours:.1?}, unlimited: {unlimited:.1?}");
         ours.jobs_per_second < 0.9 * unlimited.jobs_per_second
     };
@@ -283,7 +287,8 @@ fn a_busy_poll_sends_one_request_in_a_round_trip() {
     let own_tokens = Load { workers: 4, own_tokens: true, goal: 300, ..STEADY };
     for load in [STEADY, Load { jobs_per_second: 400.0, ..STEADY }, own_tokens] {
         let per_poll = |saves| run(load, saves).commands_per_round_trip / load.workers as f64;
-        let (ours, unlimited) = (per_poll(true), per_poll(false));
+        let ours = per_poll(true);
+        let unlimited = per_poll(false);
         assert!(ours <= 1.1 && unlimited > 1.3, "{load:?}: {ours}, unlimited: {unlimited}");
     }
 }
@@ -307,7 +312,8 @@ fn after_the_load_a_job_takes_one_round_trip_again_even_beside_a_stuck_partition
         simulation.load.jobs_per_second = 0.0;
         simulation.run_until(simulation.now + Millis(3_000));
         for partition in 1..=LED_BY_A_BROKER {
-            let (before, added) = (simulation.started_jobs, simulation.now);
+            let before = simulation.started_jobs;
+            let added = simulation.now;
             simulation.add(partition, 1);
             simulation.run_until(added + TICK + ROUND_TRIP);
             assert_eq!(simulation.started_jobs, before + 1, "{partition}, stuck: {stuck}");
@@ -404,7 +410,8 @@ fn a_stuck_partition_costs_no_more_throughput() {
 /// Panics if a load's stuck partitions delay it by clearly more than one request timeout.
 fn assert_loses_one_timeout(load: Load) {
     let seconds = |load: Load| load.goal as f64 / run(load, true).jobs_per_second;
-    let (stuck, healthy) = (seconds(load), seconds(Load { stuck: 0, ..load }));
+    let stuck = seconds(load);
+    let healthy = seconds(Load { stuck: 0, ..load });
     let timeout = REQUEST_TIMEOUT.0 as f64 / 1e3;
     assert!(stuck <= healthy + 1.1 * timeout, "{stuck} s instead of {healthy} s");
 }

@@ -166,7 +166,8 @@ impl World {
     }
 
     fn open(&mut self, new: NewPoll) {
-        let (queue, wait) = (new.queue.clone(), new.wait);
+        let queue = new.queue.clone();
+        let wait = new.wait;
         // The scheduler emits outputs for the poll before it returns the id.
         let next = PollId(self.polls.peek_id());
         self.waiting.insert(next, Waiting { queue, wait, since: self.now, got: 0 });
@@ -320,7 +321,8 @@ impl World {
                 self.fail(any(rng, self.requests.len()), rng.random_ratio(1, 2));
             }
             18..20 if !self.deliveries.is_empty() => {
-                let (at, some) = (any(rng, self.deliveries.len()), rng.random_ratio(1, 8));
+                let at = any(rng, self.deliveries.len());
+                let some = rng.random_ratio(1, 8);
                 let of = self.deliveries[at].2.len();
                 self.deliver(at, if some { any(rng, of + 1) } else { of });
             }

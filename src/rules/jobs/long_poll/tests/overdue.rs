@@ -69,7 +69,8 @@ fn a_poll_that_has_left_a_stuck_partition_probes_the_others() {
 
 #[test]
 fn a_partition_that_timed_out_is_asked_for_one_job_until_it_responds_or_changes_its_leader() {
-    let (mut polls, mut now) = (scheduler(1), 0);
+    let mut polls = scheduler(1);
+    let mut now = 0;
     for (broker, asked, response, took) in [
         (0, 32, FAILED, 10),
         (0, 32, OVERLOADED, 2_500),

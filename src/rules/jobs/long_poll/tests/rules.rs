@@ -7,7 +7,8 @@ use crate::job_rules::{Effect, Gate, JobRules, Rule, Scope, Source};
 
 /// A scheduler under a rate, or else under a pause.
 fn restricted(partitions: u16, tenant: Option<&str>, jobs_per_second: Option<f64>) -> LongPolls {
-    let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
+    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let job_type = "t".to_owned();
     let rule = Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         effect: jobs_per_second.map_or(Effect::Pause, Effect::Limit),

@@ -24,7 +24,8 @@ struct Call {
 
 impl Gateway {
     fn serve(&mut self, call: Call) {
-        let (at, broker_deadline) = (Millis(call.at), Some(Millis(call.deadline)));
+        let at = Millis(call.at);
+        let broker_deadline = Some(Millis(call.deadline));
         if let Some(outcome) = call.outcome {
             let result = JobResult {
                 key: JOB,
@@ -86,7 +87,8 @@ struct Extension {
 
 /// Up to four attempts, of which all but the last fail.
 fn history(rng: &mut StdRng, extension: Option<Extension>, ends_slowly: bool) -> Vec<Call> {
-    let (mut at, mut calls) = (10, Vec::new());
+    let mut at = 10;
+    let mut calls = Vec::new();
     let attempts = rng.random_range(1..=4);
     for attempt in 1..=attempts {
         let mut deadline = at + TIMEOUT;

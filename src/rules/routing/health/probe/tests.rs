@@ -17,7 +17,8 @@ struct Connection {
 
 impl Connection {
     fn new(partition: &Arc<PartitionHealth>) -> Self {
-        let (detector, breaker) = (FailureDetector::new(at(0)), CircuitBreaker::new(partition));
+        let detector = FailureDetector::new(at(0));
+        let breaker = CircuitBreaker::new(partition);
         Self { detector, prober: Prober::default(), breaker, is_working: true }
     }
 

@@ -99,7 +99,8 @@ pub async fn in_time<T>(call: impl Future<Output = Result<T, Failure>>) -> Resul
 /// Sends a REST request, and returns the body of a successful response.
 pub async fn fetch(request: RequestBuilder) -> Result<String, Failure> {
     let response = request.send().await?;
-    let (status, text) = (response.status(), response.text().await?);
+    let status = response.status();
+    let text = response.text().await?;
     let outcome = match status.as_u16() {
         200 | 204 => return Ok(text),
         404 => Outcome::NotFound,
@@ -180,10 +181,13 @@ impl Clients {
         command: &Command,
         call: impl FnOnce(u64) -> F,
     ) -> Response {
-        let (number, start) = (self.number(), now());
+        let number = self.number();
+        let start = now();
         let failed = |Failure(outcome, error)| Response { error, ..Response::of(outcome) };
         let response = call(number).await.unwrap_or_else(failed);
-        let (id, command, span) = (id.to_owned(), command.clone(), Span::since(start));
+        let id = id.to_owned();
+        let command = command.clone();
+        let span = Span::since(start);
         let call = Call { number, id, command, gateway, span, response: response.clone() };
         self.history.lock().calls.push(call);
         response
@@ -195,8 +199,10 @@ impl Clients {
         command: &Command,
         variables: Variables,
     ) -> Result<Response, Failure> {
-        let (variables, id) = (serde_json::to_string(&variables)?, variables.id);
-        let (mut client, mut response) = (self.grpc(gateway), Response::of(Outcome::Accepted));
+        let id = variables.id.clone();
+        let variables = serde_json::to_string(&variables)?;
+        let mut client = self.grpc(gateway);
+        let mut response = Response::of(Outcome::Accepted);
         match command.clone() {
             Command::Deploy => {
                 let resources =
@@ -310,7 +316,8 @@ impl Clients {
             ),
             Command::Deploy | Command::Activate { .. } => unreachable!("they are sent elsewhere"),
         };
-        let (body, mut response) = (fetch(request).await?, Response::of(Outcome::Accepted));
+        let body = fetch(request).await?;
+        let mut response = Response::of(Outcome::Accepted);
         if let Command::Create { awaits, .. } = command {
             let created: Created = serde_json::from_str(&body)?;
             response.instance = Some(serde_json::from_str(&created.process_instance_key)?);

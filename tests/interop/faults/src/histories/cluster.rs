@@ -62,7 +62,8 @@ impl Cluster {
             format!("--set=log.modules={LOG_MODULES}"),
         ];
         arguments.extend(settings.iter().map(|setting| format!("--set={setting}")));
-        let ((reader, writer), file) = (io::pipe()?, File::create(folder.join("cluster.log"))?);
+        let (reader, writer) = io::pipe()?;
+        let file = File::create(folder.join("cluster.log"))?;
         let log = std::thread::spawn(|| read_log(reader, file));
         let dev = Dev::start(binary, shape, &arguments, writer.into())?;
         Ok(Self { status: dev.fault("status")?, dev, config, reloads: 0, crashed: Vec::new(), log })
@@ -128,7 +129,8 @@ impl Cluster {
 
 fn read_log(reader: PipeReader, mut file: File) -> io::Result<Vec<(Time, String)>> {
     let stamp = |line: io::Result<String>| {
-        let (at, line) = (now(), line?);
+        let at = now();
+        let line = line?;
         writeln!(file, "{at} {line}")?;
         Ok((at, line))
     };

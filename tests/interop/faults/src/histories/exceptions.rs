@@ -35,7 +35,8 @@ struct Troubles {
 
 impl Troubles {
     fn of(history: &History, gateway: u16) -> Self {
-        let (member, prefix) = (Gateway(gateway), format!("gateway {gateway}: "));
+        let member = Gateway(gateway);
+        let prefix = format!("gateway {gateway}: ");
         let faults = |steps: &[Step]| -> Vec<Span> {
             history.faults.iter().filter(|it| steps.contains(&it.step)).map(|it| it.span).collect()
         };
@@ -113,8 +114,8 @@ impl Exceptions {
 
     /// Whether a job's gateway had restarted while the other one could not give it the rules.
     pub fn may_ignore_rules(&self, job: &Job) -> bool {
-        let (own, other) =
-            (&self.0[usize::from(job.gateway)], &self.0[usize::from(1 - job.gateway)]);
+        let own = &self.0[usize::from(job.gateway)];
+        let other = &self.0[usize::from(1 - job.gateway)];
         let at = job.activated;
         let mut waits =
             own.without_rules.iter().filter(|it| it.start <= at && at <= it.end + MARGIN);

@@ -20,7 +20,8 @@ pub async fn generate(clients: Arc<Clients>, tasks: TaskTracker, count: u64, int
     for _ in 0..count {
         tasks.spawn(operation(Arc::clone(&clients)));
         if random_bool(0.2) {
-            let (clients, id) = (Arc::clone(&clients), format!("id-{}", clients.number()));
+            let clients = Arc::clone(&clients);
+            let id = format!("id-{}", clients.number());
             tasks.spawn(async move { clients.send(&id, &Command::create(PROTECTED)).await });
         }
         sleep(interval).await;

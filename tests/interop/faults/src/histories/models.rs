@@ -29,7 +29,9 @@ const ON_MESSAGE: &str = r#"<messageEventDefinition messageRef="m"/>"#;
 
 /// The BPMN of a process. Any unknown name gives one like [`QUICK`].
 pub fn bpmn(process: &str) -> String {
-    let (mut trigger, mut steps, mut declaration) = (String::new(), Vec::new(), String::new());
+    let mut trigger = String::new();
+    let mut steps = Vec::new();
+    let mut declaration = String::new();
     match process {
         ORDER => {
             let wait = timer("timeDuration", "PT1S");

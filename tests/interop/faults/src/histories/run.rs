@@ -161,8 +161,10 @@ async fn partitions_with(clients: &Clients, gateway: u16, process: &str) -> BTre
 
 /// Pays for the orders whose payment was never acknowledged.
 async fn pay_open_orders(clients: &Clients) {
-    let (order, payment) = (Command::create(ORDER), Command::Publish { name: PAID });
-    let (mut ordered, mut paid) = (BTreeSet::new(), BTreeSet::new());
+    let order = Command::create(ORDER);
+    let payment = Command::Publish { name: PAID };
+    let mut ordered = BTreeSet::new();
+    let mut paid = BTreeSet::new();
     for call in &clients.history.lock().calls {
         let is_stored = matches!(call.response.outcome, Outcome::Accepted | Outcome::Exists);
         if call.command == order {

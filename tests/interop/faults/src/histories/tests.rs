@@ -33,14 +33,17 @@ impl History {
     }
 
     fn call(&mut self, second: Time, id: &str, command: Command) -> &mut Response {
-        let (number, id, span) = (self.calls.len() as u64, id.to_owned(), at(second));
+        let number = self.calls.len() as u64;
+        let id = id.to_owned();
+        let span = at(second);
         let response = Response::of(Outcome::Accepted);
         self.calls.push(Call { number, id, command, gateway: 0, span, response });
         &mut self.calls.last_mut().unwrap().response
     }
 
     fn job(&mut self, second: Time, id: &str, job_type: &'static str, instance: i64) -> &mut Job {
-        let (key, work) = (self.jobs.len() as i64, at(second));
+        let key = self.jobs.len() as i64;
+        let work = at(second);
         let variables = Variables { id: id.to_owned(), ..Variables::default() };
         self.jobs.push(Job {
             key,

@@ -47,7 +47,8 @@ const WORKERS: [(&str, Mode); 11] = [
 pub fn start(clients: &Arc<Clients>, tasks: &TaskTracker) {
     for gateway in 0..GATEWAYS {
         for (job_type, mode) in WORKERS {
-            let (clients, tasks) = (Arc::clone(clients), tasks.clone());
+            let clients = Arc::clone(clients);
+            let tasks = tasks.clone();
             let name = format!("{mode:?}-{gateway}");
             tokio::spawn(Worker { clients, tasks, name, gateway, job_type }.run(mode));
         }
@@ -150,7 +151,8 @@ impl Worker {
 
     fn take(&self, key: i64, instance: i64, deadline: Time, retries: i32, variables: Variables) {
         let Self { gateway, job_type, .. } = *self;
-        let (activated, work) = (deadline - JOB_TIMEOUT, Span::since(now()));
+        let activated = deadline - JOB_TIMEOUT;
+        let work = Span::since(now());
         let job = Job { key, job_type, instance, retries, variables, gateway, activated, work };
         self.tasks.spawn(work_on(Arc::clone(&self.clients), job));
     }

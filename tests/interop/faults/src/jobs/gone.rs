@@ -40,7 +40,9 @@ async fn vanish(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Resu
     /// client's OS accepted the job, the gateway cannot know whether the client read it, so
     /// yielding it could deliver it twice.
     const ON_THE_WIRE: usize = 3;
-    let (mut waits, mut had, mut retries_changed) = (Vec::new(), 0, 0);
+    let mut waits = Vec::new();
+    let mut had = 0;
+    let mut retries_changed = 0;
     let mut stuck = [0, 0];
     for round in 0..ROUNDS {
         for (open, window) in [(false, 0), (true, 1 << 16)] {
@@ -83,7 +85,8 @@ async fn vanish(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Resu
 async fn vanish_once(stage: &Stage, ledger: &Ledger, after: Duration, window: u32) -> Result<Fate> {
     let job_type = fresh_type("vanish");
     let mut doomed = Client::connect_with_window(stage.beegate.grpc, window).await?;
-    let (polled, noted) = (job_type.clone(), ledger.clone());
+    let polled = job_type.clone();
+    let noted = ledger.clone();
     let poll = tokio::spawn(async move {
         let mut answers = doomed.poll(&polled, 1, JOB_TIMEOUT, POLL).await?;
         let mut came = false;

@@ -54,7 +54,9 @@ impl StreamWorker {
         let mut stream = client.stream(job_type, JOB_TIMEOUT).await?;
         let shelf = Shelf::default();
         let ends = Arc::<Mutex<Vec<String>>>::default();
-        let (ledger, filled, told) = (ledger.clone(), shelf.clone(), ends.clone());
+        let ledger = ledger.clone();
+        let filled = shelf.clone();
+        let told = ends.clone();
         let task = tokio::spawn(async move {
             let end = loop {
                 match stream.message().await {

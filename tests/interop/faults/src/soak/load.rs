@@ -80,9 +80,11 @@ impl Mix {
 
     fn grpc_loops(&mut self, client: &Client, types: &[String; 3], anchors: &BTreeMap<i32, i64>) {
         for job_type in &types[..2] {
-            let (client, job_type) = (client.clone(), job_type.clone());
+            let client = client.clone();
+            let job_type = job_type.clone();
             self.again(move |tally, _| {
-                let (mut client, job_type) = (client.clone(), job_type.clone());
+                let mut client = client.clone();
+                let job_type = job_type.clone();
                 async move {
                     let made = client.create_work(&job_type).await;
                     tally.grpc("create", made.map(|_| 1));
@@ -90,13 +92,15 @@ impl Mix {
             });
         }
         for _ in 0..2 {
-            let (client, job_type) = (client.clone(), types[0].clone());
+            let client = client.clone();
+            let job_type = types[0].clone();
             self.again(move |tally, _| poll_and_complete(client.clone(), job_type.clone(), tally));
         }
         let anchors: Vec<i64> = anchors.values().copied().collect();
         let toucher = client.clone();
         self.again(move |tally, turn| {
-            let (mut client, key) = (toucher.clone(), anchors[turn % anchors.len()]);
+            let mut client = toucher.clone();
+            let key = anchors[turn % anchors.len()];
             async move {
                 let touched = client.touch(key, CLIENT_DEADLINE).await;
                 tally.grpc("set variables", touched.map(|()| 1));
@@ -124,14 +128,18 @@ impl Mix {
     }
 
     fn rest_loops(&mut self, rest: &Rest, job_type: &str) {
-        let (creator, created_type) = (rest.clone(), job_type.to_owned());
+        let creator = rest.clone();
+        let created_type = job_type.to_owned();
         self.again(move |tally, _| {
-            let (rest, job_type) = (creator.clone(), created_type.clone());
+            let rest = creator.clone();
+            let job_type = created_type.clone();
             async move { tally.rest("REST create", rest.create(&job_type).await.map(|_| 1)) }
         });
-        let (worker, worked_type) = (rest.clone(), job_type.to_owned());
+        let worker = rest.clone();
+        let worked_type = job_type.to_owned();
         self.again(move |tally, _| {
-            let (rest, job_type) = (worker.clone(), worked_type.clone());
+            let rest = worker.clone();
+            let job_type = worked_type.clone();
             async move { tally.rest("REST activate and complete", rest.work(&job_type).await) }
         });
         let publisher = rest.clone();
@@ -158,7 +166,8 @@ impl Mix {
     /// A worker on a job stream.
     async fn stream(&mut self, mut client: Client, job_type: &str) -> Result<()> {
         let mut jobs = client.stream(job_type, JOB_TIMEOUT).await?;
-        let (tally, mut stopped) = (self.tally.clone(), self.stop.subscribe());
+        let tally = self.tally.clone();
+        let mut stopped = self.stop.subscribe();
         self.loops.spawn(async move {
             loop {
                 let next = tokio::select! {
@@ -183,7 +192,8 @@ impl Mix {
         &mut self,
         one: impl Fn(Tally, usize) -> F + Send + 'static,
     ) {
-        let (tally, stopped) = (self.tally.clone(), self.stop.subscribe());
+        let tally = self.tally.clone();
+        let stopped = self.stop.subscribe();
         self.loops.spawn(async move {
             let mut turn = 0;
             while !*stopped.borrow() {

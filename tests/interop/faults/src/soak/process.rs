@@ -40,7 +40,8 @@ pub fn slope(samples: &[Sampled]) -> f64 {
     let minutes = |sample: &Sampled| sample.at.as_secs_f64() / 60.0;
     let mean_at = samples.iter().map(minutes).sum::<f64>() / count;
     let mean_kb = samples.iter().map(|sample| sample.rss_kb as f64).sum::<f64>() / count;
-    let (mut above, mut below) = (0.0, 0.0);
+    let mut above = 0.0;
+    let mut below = 0.0;
     for sample in samples {
         let off = minutes(sample) - mean_at;
         above += off * (sample.rss_kb as f64 - mean_kb);
