@@ -4,6 +4,8 @@
 
 #[path = "architecture/cycles.rs"]
 mod cycles;
+#[path = "architecture/layers.rs"]
+mod layers;
 #[path = "architecture/manual.rs"]
 mod manual;
 
@@ -37,30 +39,30 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
         ],
     ),
     ("api/", "beegate_wire", &["record", "msgpack", "DecodeError"]),
-    ("auth/core/", "crate", &["core"]),
-    ("auth/core/", "beegate_runtime", &[]),
-    ("gossip/", "beegate_wire", &["swim", "broker_info", "configuration"]),
-    ("request_log/", "beegate_wire", &["msgpack", "DecodeError"]),
-    ("routing/", "beegate_wire", &["record", "msgpack", "DecodeError"]),
-    ("tools/", "beegate_broker", &["dry_run", "similar"]),
+    ("common/auth/core/", "crate", &["core"]),
+    ("common/auth/core/", "beegate_runtime", &[]),
+    ("cluster/gossip/", "beegate_wire", &["swim", "broker_info", "configuration"]),
+    ("telemetry/request_log/", "beegate_wire", &["msgpack", "DecodeError"]),
+    ("rules/routing/", "beegate_wire", &["record", "msgpack", "DecodeError"]),
+    ("cli/", "beegate_broker", &["dry_run", "similar"]),
 ];
 
 /// Sans-IO modules, followed by the names that they must not use.
 const PURE: &[&str] = &[
     "model",
-    "error",
+    "common/error",
     "wire",
-    "gossip",
-    "routing",
-    "jobs",
-    "limits/quota",
-    "fleet",
-    "auth/core",
+    "cluster/gossip",
+    "rules/routing",
+    "rules/jobs",
+    "rules/limits/quota",
+    "cluster/fleet",
+    "common/auth/core",
     "broker/engine",
     "broker/bpmn",
     "broker/dmn",
     "broker/feel",
-    "xml",
+    "common/xml",
 ];
 const IMPURE: &[&str] = &[
     "tokio::",
@@ -258,6 +260,48 @@ fn files_have_a_module_comment() {
         .map(|(file, _)| file)
         .collect();
     assert!(undocumented.is_empty(), "without a module comment: {undocumented:?}");
+}
+
+/// Whether a statement has the form `let (a, b) = (x, y);`.
+fn binds_several_values(statement: &str) -> bool {
+    let words: Vec<_> = statement.split_whitespace().collect();
+    let statement = words.join(" ");
+    let Some((_, values)) = statement.split_once(") = (") else { return false };
+    let mut depth = 1;
+    for (at, c) in values.char_indices() {
+        match c {
+            '(' => depth += 1,
+            ')' if depth == 1 => return at + 1 == values.len(),
+            ')' => depth -= 1,
+            _ => {}
+        }
+    }
+    false
+}
+
+#[test]
+fn a_statement_binds_one_value() {
+    assert!(binds_several_values("let (a, b) =\n (f(x), y)"));
+    assert!(!binds_several_values("let (a, b) = (x + y).split()"));
+    assert!(!binds_several_values("let (Some(a), Some(b)) = (x, y) else { return }"));
+    let mut wrong = Vec::new();
+    for (file, text) in sources() {
+        for (at, _) in text.match_indices("  let (") {
+            let statement = text[at..].split(';').next().unwrap_or_default();
+            if binds_several_values(statement) {
+                wrong.push(format!("{file}: {}", statement.trim()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "write one `let` for each name:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn every_listed_folder_exists() {
+    let files = sources();
+    for folder in MAY_IMPORT.iter().map(|(folder, ..)| folder).chain(PURE) {
+        assert!(files.iter().any(|(file, _)| file.starts_with(folder)), "{folder}");
+    }
 }
 
 /// A newer compiler finds more cases of a lint, and `cargo install` uses the user's compiler.
