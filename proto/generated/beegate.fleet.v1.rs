@@ -9,7 +9,7 @@ pub struct GatewaysRequest {
     pub rack: ::prost::alloc::string::String,
     /// Whether to list unauthenticated peers too. For operators; clients must not connect to them.
     #[prost(bool, tag = "3")]
-    pub strangers: bool,
+    pub unauthenticated_peers: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GatewaysResponse {
@@ -21,14 +21,14 @@ pub struct GatewaysResponse {
     pub mapping: ::prost::alloc::vec::Vec<PartitionMapping>,
     /// Peers that claim to belong to this fleet but are not authenticated, if requested.
     #[prost(message, repeated, tag = "3")]
-    pub strangers: ::prost::alloc::vec::Vec<Stranger>,
+    pub unauthenticated_peers: ::prost::alloc::vec::Vec<UnauthenticatedPeer>,
     /// The prefix of the REST paths of the gateway that responds, such as /zeebe; empty if it has none.
     #[prost(string, tag = "4")]
     pub rest_base_path: ::prost::alloc::string::String,
 }
 /// An unauthenticated peer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Stranger {
+pub struct UnauthenticatedPeer {
     /// The member id that it claims.
     #[prost(string, tag = "1")]
     pub member_id: ::prost::alloc::string::String,
@@ -40,7 +40,7 @@ pub struct Stranger {
     pub grpc: ::prost::alloc::string::String,
     /// Why its authentication failed.
     #[prost(string, tag = "4")]
-    pub because: ::prost::alloc::string::String,
+    pub reason: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Gateway {

@@ -2,9 +2,7 @@
 
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
-use serde_json::json;
 
-use super::aliases::with_aliases;
 use super::responses::{json, problem};
 use beegate_actors::gateway::Gateway;
 
@@ -36,13 +34,13 @@ pub(super) fn all(request: &HttpRequest, gateway: &Gateway) -> HttpResponse {
     let mut actors =
         gateway.actors_of(|kind| without != Some(kind) && only.is_none_or(|only| only == kind));
     actors.sort_by(|a, b| a.name.cmp(&b.name));
-    json(&with_aliases("/actors", json!(actors)))
+    json(&actors)
 }
 
 /// The actor with this name.
 pub(super) fn one(request: &HttpRequest, gateway: &Gateway, name: &str) -> HttpResponse {
     match gateway.actors().into_iter().find(|actor| actor.name == name) {
-        Some(actor) => json(&with_aliases("/actors", json!(actor))),
+        Some(actor) => json(&actor),
         None => not_found(request, &format!("no actor has the name '{name}'")),
     }
 }

@@ -184,9 +184,7 @@ const GATEWAY: &[Row] = &[
     ("longPolling.probeTimeout", Some("long_polling.probe_timeout"), |c| {
         millis(c.long_polling.probe_timeout)
     }),
-    ("longPolling.minEmptyResponses", Some("long_polling.min_empty_responses"), |c| {
-        json!(c.long_polling.min_empty_responses)
-    }),
+    ("longPolling.minEmptyResponses", None, |_| json!(3)),
     ("multiTenancy.enabled", Some("multi_tenancy.enabled"), |c| json!(c.multi_tenancy.enabled)),
     ("filters", None, |_| json!([])),
     ("network.host", Some("grpc.host"), |c| json!(c.grpc.host)),

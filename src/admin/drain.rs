@@ -59,7 +59,7 @@ pub(super) fn start(
 
 /// Writes the shutdown gauge.
 pub(super) fn expose(lifecycle: &Lifecycle, out: &mut Exposition) {
-    const LEAVING: &str = "beegate_leaving";
-    out.family(LEAVING, Kind::Gauge, "Whether the gateway is shutting down.");
-    out.sample(LEAVING, &[], u8::from(lifecycle.is_leaving()));
+    const DRAINING: &str = "beegate_draining";
+    out.family(DRAINING, Kind::Gauge, "Whether the gateway is shutting down.");
+    out.sample(DRAINING, &[], u8::from(lifecycle.is_leaving()));
 }

@@ -45,7 +45,7 @@ pub(super) fn status(gateway: &Gateway, fleet: &Fleet) -> Value {
             "draining": announcement.draining,
             "suspect": member.suspect,
             "stale": member.is_stale(now),
-            "heard_ms_ago": if member.own { 0 } else { (now - member.updated_at).0.max(0) },
+            "age_ms": if member.own { 0 } else { (now - member.updated_at).0.max(0) },
             "load": announcement.load,
         })
     };
@@ -62,7 +62,7 @@ pub(super) fn status(gateway: &Gateway, fleet: &Fleet) -> Value {
         "announced": fleet.handle().announced(),
         "refused": fleet.handle().refused(),
         "ignored": view.ignored,
-        "strangers": view.unauthenticated,
+        "unauthenticated_peers": view.unauthenticated,
         "members": view.members.iter().map(member).collect::<Vec<_>>(),
         "vanished": view.vanished.iter().map(vanished).collect::<Vec<_>>(),
         "mapping": mapping.mapping,

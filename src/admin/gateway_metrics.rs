@@ -40,7 +40,7 @@ fn fleet(handle: &FleetHandle, out: &mut Exposition) {
         ("duplicate", ignored.duplicate),
         ("foreign", ignored.foreign),
         ("surplus", ignored.surplus),
-        ("unproven", ignored.unauthenticated),
+        ("unauthenticated", ignored.unauthenticated),
         ("unreadable", ignored.unreadable),
         ("version", ignored.version),
     ] {
@@ -231,10 +231,10 @@ fn polls(status: &PollStatus, out: &mut Exposition) {
         ("beegate_polls_open", Kind::Gauge, "Open ActivateJobs calls.", status.open),
         ("beegate_polls_total", Kind::Counter, "ActivateJobs calls.", status.polls),
         (
-            "beegate_poll_questions_total",
+            "beegate_poll_requests_total",
             Kind::Counter,
             "Job activation requests sent to partitions.",
-            status.activations,
+            status.requests,
         ),
         (
             "beegate_poll_notifications_total",

@@ -48,7 +48,7 @@ fn remote(broker: Option<&TestBroker>) -> Vec<Value> {
 fn clients(gateway: &Gateway) -> Vec<Value> {
     // Each physical tenant has its own actors.
     let actors = gateway.statuses::<StreamsStatus>();
-    actors.iter().flat_map(|actor| &actor.observed.listed).flat_map(entries).collect()
+    actors.iter().flat_map(|actor| &actor.observed.registrations).flat_map(entries).collect()
 }
 
 fn entries(stream: &ListedStream) -> Vec<Value> {

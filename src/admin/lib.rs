@@ -11,7 +11,6 @@
 
 mod access;
 mod actors;
-mod aliases;
 mod audit;
 mod auth_metrics;
 mod backlog;
@@ -54,9 +53,7 @@ use actix_web::web::{self, Data};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::stream::BoxStream;
 use serde::Serialize;
-use serde_json::json;
 
-pub use aliases::FIELD_ALIASES;
 pub use auth_metrics::AuthMetrics;
 pub use monitoring::{
     serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable,
@@ -67,7 +64,6 @@ pub use problems::{ClockNotice, Components, Diagnosis};
 pub use tap::EVENTS;
 pub use testing::{BrokerProblem, Pending, TestBroker, Time};
 
-use aliases::with_aliases;
 use beegate_actors::gateway::{Gateway, Reloadable};
 use beegate_api::assets::{self, File};
 use beegate_api::fleet::Fleet;
@@ -243,7 +239,7 @@ impl Admin {
         match resource {
             Resource::PageFile(file) => assets::respond(file, request),
             Resource::Observation(observation) => match &observation.body {
-                Body::State(state) => json(&with_aliases(observation.path, state())),
+                Body::State(state) => json(&state()),
                 Body::Lines(open) => tap::live(open(), tap::JSON_LINES, self.revoked(request)),
             },
             Resource::Route(route, variable) => {
@@ -292,7 +288,7 @@ impl Admin {
             Endpoint::Quotas => json(&gateway.quotas()),
             Endpoint::Cluster => cluster::respond(gateway),
             Endpoint::Discovery => fleet::gateways(request, &self.fleet),
-            Endpoint::Fleet => json(&with_aliases("/fleet", fleet::status(gateway, &self.fleet))),
+            Endpoint::Fleet => json(&fleet::status(gateway, &self.fleet)),
             Endpoint::Drain => self.drain(request),
             Endpoint::Loggers => loggers::list(request),
             Endpoint::Logger => loggers::read_or_change(request, payload, variable).await,
@@ -311,7 +307,7 @@ impl Admin {
         for &Observation { path, description, .. } in &self.observations {
             entries.push(Entry { path, description });
         }
-        json(&with_aliases("/", json!(entries)))
+        json(&entries)
     }
 
     fn drain(&self, request: &HttpRequest) -> HttpResponse {
@@ -332,7 +328,6 @@ impl Admin {
 #[derive(Serialize)]
 struct Entry {
     path: &'static str,
-    #[serde(rename = "shows")]
     description: &'static str,
 }
 

@@ -4,7 +4,6 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::sources::key_aliases::KEY_ALIASES;
 use crate::sources::non_empty;
 use crate::{Config, DEFAULTS, reload};
 
@@ -49,8 +48,6 @@ fn reference() -> String {
             let _ = write!(page, "\n## {section}\n{intro}{TABLE}");
         } else if let Some((name, default)) = line.split_once(" = ") {
             let key = format!("{prefix}{name}");
-            let aliases = KEY_ALIASES.iter().filter(|(_, of)| *of == key);
-            let mut aliases = aliases.map(|(alias, _)| alias.trim_start_matches(&prefix));
             if LIKE_GRPC_TLS.contains(&prefix.as_str()) {
                 comment.retain(|sentence| sentence.starts_with("JVM: "));
             }
@@ -58,7 +55,6 @@ fn reference() -> String {
             if description.contains(BREAK) {
                 description = description.replace(" JVM: ", &format!(" {BREAK}JVM: "));
             }
-            assert!(aliases.all(|alias| description.contains(alias)), "{key} omits its alias");
             let mark = if reload::is_reloadable(&key) { " ↻" } else { "" };
             let _ = writeln!(page, "| `{key}`{mark} | `{default}` | {description} |");
         } else {
@@ -132,12 +128,4 @@ fn the_manual_has_the_current_reference() {
         "docs/reference/configuration.md is outdated; run \
          BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
-}
-
-#[test]
-fn the_manual_lists_the_aliases_of_keys() {
-    for (alias, key) in KEY_ALIASES {
-        let row = format!("| `{key}` | `{alias}` |");
-        assert!(include_str!("../../docs/reference/upgrading.md").contains(&row), "{row}");
-    }
 }

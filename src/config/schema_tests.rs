@@ -9,7 +9,6 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use crate::sources::key_aliases::KEY_ALIASES;
 use crate::sources::merge::{REJECT_UNKNOWN_FIELDS, RELEASE};
 use crate::value::{duration, size};
 use crate::{CertificateSource, Config, DEFAULTS, TenantRule, User};
@@ -142,11 +141,6 @@ fn section(
         }
         if !comments[&path].is_empty() {
             schema["description"] = json!(comments[&path]);
-        }
-        for (alias, key) in KEY_ALIASES {
-            if key == path {
-                properties.insert(alias.trim_start_matches(prefix).to_owned(), schema.clone());
-            }
         }
         properties.insert(name.clone(), schema);
     }

@@ -36,7 +36,7 @@ const WORK: [(&str, &[&str]); 4] = [
     ("session", &["in_flight"]),
     ("dispatcher", &["waiting_for_retry"]),
     ("leader-connection", &["in_flight", "waiting_for_connection"]),
-    ("job-activation", &["open", "questions_under_way"]),
+    ("job-activation", &["open", "requests_in_flight"]),
 ];
 
 /// The fields are dropped in this order, so the gateway stops before its broker.

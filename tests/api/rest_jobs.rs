@@ -34,7 +34,7 @@ pub async fn with_process(change: impl FnOnce(&mut Config)) -> Fixture {
 pub async fn poll_waits(fixture: &Fixture) {
     eventually("the poll waits", || {
         let jobs = fixture.observed("job-activation");
-        jobs["questions"] == 3 && jobs["questions_under_way"] == 0
+        jobs["requests"] == 3 && jobs["requests_in_flight"] == 0
     })
     .await;
 }
@@ -117,7 +117,7 @@ async fn a_poll_brings_the_jobs_of_all_partitions() {
     let keys: BTreeSet<i64> = all.iter().map(|job| key_of(&job["jobKey"])).collect();
     assert_eq!(keys.len(), 9);
     assert_eq!(poll(&fixture, 50, -1).await, Vec::<Value>::new());
-    assert_eq!(fixture.observed("job-activation")["jobs_given_back"], 0);
+    assert_eq!(fixture.observed("job-activation")["jobs_returned"], 0);
 }
 
 #[tokio::test]
@@ -147,7 +147,7 @@ async fn jobs_of_a_disconnected_client_are_available_again() {
     drop(client);
     let again = collect(&fixture, JOBS).await;
     assert!(again.iter().all(|job| job["retries"] == 3), "retries are unchanged");
-    assert_eq!(fixture.observed("job-activation")["jobs_given_back"], JOBS);
+    assert_eq!(fixture.observed("job-activation")["jobs_returned"], JOBS);
 
     // A client that disconnects while it waits takes no job with it.
     let mut client = tokio::net::TcpStream::connect(fixture.rest).await.expect("connects");

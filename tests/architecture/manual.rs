@@ -189,7 +189,7 @@ const UNTESTED: &[(&str, &str)] =
     &[("event=file_limit_not_raised", "a process may always raise its soft limit to the hard one")];
 
 /// Tests that compare the names of all metrics, and so show nothing about one of them.
-const LISTS_OF_METRICS: [&str; 3] = ["aliases.rs", "jvm_metrics.rs", "metrics.rs"];
+const LISTS_OF_METRICS: [&str; 2] = ["jvm_metrics.rs", "metrics.rs"];
 
 /// The code of the tests that run a gateway in `cargo test`, and of unit tests, without comments.
 fn test_code() -> String {

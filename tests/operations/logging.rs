@@ -25,7 +25,7 @@ async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
     assert!(started.contains(&format!(" version={build} cluster=")), "{started}");
     let loggers = format!("{}/actuator/loggers", logged_url(&started, "admin"));
     // The first change is logged below its module's level, the third does not match the regex.
-    for name in ["beegate.api.grpc", "beegate.api", "beegate::journal", "beegate.api.http"] {
+    for name in ["beegate.api.grpc", "beegate.api", "beegate::request_log", "beegate.api.http"] {
         let change =
             request(&loggers, &format!("POST /{name}"), json!({"configuredLevel": "INFO"}));
         assert_eq!(response(change).await.0, 204);
@@ -34,7 +34,7 @@ async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
     assert!(gateway.err.find("").contains("logger=\"beegate.api.http\""));
     let listed = &success(web::client().get(loggers)).await["loggers"];
     let info = json!({ "configuredLevel": "INFO", "effectiveLevel": "INFO" });
-    assert_eq!((&listed["beegate::journal"], &listed["beegate::request_log"]), (&info, &info));
+    assert_eq!(listed["beegate::request_log"], info);
     assert_eq!(listed["beegate::net"], json!({ "effectiveLevel": "ERROR" }));
 }
 

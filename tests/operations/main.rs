@@ -1,7 +1,6 @@
 //! Tests of the binary as operators use it: commands, reloading, logs, metrics and load.
 
 mod actors;
-mod aliases;
 mod audit;
 mod camunda_versions;
 mod commands;

@@ -87,7 +87,7 @@ fn plain_requests_go_to_the_proxy_and_https_through_a_tunnel() {
 
 #[test]
 fn the_switch_is_true_or_false() {
-    let check = |value| run(beegate().arg("--check-config").env("BEEGATE_USE_PROXY", value));
+    let check = |value| run(beegate().arg("check").env("BEEGATE_USE_PROXY", value));
     let (code, _, errors) = check("yes");
     assert!(code == 78 && errors.contains("expected true or false"), "{errors}");
     let (code, output, errors) = check("true");

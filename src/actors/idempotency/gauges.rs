@@ -38,13 +38,13 @@ impl Totals {
 #[derive(Debug, Serialize)]
 pub(super) struct IdempotencyStatus {
     keys: u64,
-    answer_bytes: u64,
+    response_bytes: u64,
     evicted: u64,
     ran: u64,
     waited: u64,
-    answered_again: u64,
+    replayed: u64,
     refused: u64,
-    sent_to_their_keeper: u64,
+    relayed: u64,
     known_elsewhere: u64,
 }
 
@@ -54,13 +54,13 @@ impl Observe for Totals {
     fn observe(&self) -> IdempotencyStatus {
         IdempotencyStatus {
             keys: self.sum(|gauges| &gauges.keys),
-            answer_bytes: self.sum(|gauges| &gauges.bytes),
+            response_bytes: self.sum(|gauges| &gauges.bytes),
             evicted: self.sum(|gauges| &gauges.evicted),
             ran: self.sum(|gauges| &gauges.ran),
             waited: self.sum(|gauges| &gauges.waited),
-            answered_again: self.sum(|gauges| &gauges.repeated),
+            replayed: self.sum(|gauges| &gauges.repeated),
             refused: self.sum(|gauges| &gauges.refused),
-            sent_to_their_keeper: self.sum(|gauges| &gauges.relayed),
+            relayed: self.sum(|gauges| &gauges.relayed),
             known_elsewhere: self.sum(|gauges| &gauges.recalled),
         }
     }

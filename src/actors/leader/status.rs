@@ -30,7 +30,6 @@ pub struct LeaderStatus {
     /// Commands that wait for a connection.
     pub waiting_for_connection: u64,
     /// Commands that await a response although their caller has gone.
-    #[serde(rename = "given_up")]
     pub abandoned: u64,
     /// Requests written.
     pub sent: u64,

@@ -91,7 +91,7 @@ struct State {
 #[derive(Debug, Serialize)]
 struct Ended {
     operation: &'static str,
-    asked_by: String,
+    requested_by: String,
     error: Option<String>,
     took_ms: u64,
     ended_at_ms: beegate_model::Millis,
@@ -196,7 +196,7 @@ impl ManagementParts {
         count.fetch_add(1, Relaxed);
         self.state.last.store(Some(Arc::new(Ended {
             operation: operation.name(),
-            asked_by: asked_by.to_owned(),
+            requested_by: asked_by.to_owned(),
             error: result.as_ref().err().map(ToString::to_string),
             took_ms: u64::try_from(took_ms).unwrap_or(u64::MAX),
             ended_at_ms: beegate_runtime::clock::wall(),

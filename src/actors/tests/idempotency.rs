@@ -60,14 +60,14 @@ async fn creations_with_the_same_key_run_once() {
     assert!(arrived.try_recv().is_err(), "the broker saw two creations");
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
     assert_eq!((&observed["keys"], &observed["ran"]), (&2.into(), &2.into()), "{observed}");
-    assert!(observed["answer_bytes"].as_u64() > Some(0), "{observed}");
+    assert!(observed["response_bytes"].as_u64() > Some(0), "{observed}");
     let mut out = beegate_metrics::Exposition::default();
     gateway.metrics().expose(&mut out);
     let metrics = out.finish();
     for line in [
         r#"beegate_idempotent_creations_total{outcome="ran"} 2"#,
         "beegate_idempotency_keys 2",
-        &format!("beegate_idempotency_bytes {}", observed["answer_bytes"]),
+        &format!("beegate_idempotency_bytes {}", observed["response_bytes"]),
         "beegate_idempotency_evicted_total 0",
     ] {
         assert!(metrics.lines().any(|found| found == line), "{line}\nnot in\n{metrics}");
@@ -97,7 +97,7 @@ async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
         assert_eq!(sent("dispatcher").iter().sum::<u64>(), 40, "each runs once");
         let first = gateway.actors().into_iter().find(|actor| actor.name == "idempotency").unwrap();
         assert_eq!(
-            (&first.observed["keys"], &first.observed["answered_again"]),
+            (&first.observed["keys"], &first.observed["replayed"]),
             (&40.into(), &40.into())
         );
     }

@@ -187,7 +187,7 @@ async fn a_broker_that_has_left_learns_no_more_streams() {
     eventually("it is forgotten", || fixture.status().brokers == 0).await;
     let _second = fixture.open("x");
     eventually("both are open", || fixture.status().streams == 2).await;
-    assert!(fixture.status().listed.iter().all(|stream| stream.brokers == 0));
+    assert!(fixture.status().registrations.iter().all(|stream| stream.brokers == 0));
 }
 
 #[tokio::test]
@@ -441,7 +441,7 @@ async fn job_types_are_spread_over_actors_that_share_one_limit_and_show_their_su
     let sent_requests: Vec<_> = actors().iter().map(|one| one.messages_out > 1).collect();
     assert_eq!(sent_requests, [true; 3]);
     eventually("summed up", || actors()[0].observed["accepted"] == TYPES).await;
-    assert_eq!(actors()[0].observed["shown"].as_array().unwrap().len(), TYPES);
+    assert_eq!(actors()[0].observed["registrations"].as_array().unwrap().len(), TYPES);
 
     let error = fixture.open("w").next().await.unwrap().unwrap_err();
     assert!(matches!(

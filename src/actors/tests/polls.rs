@@ -160,7 +160,7 @@ async fn a_poll_that_waits_for_memory_continues_when_some_is_freed() {
         session.activate_jobs(ActivateJobs { request_timeout_ms: 3_600_000, ..poll() });
     let status = || gateway.actors_of(|kind| kind == "job-activation").remove(0).observed;
     eventually("the poll waits", || status()["open"] == 1).await;
-    assert_eq!(status()["questions"], 0);
+    assert_eq!(status()["requests"], 0);
 
     drop(all);
     activate_one(soon(was_asked.recv()).await.unwrap());

@@ -50,7 +50,7 @@ struct MemberStatus {
     state: MemberState,
     incarnation: i64,
     broker: bool,
-    heard_ms_ago: i64,
+    age_ms: i64,
 }
 
 /// Events of the membership protocol since the start.
@@ -91,7 +91,7 @@ impl Observe for TopologyState {
             state: member.state,
             incarnation: member.incarnation,
             broker: member.is_broker,
-            heard_ms_ago: (now - member.last_seen).0,
+            age_ms: (now - member.last_seen).0,
         };
         TopologyStatus {
             own_id: members.own.as_ref().map(|own| own.id.to_string()),

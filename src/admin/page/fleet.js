@@ -21,7 +21,7 @@ function note({ cluster_id: id, members, internal_load_balancing: internal, igno
   if (!id) return 'This gateway is in no fleet (fleet.cluster_id is empty).';
   const left = Object.entries(ignored)
     .filter(([, number]) => number > 0)
-    .map(([reason, number]) => `${number} ${reason === 'unproven' ? 'unauthenticated' : reason}`);
+    .map(([reason, number]) => `${number} ${reason}`);
   const balancing = internal
     ? 'Clients receive the address of each gateway.'
     : 'Clients receive only the advertised listener.';

@@ -36,7 +36,7 @@ impl FleetService {
     }
 
     fn query(&self, request: pb::GatewaysRequest) -> Result<FleetQuery, Status> {
-        let pb::GatewaysRequest { client, rack, strangers: _ } = request;
+        let pb::GatewaysRequest { client, rack, unauthenticated_peers: _ } = request;
         let query = FleetQuery { client, rack, format: String::new() };
         query.check().map_err(Status::invalid_argument)?;
         Ok(query.from(self.peer))
@@ -50,11 +50,11 @@ impl FleetRpcs for FleetService {
         request: Request<pb::GatewaysRequest>,
     ) -> Result<Response<pb::GatewaysResponse>, Status> {
         let request = request.into_inner();
-        let wanted = request.strangers;
+        let wanted = request.unauthenticated_peers;
         let mut fleet_response = message(self.fleet.respond(&self.query(request)?));
         if wanted {
             let view = self.fleet.handle().view();
-            fleet_response.strangers =
+            fleet_response.unauthenticated_peers =
                 view.unauthenticated.iter().map(unauthenticated_peer).collect();
         }
         Ok(Response::new(fleet_response))
@@ -123,17 +123,17 @@ fn message(fleet_response: FleetResponse) -> pb::GatewaysResponse {
     pb::GatewaysResponse {
         gateways: fleet_response.gateways.into_iter().map(gateway).collect(),
         mapping: fleet_response.mapping.into_iter().map(mapped).collect(),
-        strangers: Vec::new(),
+        unauthenticated_peers: Vec::new(),
         rest_base_path: fleet_response.rest_base_path,
     }
 }
 
-fn unauthenticated_peer(one: &UnauthenticatedPeer) -> pb::Stranger {
-    pb::Stranger {
+fn unauthenticated_peer(one: &UnauthenticatedPeer) -> pb::UnauthenticatedPeer {
+    pb::UnauthenticatedPeer {
         member_id: one.member_id.clone(),
         gossip_id: one.gossip_id.as_str().to_owned(),
         grpc: one.grpc.clone(),
-        because: one.reason.to_string(),
+        reason: one.reason.to_string(),
     }
 }
 

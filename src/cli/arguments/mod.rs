@@ -76,10 +76,6 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE|FOLDER")]
     pub seed: Option<String>,
 
-    /// Alias of the `check` command.
-    #[arg(long, hide = true)]
-    pub check_config: bool,
-
     /// Prints the effective configuration with the source of each value, and exits.
     #[arg(long)]
     pub print_config: bool,

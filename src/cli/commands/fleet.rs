@@ -24,8 +24,6 @@ struct Fleet {
     gateways: Vec<Gateway>,
     mapping: Vec<Mapping>,
     unauthenticated_peers: Vec<UnauthenticatedPeer>,
-    /// The released name of `unauthenticated_peers`.
-    strangers: Vec<UnauthenticatedPeer>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -34,8 +32,6 @@ struct UnauthenticatedPeer {
     gossip_id: String,
     grpc: String,
     reason: String,
-    /// The released name of `reason`.
-    because: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -64,8 +60,11 @@ struct Mapping {
 
 /// Requests the fleet and prints it.
 pub(crate) async fn run(client: &Client) -> Result<ExitCode, CallError> {
-    let request =
-        GatewaysRequest { client: OPERATOR.to_owned(), strangers: true, ..Default::default() };
+    let request = GatewaysRequest {
+        client: OPERATOR.to_owned(),
+        unauthenticated_peers: true,
+        ..Default::default()
+    };
     let response =
         client.call(FleetClient::new(client.transport().await?).gateways(request)).await?;
     let fleet = Fleet::new(&client.grpc_address().await?.0, response);
@@ -76,7 +75,7 @@ pub(crate) async fn run(client: &Client) -> Result<ExitCode, CallError> {
 
 impl Fleet {
     fn new(address: &str, response: GatewaysResponse) -> Self {
-        let GatewaysResponse { gateways, mapping, strangers, .. } = response;
+        let GatewaysResponse { gateways, mapping, unauthenticated_peers, .. } = response;
         let mapped = |one: pb::PartitionMapping| Mapping {
             partition: one.partition,
             broker: one.broker,
@@ -84,16 +83,15 @@ impl Fleet {
         };
         let mapping: Vec<Mapping> = mapping.into_iter().map(mapped).collect();
         let gateways = gateways.into_iter().map(|one| Gateway::new(one, &mapping)).collect();
-        let peer = |one: pb::Stranger| UnauthenticatedPeer {
+        let peer = |one: pb::UnauthenticatedPeer| UnauthenticatedPeer {
             member_id: one.member_id,
             gossip_id: one.gossip_id,
             grpc: one.grpc,
-            reason: one.because.clone(),
-            because: one.because,
+            reason: one.reason,
         };
-        let peers: Vec<_> = strangers.into_iter().map(peer).collect();
+        let unauthenticated_peers = unauthenticated_peers.into_iter().map(peer).collect();
         let address = address.to_owned();
-        Self { address, gateways, mapping, strangers: peers.clone(), unauthenticated_peers: peers }
+        Self { address, gateways, mapping, unauthenticated_peers }
     }
 
     fn tables(&self) -> String {
@@ -176,11 +174,11 @@ mod tests {
         let response = GatewaysResponse {
             gateways: vec![gateway("one", "a", false), gateway("two", "", true)],
             mapping: vec![mapped(1, Some(0), "one"), mapped(2, None, "one")],
-            strangers: vec![pb::Stranger {
+            unauthenticated_peers: vec![pb::UnauthenticatedPeer {
                 member_id: "three".to_owned(),
                 gossip_id: "gateway-3".to_owned(),
                 grpc: "elsewhere:26500".to_owned(),
-                because: "does not know fleet.secret".to_owned(),
+                reason: "does not know fleet.secret".to_owned(),
             }],
             rest_base_path: String::new(),
         };
@@ -202,7 +200,6 @@ mod tests {
         let json: serde_json::Value =
             serde_json::from_str(&crate::output::json(&fleet)).expect("JSON");
         assert_eq!(json["gateways"][0]["partitions"], serde_json::json!([1, 2]));
-        assert_eq!(json["strangers"][0]["because"], "does not know fleet.secret");
         assert_eq!(json["unauthenticated_peers"][0]["reason"], "does not know fleet.secret");
         assert_eq!(json["mapping"][1]["broker"], serde_json::Value::Null);
     }

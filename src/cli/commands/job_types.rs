@@ -52,10 +52,6 @@ enum Action {
         /// The rate, such as 20 or 0.5.
         #[arg(value_parser = rate, group = "limits")]
         jobs_per_second: Option<f64>,
-        /// The same as JOBS_PER_SECOND.
-        #[arg(long, value_name = "N", value_parser = rate, group = "limits")]
-        #[arg(conflicts_with = "jobs_per_second")]
-        rate: Option<f64>,
         /// The number of jobs that workers may have at once.
         #[arg(long, value_name = "N", group = "limits")]
         concurrent: Option<u32>,
@@ -174,8 +170,8 @@ pub(crate) async fn run(
             (Method::POST, "protect", target, terms, settings)
         }
         Some(Action::Unprotect(target)) => (Method::POST, "unprotect", target, &none, json!({})),
-        Some(Action::Limit { target, jobs_per_second, rate, concurrent, terms }) => {
-            let mut limits = json!({ "jobs_per_second": jobs_per_second.or(*rate) });
+        Some(Action::Limit { target, jobs_per_second, concurrent, terms }) => {
+            let mut limits = json!({ "jobs_per_second": jobs_per_second });
             if let Some(jobs) = concurrent {
                 limits["concurrent"] = json!(jobs);
             }

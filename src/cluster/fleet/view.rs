@@ -110,7 +110,6 @@ pub struct Ignored {
     /// The fleet is full.
     pub surplus: u64,
     /// It has no valid MAC: see [`FleetView::unauthenticated`].
-    #[serde(rename = "unproven")]
     pub unauthenticated: u64,
 }
 
@@ -124,7 +123,6 @@ pub struct UnauthenticatedPeer {
     /// The gRPC address that it advertises.
     pub grpc: String,
     /// Why authentication failed.
-    #[serde(rename = "because")]
     pub reason: AuthenticationFailure,
 }
 

@@ -23,7 +23,6 @@ pub struct Fleet {
     pub cluster_id: String,
     pub secret: String,
     pub previous_secret: String,
-    #[serde(rename = "admit_unproven")]
     pub admit_unauthenticated: bool,
     pub member_id: String,
     pub rack_id: String,

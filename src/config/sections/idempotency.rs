@@ -17,6 +17,6 @@ pub struct Idempotency {
     pub keys: usize,
     #[serde(with = "value::size")]
     pub bytes: usize,
-    #[serde(with = "value::duration", rename = "patience")]
+    #[serde(with = "value::duration")]
     pub late_response_timeout: Duration,
 }

@@ -18,5 +18,4 @@ pub struct LongPolling {
     pub max_timeout: Duration,
     #[serde(with = "value::duration")]
     pub probe_timeout: Duration,
-    pub min_empty_responses: u32,
 }

@@ -4,7 +4,6 @@ mod claims;
 mod ephemeral;
 mod hint;
 mod jvm;
-pub(crate) mod key_aliases;
 pub(crate) mod layers;
 pub(crate) mod loader;
 pub(crate) mod merge;

@@ -343,17 +343,6 @@ fn the_printed_configuration_loads_to_the_same() {
 }
 
 #[test]
-fn an_explicit_limit_on_polled_jobs_applies_to_libraries_too() {
-    for (keys, expected) in
-        [("", 1), ("polled_jobs = 32", 32), ("polled_jobs = 8\nlibrary_polled_jobs = 2", 2)]
-    {
-        let file = Some(("gate.toml".to_owned(), format!("[limits]\n{keys}")));
-        let loaded = Layers { file, ..Layers::default() }.load().expect("valid");
-        assert_eq!(loaded.config.limits.library_polled_jobs, expected, "{keys}");
-    }
-}
-
-#[test]
 fn an_explicit_clock_skew_applies_to_both_ends_of_a_token() {
     for (layers, expected) in [
         (file(""), (0, 60)),

@@ -18,9 +18,6 @@ const RESERVED: [&str; 7] =
 /// Fields whose names end like this are JSON numbers, and all others are strings. Log stores reject
 /// a member whose type varies between lines.
 const NUMBERS: [&str; 4] = ["_ms", "_us", "bytes", "count"];
-/// The one crate that the library exports below another, and its path there.
-const ADMIN_CRATE: &str = "beegate_admin";
-const ADMIN_MODULE: &str = "beegate::api::admin";
 
 /// Formats a record, including the trailing newline.
 pub(crate) fn line(format: LogFormat, now: Millis, record: &Record<'_>) -> String {
@@ -37,21 +34,15 @@ pub(crate) fn line(format: LogFormat, now: Millis, record: &Record<'_>) -> Strin
 
 /// Presents all our crates as the module tree of the library: `beegate_net` becomes `beegate::net`.
 pub(crate) fn module_of(target: &str) -> Cow<'_, str> {
-    if let Some(rest) = target.strip_prefix(ADMIN_CRATE) {
-        return format!("{ADMIN_MODULE}{rest}").into();
-    }
     match target.strip_prefix("beegate_") {
         Some(inner) => format!("beegate::{inner}").into(),
         None => target.into(),
     }
 }
 
-/// The reverse of [`module_of`]: the prefixes of the crates' targets that a logger covers.
-pub(crate) fn targets_of(module: &str) -> impl Iterator<Item = String> {
-    let own = module.strip_prefix("beegate::").map(|inner| format!("beegate_{inner}"));
-    let is_above_admin = ADMIN_MODULE.starts_with(module);
-    let in_admin = if is_above_admin { Some("") } else { module.strip_prefix(ADMIN_MODULE) };
-    own.into_iter().chain(in_admin.map(|rest| format!("{ADMIN_CRATE}{rest}")))
+/// The reverse of [`module_of`], for a module of one of our crates.
+pub(crate) fn target_of(module: &str) -> Option<String> {
+    module.strip_prefix("beegate::").map(|inner| format!("beegate_{inner}"))
 }
 
 /// The name of the event that a message reports. The messages of libraries have none.
@@ -196,7 +187,7 @@ mod tests {
     #[test]
     fn crates_appear_as_modules_of_beegate() {
         assert_eq!(module_of(module_path!()), "beegate::logging::format::tests");
-        assert_eq!(module_of("beegate_admin::drain"), "beegate::api::admin::drain");
+        assert_eq!(module_of("beegate_admin::drain"), "beegate::admin::drain");
         assert_eq!(module_of("beegate::slow"), "beegate::slow");
         assert_eq!(module_of("actix_server::worker"), "actix_server::worker");
     }

@@ -7,14 +7,13 @@ use std::collections::BTreeMap;
 
 use log::{Level, LevelFilter, Log as _, Metadata};
 
-use crate::format::{module_of, targets_of};
+use crate::format::{module_of, target_of};
 
 /// The name of the root logger.
 const ROOT: &str = "ROOT";
 
-/// Other names for modules: the JVM gateway's loggers (monitoring §5.8) and former module names.
-const ALIASES: [(&str, &str); 4] = [
-    ("beegate::journal", "beegate::request_log"),
+/// The JVM gateway's loggers (monitoring §5.8), and the modules that they stand for.
+const JVM_LOGGERS: [(&str, &str); 3] = [
     ("io::atomix", "beegate::net"),
     ("io::camunda::zeebe", "beegate"),
     ("io::camunda::zeebe::gateway", "beegate::api"),
@@ -26,13 +25,13 @@ const LISTED: [&str; 17] = [
     "actix_server",
     "beegate",
     "beegate::actors",
+    "beegate::admin",
     "beegate::api",
     "beegate::auth",
     "beegate::bootstrap",
     "beegate::broker",
     "beegate::config",
     "beegate::gossip",
-    "beegate::journal",
     "beegate::net",
     "beegate::request_log",
     "beegate::slow",
@@ -83,20 +82,17 @@ pub fn level(name: &str) -> Result<LevelFilter, LevelError> {
     name.parse().map_err(|_| LevelError::Level(name.to_owned()))
 }
 
-/// Resolves a logger name (a path with `::` or dots, a crate name, or an alias) to a module path.
+/// Resolves a logger name (a path with `::` or dots, a crate name, or a JVM logger) to a module path.
 fn module(name: &str) -> Result<String, LevelError> {
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | ':' | '-');
     let path = module_of(name).replace('.', "::");
     if !(1..=NAME_MAX).contains(&path.len()) || !path.chars().all(legal) {
         return Err(LevelError::Name(name.to_owned()));
     }
-    let resolved = ALIASES.iter().find_map(|(alias, module)| {
-        let rest = path.strip_prefix(alias)?;
-        // A renamed module keeps its children; the JVM gateway's packages have none here.
-        let is_child = rest.starts_with("::") && alias.starts_with("beegate");
-        (rest.is_empty() || is_child).then(|| format!("{module}{rest}"))
-    });
-    Ok(resolved.unwrap_or(path))
+    match JVM_LOGGERS.iter().find(|(jvm, _)| *jvm == path) {
+        Some((_, module)) => Ok((*module).to_owned()),
+        None => Ok(path),
+    }
 }
 
 impl Levels {
@@ -150,8 +146,7 @@ impl Levels {
         for (module, level) in &self.modules {
             builder.filter_module(module, *level);
             // Records carry the crate's name as their target.
-            // A parent sorts before its children, so a child replaces it on a shared target.
-            for target in targets_of(module) {
+            if let Some(target) = target_of(module) {
                 builder.filter_module(&target, *level);
             }
         }
@@ -229,33 +224,6 @@ mod tests {
         assert_eq!(levels.get("unknown"), None);
         levels.set("ROOT", Some(Warn)).expect("valid");
         assert_eq!(levels.get("io.atomix"), Some((None, Warn)));
-    }
-
-    #[test]
-    fn a_renamed_module_keeps_its_former_name() {
-        let levels = Levels::parse("beegate::journal=debug,beegate.journal.lines=off");
-        let levels = levels.expect("valid");
-        assert_eq!(levels.effective("beegate_request_log::sinks"), Debug);
-        assert_eq!(levels.effective("beegate_request_log::lines"), Off);
-        assert_eq!(levels.get("beegate::journal"), Some((Some(Debug), Debug)));
-    }
-
-    #[test]
-    fn the_admin_crate_logs_below_api() {
-        for (spec, drain, tap) in [
-            ("info,beegate=debug", Debug, Debug),
-            ("info,beegate_api=error", Error, Error),
-            ("info,io.camunda.zeebe.gateway=debug,beegate=off", Debug, Debug),
-            ("info,beegate::api::admin=warn,beegate::api=debug", Warn, Warn),
-            ("info,beegate.api.admin.tap=off,beegate.api=debug", Debug, Off),
-            ("info,beegate_api::admin::tap=off", Info, Off),
-            ("info,beegate::api::grpc=off,beegate::actors=off", Info, Info),
-        ] {
-            let levels = Levels::parse(spec).expect("valid");
-            let found =
-                ["beegate_admin::drain", "beegate_admin::tap"].map(|it| levels.effective(it));
-            assert_eq!(found, [drain, tap], "{spec}");
-        }
     }
 
     /// Fails when a module moves and leaves a listed logger without effect.

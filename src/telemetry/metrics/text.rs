@@ -9,12 +9,6 @@ use parking_lot::Mutex;
 /// The format's media type, as the JVM gateway writes it.
 pub const MEDIA_TYPE: &str = "text/plain;version=0.0.4;charset=utf-8";
 
-/// Released metric names, each with the standard name under which it is exported as well.
-const METRIC_ALIASES: [(&str, &str); 2] = [
-    ("beegate_leaving", "beegate_draining"),
-    ("beegate_poll_questions_total", "beegate_poll_requests_total"),
-];
-
 /// The type of a metric family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -170,10 +164,6 @@ impl Exposition {
     #[must_use]
     pub fn finish(self) -> String {
         let mut out = self.families.concat();
-        for (released, alias) in METRIC_ALIASES {
-            let family = self.indices.get(released).and_then(|index| self.families.get(*index));
-            out.extend(family.map(|family| family.replace(released, alias)));
-        }
         if let Some(gauges) = self.gauges {
             gauges.write(&mut out);
         }

@@ -121,7 +121,7 @@ async fn start() -> Fixture {
 }
 
 fn returned(fixture: &Fixture) -> u64 {
-    fixture.observed("job-activation")["jobs_given_back"].as_u64().expect("a count")
+    fixture.observed("job-activation")["jobs_returned"].as_u64().expect("a count")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

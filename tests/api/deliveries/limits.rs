@@ -62,7 +62,7 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     assert!(waits.into_inner().message().await.expect("an empty OK").is_none());
     eventually("an incident", || fixture.count("incidents") == 1).await;
     let jobs = fixture.observed("job-activation");
-    assert_eq!(jobs["jobs_given_back"], 1, "{jobs}");
+    assert_eq!(jobs["jobs_returned"], 1, "{jobs}");
 
     // Small jobs next to a large one are still delivered.
     create(&fixture, "p", 10).await;

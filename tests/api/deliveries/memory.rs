@@ -117,7 +117,7 @@ async fn a_poll_that_has_sent_a_job_does_not_fail() {
     // A request in flight holds memory too, and its job would find none if it came after the others.
     let is_stuck = || {
         let mut actors = fixture.gateway.actors().into_iter().map(|actor| actor.observed);
-        actors.any(|it| it["jobs_delivered"] == 1 && it["questions_under_way"] == 0)
+        actors.any(|it| it["jobs_delivered"] == 1 && it["requests_in_flight"] == 0)
     };
     eventually("the second job is stuck", || is_stuck() && unread(&fixture) > 0 && is_stuck())
         .await;

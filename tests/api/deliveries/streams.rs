@@ -42,7 +42,7 @@ fn streams(fixture: &Fixture) -> serde_json::Value {
 pub async fn registered(fixture: &Fixture, clients: usize) {
     eventually("the broker knows the stream", || {
         let streams = streams(fixture);
-        let mut listed = streams["shown"].as_array().into_iter().flatten();
+        let mut listed = streams["registrations"].as_array().into_iter().flatten();
         streams["clients"] == clients && listed.all(|one| one["brokers"] == 1)
     })
     .await;

@@ -25,7 +25,7 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
     });
     poll_waits(&fixture).await;
     metrics.show("beegate_polls_open 1").await;
-    metrics.show("beegate_poll_questions_total 3").await;
+    metrics.show("beegate_poll_requests_total 3").await;
     metrics.show("beegate_poll_notifications_total 0").await;
     metrics.show("beegate_jobs_delivered_total 0").await;
     metrics.show(r#"zeebe_long_polling_queued_current{type="work"} 1"#).await;
@@ -47,7 +47,7 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
         ..Default::default()
     };
     let mut stream = client.stream_activated_jobs(open).await.unwrap().into_inner();
-    let is_registered = || fixture.observed("job-streams")["shown"][0]["brokers"] == 1;
+    let is_registered = || fixture.observed("job-streams")["registrations"][0]["brokers"] == 1;
     eventually("the stream is registered", is_registered).await;
     let instance = create().await;
     let job = soon(stream.message()).await.unwrap().expect("pushed");

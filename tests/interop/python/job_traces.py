@@ -87,7 +87,7 @@ def polled(tracer: Tracer, first: GatewayStub, second: GatewayStub) -> None:
 def pushed(tracer: Tracer, first: Gateway, stub: GatewayStub) -> None:
     """A message over REST starts the instance, a stream gets the job, and the job times out."""
     jobs = stub.StreamActivatedJobs(pb.StreamActivatedJobsRequest(type="pushed", worker="w", timeout=1_000))
-    streams = lambda: request(f"{first.admin}/actors/job-streams")["observed"]["shown"]
+    streams = lambda: request(f"{first.admin}/actors/job-streams")["observed"]["registrations"]
     wait_for("the stream is registered", lambda: any(stream["brokers"] for stream in streams()))
     with tracer.start_as_current_span("notify") as root:
         message = {"name": "go", "correlationKey": ""}

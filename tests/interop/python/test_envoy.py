@@ -72,7 +72,7 @@ class Site:
         return request(f"{self.gateway.admin}/actors/job-streams")["observed"]
 
     def has_stream(self, job_type: str) -> bool:
-        return any(stream["type"] == job_type and stream["brokers"] for stream in self.streams()["shown"])
+        return any(stream["type"] == job_type and stream["brokers"] for stream in self.streams()["registrations"])
 
     def connect(self, proxy: Proxy) -> grpc.aio.Channel:
         """A connection of its own, on which an unread stream takes only 64 KiB."""

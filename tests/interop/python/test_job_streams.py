@@ -53,7 +53,7 @@ def streams(front):
 
 def wait_for_stream(front, library):
     def is_registered():
-        return any(stream["type"] == library and stream["brokers"] for stream in streams(front)["shown"])
+        return any(stream["type"] == library and stream["brokers"] for stream in streams(front)["registrations"])
 
     until(f"{library} has a stream", is_registered)
 

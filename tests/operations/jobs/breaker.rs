@@ -151,7 +151,8 @@ async fn the_line_that_protect_prints_configures_the_same_rule() {
 
 #[test]
 fn the_help_lists_a_rules_options_before_those_of_the_connection() {
-    for (action, option) in [("protect", "--grace"), ("pause", "--for"), ("limit", "--rate")] {
+    for (action, option) in [("protect", "--grace"), ("pause", "--for"), ("limit", "--concurrent")]
+    {
         let (_, help, _) = run(beegate().args(["job-types", action, "-h"]));
         let (own, connection) = help.split_once("Connection:").expect("a heading");
         assert!(own.contains(&format!("  {option} ")) && connection.contains("--tls"), "{help}");

@@ -50,8 +50,7 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
     assert!(both.contains("limited to 2/s") && both.contains("limited to 4 at once"), "{both}");
     let rest = printed("job-types unlimit a/b --rate");
     assert!(!rest.contains("2/s") && rest.contains("limited to 4 at once"), "{rest}");
-    printed("job-types limit a/b --rate 3");
-    assert_eq!(command("job-types limit a/b 2 --rate 3").0, 2);
+    printed("job-types limit a/b 3");
     assert!(printed("job-types limit a/b --concurrent 5").contains("limited to 3/s"));
     assert_eq!(command("job-types limit a/b").0, 2);
     printed("job-types unlimit a/b");

@@ -61,7 +61,7 @@ async fn a_backlog_behind_long_jobs_is_shown_and_a_rule_lets_them_reach_its_limi
     eventually("the jobs arrive", || holder.keys().len() >= 32).await;
     assert_eq!(holder.keys().len(), 32);
     until(&gateway, "/actors/job-streams", |body| {
-        body["observed"]["shown"][0]["backlog_blocked_by"] == "limits.polled_jobs"
+        body["observed"]["registrations"][0]["backlog_blocked_by"] == "limits.polled_jobs"
     })
     .await;
     change(&gateway, "PUT", "mail/limit", json!({ "concurrent": 80 })).await;

@@ -77,7 +77,7 @@ async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_outs
     let broker = Broker::start();
     let mut gateways = fleet(&broker, 3, SECRET).await;
     let outsider = member(&broker, "outsider", "another secret, as long").await;
-    until(&gateways[0], "/fleet", |it| it["ignored"]["unproven"] == 1).await;
+    until(&gateways[0], "/fleet", |it| it["ignored"]["unauthenticated"] == 1).await;
     let line = gateways[0].logged("event=fleet_stranger id=outsider gossip_id=").await;
     assert!(line.contains(&format!("grpc={} cause=", address(&outsider.grpc))), "{line}");
     change(&outsider, "POST", "foreign/pause", json!({})).await;

@@ -58,7 +58,8 @@ pub async fn connected(gateway: &Process, job_type: &str, calls: u64) {
 
 /// Waits until the broker pushes jobs to a stream of this gateway.
 pub async fn registered(gateway: &Process) {
-    until(gateway, "/actors/job-streams", |it| it["observed"]["shown"][0]["brokers"] == 1).await;
+    until(gateway, "/actors/job-streams", |it| it["observed"]["registrations"][0]["brokers"] == 1)
+        .await;
 }
 
 pub async fn create(gateway: &Process, process: &str, count: usize) {

@@ -102,7 +102,7 @@ async fn a_drain_completes_every_kind_of_call() {
     assert!(!parked.is_finished() && !stream.is_finished() && !over_rest.is_finished());
     let status = state(&leaving).await.expect("a state");
     assert_eq!((&status["cause"], &status["state"]), (&"SIGTERM".into(), &"announcing".into()));
-    assert_eq!(leaving.metric("beegate_leaving").await, 1);
+    assert_eq!(leaving.metric("beegate_draining").await, 1);
 
     reaches(&leaving, "draining").await;
     assert!(begin.elapsed() >= Duration::from_secs(6), "after {:?}", begin.elapsed());

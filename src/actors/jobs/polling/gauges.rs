@@ -39,15 +39,12 @@ pub struct PollStatus {
     /// Polls that are open.
     pub open: u64,
     /// Activation requests that await a partition's response.
-    #[serde(rename = "questions_under_way")]
-    pub activations_in_flight: u64,
+    pub requests_in_flight: u64,
     /// Activation requests sent to partitions.
-    #[serde(rename = "questions")]
-    pub activations: u64,
+    pub requests: u64,
     /// Jobs that clients received.
     pub jobs_delivered: u64,
     /// Jobs that were returned to the brokers.
-    #[serde(rename = "jobs_given_back")]
     pub jobs_returned: u64,
     /// The brokers' notifications of available jobs.
     pub notifications: u64,
@@ -63,8 +60,8 @@ impl Observe for Totals {
         PollStatus {
             polls: sum(|gauges| &gauges.polls),
             open: sum(|gauges| &gauges.waiting),
-            activations_in_flight: sum(|gauges| &gauges.in_flight),
-            activations: sum(|gauges| &gauges.activations),
+            requests_in_flight: sum(|gauges| &gauges.in_flight),
+            requests: sum(|gauges| &gauges.activations),
             jobs_delivered: sum(|gauges| &gauges.delivered_jobs),
             jobs_returned: self.returner.count(),
             notifications: sum(|gauges| &gauges.notifications),

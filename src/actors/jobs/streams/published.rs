@@ -32,11 +32,8 @@ pub struct StreamsStatus {
     pub refused: u64,
     /// The refused jobs whose stream was unknown.
     pub refused_unknown: u64,
-    /// Always 0, because every push passes through the actor. The admin API has released it.
-    pub bypassed: u64,
     /// The first streams.
-    #[serde(rename = "shown")]
-    pub listed: Vec<ListedStream>,
+    pub registrations: Vec<ListedStream>,
 }
 
 /// One job stream.
@@ -109,8 +106,8 @@ impl Observe for Totals {
             totals.accepted += status.accepted;
             totals.refused += status.refused;
             totals.refused_unknown += status.refused_unknown;
-            let room = LISTED_MAX - totals.listed.len();
-            totals.listed.extend(status.listed.iter().take(room).cloned());
+            let room = LISTED_MAX - totals.registrations.len();
+            totals.registrations.extend(status.registrations.iter().take(room).cloned());
         }
         totals
     }

@@ -31,8 +31,7 @@ impl JobStreamActor {
             accepted: self.accepted,
             refused: self.refused,
             refused_unknown: self.unknown,
-            bypassed: 0,
-            listed: listed.collect(),
+            registrations: listed.collect(),
         }));
     }
 
