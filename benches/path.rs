@@ -80,6 +80,7 @@ fn command() -> Command {
         operation_reference: None,
         value: Bytes::from_static(&[0x80; 200]),
         authorization: Bytes::from_static(&[0x80]).into(),
+        requirement: None,
         transport_retry: true,
         timeout: None,
     }
@@ -94,6 +95,7 @@ fn engine_command(kind: CommandKind, record: &impl Record) -> Command {
         operation_reference: None,
         value: record.to_bytes(),
         authorization: AuthInfo::anonymous(),
+        requirement: None,
         transport_retry: true,
         timeout: None,
     }
@@ -243,7 +245,7 @@ fn embedded_broker(criterion: &mut Criterion) {
     let bare = Arc::new(Mutex::new(bare));
 
     let stop = CancellationToken::new();
-    let server = grpc::serve(&config, gateway, stop.clone()).expect("a free port");
+    let server = grpc::serve(&config, gateway, None, stop.clone()).expect("a free port");
     let to = format!("http://{}", server.address());
     let to = Channel::from_shared(to).expect("an address");
     let client = GatewayClient::new(runtime.block_on(to.connect()).expect("connected"));

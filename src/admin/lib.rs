@@ -55,10 +55,7 @@ use futures::stream::BoxStream;
 use serde::Serialize;
 
 pub use auth_metrics::AuthMetrics;
-pub use monitoring::{
-    serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable,
-    serve_with as serve_monitoring_with,
-};
+pub use monitoring::serve as serve_monitoring;
 pub use problems::{ClockNotice, Components, Diagnosis};
 
 pub use tap::EVENTS;
@@ -68,7 +65,7 @@ use beegate_actors::gateway::{Gateway, Reloadable};
 use beegate_api::assets::{self, File};
 use beegate_api::fleet::Fleet;
 use beegate_api::http::{Listening, Miss, monitoring_port_hint};
-pub use beegate_api::lifecycle::{Lifecycle, Phase};
+use beegate_api::lifecycle::Lifecycle;
 use beegate_api::server::handshakes::HttpTls;
 use beegate_api::server::operator_port;
 use beegate_config::{Config, SlowLog};
@@ -81,20 +78,6 @@ use routes::{Endpoint, ROUTES, Route};
 /// # Errors
 /// When an address cannot be bound.
 pub fn serve_admin(
-    config: &Config,
-    gateway: Gateway,
-    lifecycle: Lifecycle,
-    observations: Vec<Observation>,
-) -> io::Result<Listening> {
-    let diagnosis = Diagnosis::new(config, gateway, Components::default());
-    serve_admin_with(config, diagnosis, lifecycle, observations)
-}
-
-/// Like [`serve_admin`], with a diagnosis that the monitoring port shares.
-///
-/// # Errors
-/// When an address cannot be bound.
-pub fn serve_admin_with(
     config: &Config,
     diagnosis: Arc<Diagnosis>,
     lifecycle: Lifecycle,

@@ -11,11 +11,11 @@ use super::error::RunError;
 use super::{reload, security};
 use beegate_actors::gateway::{FleetHandle, Gateway};
 use beegate_admin::{
-    AuthMetrics, Components, Diagnosis, Lifecycle, Observation, serve_admin_with,
-    serve_monitoring_with,
+    AuthMetrics, Components, Diagnosis, Observation, serve_admin, serve_monitoring,
 };
 use beegate_api::grpc::{self, GrpcServer};
 use beegate_api::http::{self, DocumentStore, Listening};
+use beegate_api::lifecycle::Lifecycle;
 use beegate_api::server::ServerHandle;
 use beegate_auth::Authenticator;
 use beegate_cli::dev::Addresses;
@@ -123,7 +123,7 @@ impl Ports<'_> {
         if !settings.enabled {
             return Ok(None);
         }
-        let (listening, documents) = http::serve_with_documents(
+        let (listening, documents) = http::serve(
             self.config,
             self.gateway.clone(),
             self.authenticator.clone(),
@@ -151,7 +151,7 @@ impl Ports<'_> {
         documents: Option<Arc<DocumentStore>>,
     ) -> Result<Http, RunError> {
         let settings = &self.config.monitoring;
-        let listening = serve_monitoring_with(
+        let listening = serve_monitoring(
             self.config,
             self.live,
             Arc::clone(diagnosis),
@@ -171,15 +171,14 @@ impl Ports<'_> {
         observations.extend(self.development.observations(self.config));
         observations.push(security::observation(self.config, self.authenticator.clone()));
         let lifecycle = self.lifecycle.clone();
-        let listening =
-            serve_admin_with(self.config, Arc::clone(diagnosis), lifecycle, observations)
-                .map_err(|cause| http_error("admin", &settings.host, settings.port, cause))?;
+        let listening = serve_admin(self.config, Arc::clone(diagnosis), lifecycle, observations)
+            .map_err(|cause| http_error("admin", &settings.host, settings.port, cause))?;
         Ok(Some(Http::new(&listening)))
     }
 
     fn open_grpc(&self, shutdown: &CancellationToken) -> Result<GrpcServer, grpc::ServeError> {
         let authenticator = self.authenticator.clone();
-        grpc::serve_guarded(self.config, self.gateway.clone(), authenticator, shutdown.clone())
+        grpc::serve(self.config, self.gateway.clone(), authenticator, shutdown.clone())
     }
 }
 

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 
-use crate::{Config, Layers, Loaded, convert_with};
+use crate::{Config, Layers, Loaded, convert};
 
 /// Each becomes a document of the file.
 const DOCUMENTS: &[&str] = &[
@@ -57,7 +57,7 @@ fn started(layers: &Layers) -> Option<Loaded> {
 fn compare(documents: &[&str], variables: &[(&str, &str)]) -> bool {
     let text = documents.join("\n---\n");
     let api = owned(&[("rest.reads_from", "http://a:8080")]);
-    let converted = convert_with("a.yaml", &text, &api).expect("it is YAML");
+    let converted = convert("a.yaml", &text, &api).expect("it is YAML");
     if !converted.refused.is_empty() || !converted.left_out.is_empty() {
         return false;
     }
@@ -104,7 +104,7 @@ proptest! {
 fn an_override_settles_what_a_placeholder_leaves_open() {
     let text = "zeebe.gateway.security.authentication.mode: ${MODE:none}";
     let mode = owned(&[("authentication.mode", "none")]);
-    let converted = convert_with("a.yaml", text, &mode).expect("it is YAML");
+    let converted = convert("a.yaml", text, &mode).expect("it is YAML");
     assert_eq!(converted.refused, [""; 0]);
     assert!(converted.toml.ends_with("mode = \"none\"\n"), "{}", converted.toml);
 }

@@ -99,7 +99,7 @@ fn convert_shows_no_secret_of_a_setting_that_it_leaves_out() {
         ("spring.datasource.url", "${URL:jdbc:h2:mem:a;PASSWORD=s3cret}"),
         ("zeebe.gateway.cluster.initialContactPoints", "${POINTS:ann:s3cret@zeebe}"),
     ] {
-        let converted = convert("a.yaml", &format!("{name:?}: {value:?}")).expect("converts");
+        let converted = convert("a.yaml", &format!("{name:?}: {value:?}"), &[]).expect("converts");
         let notes = [converted.refused, converted.left_out, converted.without_effect].concat();
         let notes = notes.join("\n");
         assert!(notes.contains(name) && !notes.contains(SECRET), "{name}: {notes}");

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::release::{Release, Requirement};
+use super::release::Release;
 
 /// Name of the tenant that exists without multi-tenancy (command-api §2.6).
 pub const DEFAULT_TENANT: &str = "<default>";
@@ -108,8 +108,6 @@ pub struct Authorization {
     /// Whether one of beegate's commands or pages calls the embedded broker, which can do
     /// everything in any release. It grants no permission, and is not sent.
     is_own_tool: bool,
-    /// The condition on which the call was admitted. It is not sent.
-    requirement: Option<Requirement>,
     /// Whether only brokers before 8.8 may get it. It is not sent.
     is_for_old_brokers: bool,
 }
@@ -118,7 +116,7 @@ impl Authorization {
     /// Combines the encodings for brokers before 8.8 and from 8.8 on.
     #[must_use]
     pub fn new(legacy: Bytes, claims: Bytes) -> Self {
-        Self { legacy, claims, is_own_tool: false, requirement: None, is_for_old_brokers: false }
+        Self { legacy, claims, is_own_tool: false, is_for_old_brokers: false }
     }
 
     /// Replaces the encoding for brokers before 8.8.
@@ -135,20 +133,6 @@ impl Authorization {
     /// Whether the command may be newer than the release that the embedded broker announces.
     pub fn is_own_tool(&self) -> bool {
         self.is_own_tool
-    }
-
-    /// Limits the call to brokers that meet `requirement`, because it may wait for a leader that is
-    /// older than the cluster was at its start.
-    pub fn require(&mut self, requirement: Requirement) {
-        if self.requirement.is_none_or(|earlier| earlier.since() < requirement.since()) {
-            self.requirement = Some(requirement);
-        }
-    }
-
-    /// The newest of the call's requirements.
-    #[must_use]
-    pub fn requirement(&self) -> Option<Requirement> {
-        self.requirement
     }
 
     /// Keeps an anonymous call from the brokers that have users, and would skip all checks for it.

@@ -10,7 +10,7 @@ use super::class::Class;
 use super::ids::{BrokerId, Key, PartitionId};
 use super::intent;
 use super::protocol::ValueType;
-use super::release::Release;
+use super::release::{Release, Requirement};
 
 /// Whether a command's record names its tenant. Other commands address an entity by its key, and
 /// the tenant in their records is a default.
@@ -287,6 +287,8 @@ pub struct Command {
     pub value: Bytes,
     /// The caller on whose behalf it is sent.
     pub authorization: Authorization,
+    /// What the brokers must support. It is not sent.
+    pub requirement: Option<Requirement>,
     /// Whether the JVM gateway's policy waits for a leader and resends a command that provably did
     /// not reach one: over gRPC it does, over REST it does not (command-api §3.6). beegate's own
     /// policy waits for both.

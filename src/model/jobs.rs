@@ -4,6 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::authorization::Authorization;
+use super::release::Requirement;
 
 /// The frontend that received a request; some rules differ by frontend (command-api §4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -53,6 +54,8 @@ pub struct ActivateJobs {
     pub request_timeout_ms: i64,
     /// The caller.
     pub authorization: Authorization,
+    /// What the brokers must support.
+    pub requirement: Option<Requirement>,
 }
 
 impl ActivateJobs {
@@ -86,4 +89,6 @@ pub struct StreamJobs {
     pub tenant_ids: Vec<String>,
     /// The caller.
     pub authorization: Authorization,
+    /// What the brokers must support.
+    pub requirement: Option<Requirement>,
 }

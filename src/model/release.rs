@@ -97,7 +97,8 @@ impl Default for Release {
     }
 }
 
-/// Something that a call relies on, and that older brokers would silently omit.
+/// Something that a call relies on, and that older brokers would silently omit. It is checked again
+/// when the call is sent, because it may wait for a leader that is older than the cluster was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Requirement {
     /// A field of the request, and the first release that supports it.
@@ -113,6 +114,13 @@ impl Requirement {
         match self {
             Self::Field(_, since) => since,
             Self::TenantCheck => Release::V8_8,
+        }
+    }
+
+    /// Makes this the requirement of a call, unless that already needs brokers as new.
+    pub fn add_to(self, requirement: &mut Option<Self>) {
+        if requirement.is_none_or(|earlier| earlier.since() < self.since()) {
+            *requirement = Some(self);
         }
     }
 }

@@ -142,6 +142,7 @@ fn poll() -> ActivateJobs {
         tenant_ids: vec!["<default>".to_owned()],
         request_timeout_ms: 0,
         authorization: bytes::Bytes::new().into(),
+        requirement: None,
     }
 }
 

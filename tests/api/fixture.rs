@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use beegate::config::Config;
 use beegate_actors::gateway::{Gateway, Shutdown};
-use beegate_admin::{serve_admin, serve_monitoring};
+use beegate_admin::{Components, Diagnosis, serve_admin, serve_monitoring};
 use beegate_api::grpc::proto as pb;
 use beegate_api::grpc::proto::gateway_client::GatewayClient;
 use beegate_broker::BrokerHandle;
@@ -110,17 +110,19 @@ impl Fixture {
 
     /// Opens the admin port, which closes with the gateway.
     pub fn open_admin(&self) -> SocketAddr {
-        let gateway = self.gateway.clone();
-        let lifecycle = self.frontends.lifecycle.clone();
-        let admin = serve_admin(&with_unused_ports(&self.config), gateway, lifecycle, Vec::new());
+        let config = with_unused_ports(&self.config);
+        let diagnosis = Diagnosis::new(&config, self.gateway.clone(), Components::default());
+        let admin = serve_admin(&config, diagnosis, self.frontends.lifecycle.clone(), Vec::new());
         admin.expect("the admin port listens").addresses[0]
     }
 
     /// Opens the monitoring port, which closes with the gateway.
     pub fn open_monitoring(&self) -> SocketAddr {
-        let gateway = self.gateway.clone();
+        let config = with_unused_ports(&self.config);
+        let live = beegate::config::LiveConfig::of(config.clone());
+        let diagnosis = Diagnosis::new(&config, self.gateway.clone(), Components::default());
         let lifecycle = self.frontends.lifecycle.clone();
-        let monitoring = serve_monitoring(&with_unused_ports(&self.config), gateway, lifecycle);
+        let monitoring = serve_monitoring(&config, &live, diagnosis, lifecycle, None);
         monitoring.expect("the monitoring port listens").addresses[0]
     }
 

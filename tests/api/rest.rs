@@ -90,9 +90,7 @@ async fn preflights_are_refused() {
     let request = Request::new("OPTIONS", "/v2/topology")
         .header("Origin", "http://elsewhere")
         .header("Access-Control-Request-Method", "GET");
-    // A program that embeds the gateway starts the frontend like this.
-    let own = beegate_api::http::serve(&config(), fixture.gateway.clone()).expect("listens");
-    let response = request.send(own.addresses[0]).await;
+    let response = request.send(fixture.rest).await;
     assert_eq!((response.status, response.body.as_str()), (403, "Invalid CORS request"));
 }
 
@@ -138,8 +136,8 @@ async fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
     let mut config = config();
     config.grpc.port = taken.local_addr().expect("bound").port();
     let shutdown = tokio_util::sync::CancellationToken::new();
-    let error =
-        beegate_api::grpc::serve(&config, fixture.gateway.clone(), shutdown).expect_err("taken");
+    let error = beegate_api::grpc::serve(&config, fixture.gateway.clone(), None, shutdown)
+        .expect_err("taken");
     let text = error.to_string();
     let port = config.grpc.port.to_string();
     assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");

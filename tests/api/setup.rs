@@ -144,14 +144,13 @@ impl Frontends {
         let config = &with_unused_ports(config);
         let stop = CancellationToken::new();
         let lifecycle = Lifecycle::default();
-        let served =
-            grpc::serve_guarded(config, gateway.clone(), authenticator.clone(), stop.clone());
+        let served = grpc::serve(config, gateway.clone(), authenticator.clone(), stop.clone());
         let served = served.expect("gRPC listens");
         let grpc = served.address();
         let grpc_ended = served.stopped();
         let listening =
-            http::serve_guarded(config, gateway.clone(), authenticator.clone(), lifecycle.clone());
-        let listening = listening.expect("REST listens");
+            http::serve(config, gateway.clone(), authenticator.clone(), lifecycle.clone());
+        let (listening, _) = listening.expect("REST listens");
         Self {
             grpc,
             rest: listening.addresses[0],

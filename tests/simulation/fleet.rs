@@ -30,7 +30,7 @@ struct Gateway {
 
 impl Gateway {
     fn new(node: usize) -> Self {
-        let fleet = Fleet::new("blue");
+        let fleet = Fleet::new("blue", beegate_fleet::Secret::none());
         let pace = Pace::new(Millis(5_000));
         Self { node, fleet, pace, announced: None, draining: false, connections: 0, started: 0 }
     }

@@ -32,6 +32,7 @@ fn command(kind: CommandKind, key: Key, route: Route, record: &impl Record) -> C
         operation_reference: None,
         value: record.to_bytes(),
         authorization: AuthInfo::anonymous(),
+        requirement: None,
         timeout: None,
     }
 }
@@ -108,6 +109,7 @@ pub fn poll(job_type: &str, lock_ms: i64, wait_ms: i64) -> ActivateJobs {
         tenant_ids: vec![DEFAULT_TENANT.to_owned()],
         request_timeout_ms: wait_ms,
         authorization: AuthInfo::anonymous(),
+        requirement: None,
     }
 }
 
@@ -121,6 +123,7 @@ pub fn stream(job_type: &str, lock_ms: i64) -> StreamJobs {
         fetch_variables: Vec::new(),
         tenant_ids: vec![DEFAULT_TENANT.to_owned()],
         authorization: AuthInfo::anonymous(),
+        requirement: None,
     }
 }
 

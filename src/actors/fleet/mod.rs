@@ -121,7 +121,7 @@ impl FleetActor {
         let (fleet, pace) = {
             let config = parts.shared.config();
             let interval = Millis(whole_millis(config.fleet.load_interval));
-            let fleet = Fleet::with_secret(&config.fleet.cluster_id, parts.secret.clone());
+            let fleet = Fleet::new(&config.fleet.cluster_id, parts.secret.clone());
             (fleet, Pace::new(interval))
         };
         Self {

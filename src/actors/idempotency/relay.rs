@@ -115,6 +115,7 @@ impl RelayRequest {
             operation_reference: form.operation_reference,
             value: bytes.slice_ref(form.value),
             authorization: AuthInfo::relayed(bytes.slice_ref(form.authorization)),
+            requirement: None,
             transport_retry: form.transport_retry,
             timeout: Some(Duration::from_millis(form.timeout_ms)),
         });
@@ -373,6 +374,7 @@ mod tests {
             operation_reference: Some(-5),
             value: Bytes::from_static(b"\x81\xa1a\x01"),
             authorization: AuthInfo::anonymous(),
+            requirement: None,
             transport_retry: true,
             timeout: None,
         }

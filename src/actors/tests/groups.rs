@@ -80,6 +80,7 @@ pub(super) fn wanted() -> StreamJobs {
         fetch_variables: vec![],
         tenant_ids: vec!["<default>".to_owned()],
         authorization: Default::default(),
+        requirement: None,
     }
 }
 

@@ -93,6 +93,7 @@ impl StreamFixture {
             fetch_variables: vec![],
             tenant_ids: vec!["<default>".to_owned()],
             authorization: Default::default(),
+            requirement: None,
         })
     }
 

@@ -68,6 +68,7 @@ fn keyed(partition: u16, counter: u64) -> Command {
         operation_reference: None,
         value: Bytes::from_static(b"\x80"),
         authorization: Bytes::from_static(b"\x80").into(),
+        requirement: None,
         transport_retry: true,
         timeout: None,
     }

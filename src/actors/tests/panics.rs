@@ -174,6 +174,7 @@ pub(super) fn poll() -> ActivateJobs {
         tenant_ids: Vec::new(),
         request_timeout_ms: 30_000,
         authorization: Bytes::new().into(),
+        requirement: None,
     }
 }
 

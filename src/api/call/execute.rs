@@ -10,8 +10,8 @@ use beegate_actors::gateway::{
 use beegate_auth::Lease;
 use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::{
-    ActivateJobs, Authorization, BrokerView, Command, CommandKind, DispatchInfo, ErrorCode,
-    RejectionType, Reply, Requirement, StreamJobs, ValueType,
+    ActivateJobs, BrokerView, Command, CommandKind, DispatchInfo, ErrorCode, RejectionType, Reply,
+    Requirement, StreamJobs, ValueType,
 };
 use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
@@ -42,7 +42,7 @@ pub(crate) async fn execute(
     let charged = account::command(&command, caller)?;
     let tenant = charged.as_ref().map(Short::as_str);
     if caller.relies_on_brokers() && kind.names_tenant() && tenant.is_none() {
-        command.authorization.require(Requirement::TenantCheck);
+        Requirement::TenantCheck.add_to(&mut command.requirement);
     }
     call.name_limit.check(&command, call.gateway)?;
     if Purpose::of(kind) == Purpose::Waiting {
@@ -140,7 +140,7 @@ pub(crate) fn poll(
     caller: &Caller,
     session: SessionHandle,
 ) -> JobDeliveries {
-    require_tenant_check(&mut poll.authorization, &poll.tenant_ids, caller);
+    require_tenant_check(&mut poll.requirement, &poll.tenant_ids, caller);
     let tenants = account::jobs(&poll.job_type, &poll.tenant_ids, caller);
     session.with_job_quotas(tenants).activate_jobs(poll).end_when(caller.revoked())
 }
@@ -152,16 +152,20 @@ pub(crate) fn stream(
     caller: &Caller,
     session: SessionHandle,
 ) -> JobDeliveries {
-    require_tenant_check(&mut stream.authorization, &stream.tenant_ids, caller);
+    require_tenant_check(&mut stream.requirement, &stream.tenant_ids, caller);
     let tenants = account::jobs(&stream.job_type, &stream.tenant_ids, caller);
     let deliveries = session.with_job_quotas(tenants).stream_jobs_for(stream, library_polls);
     deliveries.end_when(caller.revoked())
 }
 
 /// Keeps a poll or stream from brokers that would not check a tenant which is left to them.
-fn require_tenant_check(authorization: &mut Authorization, tenants: &[String], caller: &Caller) {
+fn require_tenant_check(
+    requirement: &mut Option<Requirement>,
+    tenants: &[String],
+    caller: &Caller,
+) {
     if caller.relies_on_brokers() && tenants.iter().any(|tenant| !caller.has_tenant(tenant)) {
-        authorization.require(Requirement::TenantCheck);
+        Requirement::TenantCheck.add_to(requirement);
     }
 }
 

@@ -31,6 +31,7 @@ pub(crate) fn command() -> Command {
         operation_reference: None,
         value: Bytes::from_static(b"\x80"),
         authorization: Bytes::new().into(),
+        requirement: None,
         transport_retry: false,
         timeout: None,
     }

@@ -31,4 +31,4 @@ mod transport;
 pub mod xds;
 
 pub use beegate_proto::{fleet as fleet_proto, gateway as proto};
-pub use server::{GrpcServer, ServeError, serve, serve_guarded};
+pub use server::{GrpcServer, ServeError, serve};

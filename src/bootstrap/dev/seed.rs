@@ -204,6 +204,7 @@ fn command(kind: CommandKind, route: Route, value: bytes::Bytes) -> Command {
         operation_reference: None,
         value,
         authorization: AuthInfo::anonymous(),
+        requirement: None,
         transport_retry: true,
         timeout: None,
     }

@@ -11,7 +11,7 @@ use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
 use crate::output::workers::{configuration_line, confirmed, rules};
 use crate::output::{cell, print_result, warn};
-use beegate_config::RuleEntry;
+use beegate_config::JobRule;
 use beegate_model::{DEFAULT_GROUP, Millis};
 use beegate_rest_model::admin::{RuleChange, RuleReport, Rules};
 
@@ -214,7 +214,7 @@ fn explain_protection(rules: &[RuleReport], target: &Target, grace: Option<&str>
     }) else {
         return;
     };
-    let requested = grace.and_then(|grace| RuleEntry::parse_grace(grace).ok()).map(Millis::from);
+    let requested = grace.and_then(|grace| JobRule::parse_grace(grace).ok()).map(Millis::from);
     match (rule.grace_ms, requested) {
         (None, _) => warn(WITHOUT_GRACE),
         (Some(applied), Some(requested)) if applied > requested.0 => {

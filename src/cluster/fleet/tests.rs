@@ -21,7 +21,7 @@ fn see(fleet: &mut Fleet, name: &str, state: MemberState, draining: bool) {
 
 #[test]
 fn a_failed_gateway_is_remembered_for_five_minutes() {
-    let mut fleet = Fleet::new("blue");
+    let mut fleet = Fleet::new("blue", Secret::none());
     see(&mut fleet, "b", Suspect, false);
     for (now, count) in [(1_000, 1), (300_999, 1), (301_000, 0)] {
         fleet.update(Millis(now), None, []);
@@ -32,7 +32,7 @@ fn a_failed_gateway_is_remembered_for_five_minutes() {
 #[test]
 fn a_gateway_that_shut_down_is_forgotten_if_either_of_its_messages_arrived() {
     for (state, draining) in [(Alive, true), (Alive, false), (Suspect, true)] {
-        let mut fleet = Fleet::new("blue");
+        let mut fleet = Fleet::new("blue", Secret::none());
         see(&mut fleet, "b", state, draining);
         fleet.update(Millis(1), None, []);
         assert_eq!(fleet.view().vanished, []);
@@ -41,7 +41,7 @@ fn a_gateway_that_shut_down_is_forgotten_if_either_of_its_messages_arrived() {
 
 #[test]
 fn the_latest_are_kept_until_they_return() {
-    let mut fleet = Fleet::new("blue");
+    let mut fleet = Fleet::new("blue", Secret::none());
     for number in 0..300 {
         see(&mut fleet, &format!("g{number}"), Suspect, false);
     }

@@ -216,15 +216,9 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// An empty fleet without a secret. With an empty id it never admits another gateway.
-    #[must_use]
-    pub fn new(cluster_id: &str) -> Self {
-        Self::with_secret(cluster_id, Secret::none())
-    }
-
     /// An empty fleet that authenticates its members with `secret`.
     #[must_use]
-    pub fn with_secret(cluster_id: &str, secret: Secret) -> Self {
+    pub fn new(cluster_id: &str, secret: Secret) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
         let known = BTreeMap::new();
         let view = Arc::new(view);

@@ -159,6 +159,7 @@ pub(crate) mod tests {
             operation_reference: None,
             value: Bytes::new(),
             authorization: Bytes::new().into(),
+            requirement: None,
             transport_retry: true,
             timeout: None,
         }

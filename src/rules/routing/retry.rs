@@ -133,6 +133,7 @@ mod tests {
             operation_reference: None,
             value: Bytes::new(),
             authorization: Bytes::new().into(),
+            requirement: None,
             transport_retry,
             timeout: None,
         }

@@ -25,11 +25,15 @@ pub fn subject(group: &str, name: &str, release: Release) -> String {
 ///
 /// # Errors
 /// The kind of error with which a frontend refuses a new call in front of these brokers.
-pub fn check(authorization: &Authorization, release: Option<Release>) -> Result<(), GatewayError> {
+pub fn check(
+    authorization: &Authorization,
+    requirement: Option<Requirement>,
+    release: Option<Release>,
+) -> Result<(), GatewayError> {
     if release.is_some_and(|it| authorization.is_too_old_for(it)) {
         return Err(GatewayError::NoAuthenticationMode);
     }
-    match authorization.requirement() {
+    match requirement {
         None => Ok(()),
         Some(requirement) if release.is_none_or(|it| it >= requirement.since()) => Ok(()),
         Some(Requirement::Field(field, since)) => Err(GatewayError::InvalidArgument(format!(
@@ -53,14 +57,18 @@ pub fn adapt(
     partition: PartitionId,
     view: &ClusterView,
 ) -> Result<(), GatewayError> {
-    check(&command.authorization, view.release())?;
+    check(&command.authorization, command.requirement, view.release())?;
     let leader = || {
         let id = view.partition(partition.0.into())?.leader?;
         Some((partition, view.broker(id)?))
     };
     // In a rolling upgrade, this leader may be newer than the cluster's release.
     if command.authorization.is_too_old_for(Release::NEWEST) {
-        check(&command.authorization, leader().map(|(_, leader)| leader.release()))?;
+        check(
+            &command.authorization,
+            command.requirement,
+            leader().map(|(_, leader)| leader.release()),
+        )?;
     }
     let Some(since) = command.kind.since() else { return Ok(()) };
     if command.authorization.is_own_tool() {
@@ -121,6 +129,7 @@ mod tests {
             operation_reference: None,
             value,
             authorization: Authorization::default(),
+            requirement: None,
             transport_retry: false,
             timeout: None,
         }
@@ -194,7 +203,11 @@ mod tests {
         let refused = Err(GatewayError::NoAuthenticationMode);
         assert_eq!(adapt(&mut command, PartitionId(2), &mixed), refused);
         assert_eq!(adapt(&mut command, PartitionId(1), &view("development")), refused);
-        assert_eq!(check(&command.authorization, None), Ok(()), "it waits for the first broker");
+        assert_eq!(
+            check(&command.authorization, command.requirement, None),
+            Ok(()),
+            "it waits for the first broker"
+        );
     }
 
     #[test]

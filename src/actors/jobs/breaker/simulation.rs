@@ -238,6 +238,7 @@ fn through_gateway(key: Key, failure: &JobRecord, breakers: &Breakers) -> JobRec
         operation_reference: None,
         value: failure.to_bytes(),
         authorization: AuthInfo::own(),
+        requirement: None,
         transport_retry: false,
         timeout: None,
     };

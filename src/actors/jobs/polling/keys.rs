@@ -17,6 +17,7 @@ pub(super) fn keys(request: &ActivateJobs, is_client: bool) -> (QueueKey, u64) {
         job_type,
         tenant_ids,
         authorization,
+        requirement,
         extra_properties,
         // These only shape the jobs that it activates.
         worker,
@@ -29,7 +30,7 @@ pub(super) fn keys(request: &ActivateJobs, is_client: bool) -> (QueueKey, u64) {
     } = request;
     let tenants = tenants::effective(tenant_ids, extra_properties, authorization);
     // Streams have their own queues, so that they take nothing of `limits.polls_per_job_type`.
-    let caller = (authorization, extra_properties, is_client);
+    let caller = (authorization, requirement, extra_properties, is_client);
     let params =
         BuildHasherDefault::<DefaultHasher>::new().hash_one((worker, timeout_ms, fetch_variables));
     (QueueKey::new(job_type, &tenants).for_caller(&caller), params)
@@ -55,6 +56,7 @@ mod tests {
             tenant_ids: vec!["a".to_owned()],
             request_timeout_ms: 0,
             authorization: AuthInfo::of(&Subject::user("demo"), &["a"]),
+            requirement: None,
         };
         change(&mut request);
         keys(&request, true)

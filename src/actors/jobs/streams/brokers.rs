@@ -137,7 +137,7 @@ impl JobStreamActor {
         };
         let Some(peer) = self.brokers.get(&broker) else { return };
         // In a rolling upgrade, a follower may be older than all leaders.
-        if versions::check(&shape.authorization, Some(peer.release)).is_err() {
+        if versions::check(&shape.authorization, shape.requirement, Some(peer.release)).is_err() {
             return self.parts.mailbox.send(Ended::Added(stream, broker, false));
         }
         let metadata = match metadata.for_release(&shape.authorization, peer.release) {
@@ -165,7 +165,9 @@ impl JobStreamActor {
     pub(super) fn end_if_unsupported(&mut self, stream: Uuid, out: &mut Effects) {
         let Some(shape) = self.streams.params(stream) else { return };
         let release = self.parts.shared.view().release();
-        let Err(error) = versions::check(&shape.authorization, release) else { return };
+        let Err(error) = versions::check(&shape.authorization, shape.requirement, release) else {
+            return;
+        };
         for id in self.streams.clients_of(stream) {
             if let Some(client) = self.clients.remove(&id) {
                 client.caller.fail(error.clone());

@@ -60,5 +60,6 @@ fn request(stream: StreamJobs, max_jobs: usize) -> ActivateJobs {
         tenant_ids: stream.tenant_ids,
         request_timeout_ms: STREAM_POLL_TIMEOUT.0,
         authorization: stream.authorization,
+        requirement: stream.requirement,
     }
 }

@@ -240,7 +240,7 @@ fn the_filter_for_assigned_tenants_replaces_the_named_ones() {
         let tenants = fields.activation("Poll", caller, names(named), assigned, false).ok()?;
         Some((
             tenants,
-            fields.properties(&cluster_of(&["8.9.0"]), &mut caller.authorization()).unwrap(),
+            fields.properties(&cluster_of(&["8.9.0"]), &caller.authorization(), &mut None).unwrap(),
         ))
     };
     let filter = |name: &str| vec![("tenantFilter", property_bytes(&name.to_owned()))];

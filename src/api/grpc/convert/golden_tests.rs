@@ -68,6 +68,7 @@ fn first_batch(poll: ActivateJobs) -> Command {
         operation_reference: None,
         value: record.to_bytes(),
         authorization: poll.authorization,
+        requirement: poll.requirement,
         transport_retry: false,
         timeout: None,
     }

@@ -34,6 +34,7 @@ pub fn activate(
         fetch_variables: request.fetch_variable,
         request_timeout_ms: request.request_timeout,
         authorization: caller.job_authorization(),
+        requirement: None,
     })
 }
 
@@ -76,6 +77,7 @@ pub fn stream(
         extra_properties: Vec::new(),
         tenant_ids,
         authorization: caller.authorization(),
+        requirement: None,
     })
 }
 

@@ -47,6 +47,7 @@ fn command<R: Record>(
         operation_reference: None,
         value: record.to_bytes(),
         authorization: caller.authorization(),
+        requirement: None,
         transport_retry,
         timeout: None,
     }

@@ -146,7 +146,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     let mut fields = input.versioned();
     let caller = input.caller;
     let named = request.tenant_ids.unwrap_or_default();
-    let (tenant_ids, mut authorization) = if input.emulate_8_6 {
+    let (tenant_ids, authorization) = if input.emulate_8_6 {
         (named, caller.default_tenant_authorization())
     } else {
         let with_lease = request.with_lease == Some(true);
@@ -155,6 +155,8 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         let tenants = tenants.map_err(|error| Problem::from(error).with_401_for_tenant())?;
         (tenants, caller.job_authorization())
     };
+    let mut requirement = None;
+    let extra_properties = fields.properties(input.cluster, &authorization, &mut requirement)?;
     Ok(ActivateJobs {
         frontend: Frontend::Rest,
         job_type,
@@ -163,9 +165,10 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         max_jobs: request.max_jobs_to_activate.unwrap_or_default(),
         fetch_variables: request.fetch_variable.unwrap_or_default(),
         tenant_ids,
-        extra_properties: fields.properties(input.cluster, &mut authorization)?,
+        extra_properties,
         request_timeout_ms: request.request_timeout.unwrap_or_default(),
         authorization,
+        requirement,
     })
 }
 

@@ -55,7 +55,7 @@ fn only_gateways_of_this_fleet_are_members() {
     gossip.0.insert(MemberId::new("g-4"), (Alive, Some("Ag==".to_owned())));
     gossip.0.insert(MemberId::new("g-5"), (Alive, Some("?".to_owned())));
     gossip.set("g-6", Alive, &announcement("a", 6));
-    let mut fleet = Fleet::new("blue");
+    let mut fleet = Fleet::new("blue", Secret::none());
     assert!(fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers()));
     assert_eq!(names(&fleet), ["a", "b", "c"]);
     let view = Arc::clone(fleet.view());
@@ -74,7 +74,7 @@ fn only_gateways_of_this_fleet_are_members() {
 #[test]
 fn loads_change_the_version_and_the_rest_the_shape() {
     let mut gossip = Gossip::default();
-    let mut fleet = Fleet::new("blue");
+    let mut fleet = Fleet::new("blue", Secret::none());
     let step = |fleet: &mut Fleet, gossip: &Gossip, at| {
         let changed = fleet.update(Millis(at), None, gossip.peers());
         (changed, fleet.view().version, fleet.view().shape)
@@ -97,7 +97,7 @@ fn a_restarted_gateway_replaces_its_old_entry() {
     gossip.set("g-1", MemberState::Suspect, &at(9));
     gossip.set("g-2", MemberState::Alive, &at(5));
     gossip.set("g-3", MemberState::Alive, &at(7));
-    let mut fleet = Fleet::new("blue");
+    let mut fleet = Fleet::new("blue", Secret::none());
     fleet.update(Millis(1), None, gossip.peers());
     assert_eq!(fleet.view().member("b").map(|b| b.gossip_id.as_str()), Some("g-3"));
     assert_eq!(fleet.view().ignored.duplicate, 2);
@@ -117,7 +117,7 @@ fn peers_without_a_valid_mac_are_listed_as_unauthenticated() {
     gossip.set("g-3", MemberState::Alive, &announcement("c", 1));
     let foreign = Announcement { cluster_id: "red".to_owned(), ..announcement("d", 1) };
     gossip.set("g-4", MemberState::Alive, &foreign);
-    let mut fleet = Fleet::with_secret("blue", secret);
+    let mut fleet = Fleet::new("blue", secret);
     fleet.update(Millis(1), None, gossip.peers());
     assert_eq!((names(&fleet), fleet.view().ignored.foreign), (vec!["b"], 1));
     let listed = &fleet.view().unauthenticated[1];
@@ -144,7 +144,7 @@ fn an_admitted_unauthenticated_peer_does_not_displace_a_member() {
     gossip.0.insert(id, (MemberState::Alive, sealed.ok()));
     gossip.set("g-2", MemberState::Alive, &Announcement { started: 9, ..announcement("b", 1) });
     gossip.set("g-3", MemberState::Alive, &announcement("c", 1));
-    let mut fleet = Fleet::with_secret("blue", secret);
+    let mut fleet = Fleet::new("blue", secret);
     fleet.update(Millis(1), None, gossip.peers());
     let members = fleet.view().members.iter().map(|m| (m.gossip_id.as_str(), m.authenticated));
     assert_eq!(members.collect::<Vec<_>>(), [("g-1", true), ("g-3", false)]);
@@ -158,7 +158,7 @@ fn without_an_id_a_gateway_stays_alone() {
     let own_id = MemberId::new("g-0");
     let own = announcement("a", 0);
     let own = Announcement { cluster_id: String::new(), ..own };
-    let mut fleet = Fleet::new("");
+    let mut fleet = Fleet::new("", Secret::none());
     fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers());
     assert_eq!(names(&fleet), ["a"]);
     assert_eq!(fleet.view().ignored, Ignored::default());
@@ -176,7 +176,7 @@ fn the_fleet_size_is_bounded() {
     }
     let own_id = MemberId::new("own");
     let own = announcement("z", 0);
-    let mut fleet = Fleet::new("blue");
+    let mut fleet = Fleet::new("blue", Secret::none());
     fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers());
     assert_eq!((fleet.view().members.len(), fleet.view().ignored.surplus), (256, 45));
     assert!(fleet.view().own().is_some());

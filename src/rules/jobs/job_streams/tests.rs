@@ -22,6 +22,7 @@ fn params(worker: &str, timeout: Millis) -> StreamJobs {
         fetch_variables: vec![],
         tenant_ids: vec!["<default>".into()],
         authorization: Default::default(),
+        requirement: None,
     }
 }
 

@@ -448,6 +448,7 @@ fn only_a_poll_that_waits_shows_the_capacity_of_its_worker() {
         tenant_ids: Vec::new(),
         request_timeout_ms,
         authorization: Default::default(),
+        requirement: None,
     };
     assert_eq!(PollSize::of(&poll(-1)), PollSize::Batch);
     assert_eq!(PollSize::of(&poll(0)), PollSize::FreeCapacity(8));

@@ -157,6 +157,7 @@ mod tests {
             operation_reference: None,
             value: record.to_bytes(),
             authorization: AuthInfo::anonymous(),
+            requirement: None,
             transport_retry: true,
             timeout: None,
         }
