@@ -10,6 +10,7 @@ use tonic::Code;
 
 use crate::output::terminal::warn;
 use beegate_config::ConfigError;
+use beegate_model::ErrorCause;
 use beegate_rest_model::Key;
 
 /// Exit code of a command whose call failed.
@@ -40,7 +41,7 @@ pub(crate) enum CallError {
     Rejected { code: Code, message: String },
     /// An HTTP error.
     #[error("the gateway returned {status}: {detail}")]
-    Status { status: StatusCode, detail: String },
+    Status { status: StatusCode, detail: String, cause: Option<ErrorCause> },
     /// The searches lack something, which a cluster may not have exported yet.
     #[error("{0}")]
     NotExported(String),
@@ -78,6 +79,13 @@ impl CallError {
         Self::File { file: file.display().to_string(), cause: cause.to_string() }
     }
 
+    /// The error of a response whose status is not 2xx.
+    pub(crate) fn status<Body>(response: &http::Response<Body>, detail: String) -> Self {
+        let cause = response.headers().get(ErrorCause::HEADER);
+        let cause = cause.and_then(|value| ErrorCause::parse(value.to_str().ok()?));
+        Self::Status { status: response.status(), detail, cause }
+    }
+
     /// The error of a connection to `address`.
     pub(crate) fn unreachable(address: String, error: &(dyn std::error::Error + 'static)) -> Self {
         Self::Unreachable { address, cause: root_cause(error), is_refused: is_refused(error) }
@@ -100,12 +108,9 @@ impl CallError {
         Some(message.strip_prefix("Command '")?.split_once("': ")?.1)
     }
 
-    /// The release that the gateway demands for a command that its brokers lack.
-    fn needed_release(&self) -> Option<&str> {
-        let Self::Status { status: StatusCode::NOT_IMPLEMENTED, detail } = self else {
-            return None;
-        };
-        detail.split_once("only brokers from ")?.1.split(' ').next()
+    /// The cause that the gateway has named.
+    pub(crate) const fn cause(&self) -> Option<ErrorCause> {
+        if let Self::Status { cause, .. } = self { *cause } else { None }
     }
 
     /// The next step after a common error.
@@ -139,9 +144,11 @@ impl CallError {
 
     /// Like [`Self::report`], after a text that says what has failed.
     pub(crate) fn report_after(&self, prefix: &str) -> ExitCode {
-        let problem = match self.needed_release() {
-            Some(release) => format!("this needs Camunda {release} or later\n{self}"),
-            None => self.rejection().map_or_else(|| self.to_string(), str::to_owned),
+        let problem = match self.cause() {
+            Some(ErrorCause::BrokersTooOld(release)) => {
+                format!("this needs Camunda {release} or later\n{self}")
+            }
+            _ => self.rejection().map_or_else(|| self.to_string(), str::to_owned),
         };
         warn(format!("{prefix}{problem}\n{}", self.advice().unwrap_or_default()));
         let is_configuration = matches!(self, Self::Configuration(_));
@@ -169,7 +176,7 @@ impl beegate_operations::Failure for CallError {
     }
 
     fn response(&self) -> Option<(StatusCode, &str)> {
-        if let Self::Status { status, detail } = self { Some((*status, detail)) } else { None }
+        if let Self::Status { status, detail, .. } = self { Some((*status, detail)) } else { None }
     }
 }
 

@@ -10,6 +10,7 @@ mod behaviour;
 pub mod class;
 pub mod cluster;
 pub mod command;
+mod error_cause;
 pub mod ids;
 pub mod intent;
 mod java_time;
@@ -35,6 +36,7 @@ pub use cluster::{
     PartitionView, ReplicaTransition, ReplicaView, ViewIndex,
 };
 pub use command::{Command, CommandKind, DispatchInfo, Reply, Route};
+pub use error_cause::{EmbeddedError, ErrorCause};
 pub use ids::{BrokerId, Key, MemberId, PartitionId};
 pub use java_time::JavaTime;
 pub use jobs::{ActivateJobs, Frontend, StreamJobs};

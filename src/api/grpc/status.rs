@@ -13,8 +13,10 @@ use prost_types::Any;
 use tonic::{Code, Status};
 use tonic_types::pb::{ErrorInfo, RetryInfo};
 
+use beegate_auth::Refusal;
 use beegate_config::Compatibility;
 use beegate_error::{ErrorClass, GatewayError};
+use beegate_model::ErrorCause;
 use beegate_model::text::shortened;
 use beegate_request_log::{Blame, note};
 
@@ -112,6 +114,17 @@ pub(super) fn with_code(status: &Status, code: Code) -> Status {
 
 fn details(status: &Status) -> Vec<Any> {
     tonic_types::Status::decode(status.details()).map_or_else(|_| Vec::new(), |rich| rich.details)
+}
+
+/// The status of credentials that are invalid, or could not be checked.
+pub(super) fn refused(refusal: &Refusal) -> Status {
+    let code = if refusal.is_unavailable() { Code::Unavailable } else { Code::Unauthenticated };
+    let mut status = Status::new(code, refusal.grpc_message());
+    if let Some(cause) = refusal.cause() {
+        let value = cause.to_string().parse().expect("a cause is ASCII");
+        status.metadata_mut().insert(ErrorCause::HEADER, value);
+    }
+    status
 }
 
 /// The status of a path that names no rpc.
@@ -252,6 +265,16 @@ mod tests {
         let second = tonic_types::Status::decode(details[1].value.as_slice()).unwrap();
         assert_eq!(second.code, 8);
         assert!(second.message.contains("partition '2'"));
+    }
+
+    #[test]
+    fn credentials_that_cannot_be_checked_have_a_cause() {
+        let unchecked = refused(&Refusal::NoKeys);
+        assert_eq!(unchecked.code(), Code::Unavailable);
+        assert_eq!(unchecked.metadata().get("beegate-cause").unwrap(), "no_provider_keys");
+        let invalid = refused(&Refusal::Expired);
+        assert_eq!(invalid.code(), Code::Unauthenticated);
+        assert!(invalid.metadata().is_empty());
     }
 
     #[test]

@@ -348,8 +348,8 @@ impl Rest for Client {
         // The path of such a search has no key that could be unknown.
         let is_search = path.split('/').nth(1).is_some_and(|part| part.starts_with("search"));
         match result.await {
-            Err(CallError::Status { status, detail }) if is_search && status == 404 => {
-                Err(CallError::Status { status, detail: format!("{detail}\n{NEEDS_8_8}") })
+            Err(CallError::Status { status, detail, cause }) if is_search && status == 404 => {
+                Err(CallError::Status { status, detail: format!("{detail}\n{NEEDS_8_8}"), cause })
             }
             other => other,
         }

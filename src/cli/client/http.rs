@@ -135,14 +135,12 @@ impl HttpClient {
 
 /// The body of a response from `url`. Any status but 2xx is an error.
 pub(super) fn successful_body(response: Response<Bytes>, url: &str) -> Result<Bytes, CallError> {
-    let status = response.status();
-    let body = response.into_body();
-    if status.is_success() {
-        return Ok(body);
+    if response.status().is_success() {
+        return Ok(response.into_body());
     }
-    let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let problem: Value = serde_json::from_slice(response.body()).unwrap_or_default();
     let detail = problem["detail"].as_str().unwrap_or(url).to_owned();
-    Err(CallError::Status { status, detail })
+    Err(CallError::status(&response, detail))
 }
 
 /// Whether a quota or backpressure has refused the request. Another 503 may come from a proxy that

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tonic::Code;
 
-use beegate_model::{ErrorCode, PartitionId, RejectionType, Release};
+use beegate_model::{EmbeddedError, ErrorCode, PartitionId, RejectionType, Release};
 pub use connect::ConnectCause;
 pub use limit::Limit;
 
@@ -226,10 +226,14 @@ const OVER_THE_LIMIT: &str = "maxMessageSize";
 /// The default retry delay.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The first failure that names a setting of the embedded broker, since retrying alone does not help.
+/// The first failure at the embedded broker's limit on variables, since retrying alone does not help.
 fn embedded_limit(attempts: &[GatewayError]) -> String {
     let cause = attempts.iter().find_map(|attempt| match attempt {
-        GatewayError::Broker { message, .. } if message.contains("`broker.") => Some(message),
+        GatewayError::Broker { message, .. }
+            if EmbeddedError::of(message) == Some(EmbeddedError::VariablesFull) =>
+        {
+            Some(message)
+        }
         _ => None,
     });
     cause.map_or_else(String::new, |cause| format!(": {cause}"))

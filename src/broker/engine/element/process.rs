@@ -13,7 +13,7 @@ use crate::variables::scope;
 use crate::execution::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::intent::{process_instance_creation, process_instance_result};
-use beegate_model::{Key, RejectionType, ValueType};
+use beegate_model::{EmbeddedError, Key, RejectionType, ValueType};
 use beegate_wire::record::{
     ProcessInstanceCreationRecord, ProcessInstanceResultRecord, Record, property_bytes,
     with_properties,
@@ -192,7 +192,8 @@ pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
         let response = Response::Rejection {
             rejection: RejectionType::InvalidState,
             reason: format!(
-                "Expected to return the result of process instance '{key}', but it was cancelled"
+                "{} of process instance '{key}', but it was cancelled",
+                EmbeddedError::ResultCancelled.marker()
             ),
             value: record.to_bytes(),
             key: Key::NONE,

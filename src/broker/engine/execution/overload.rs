@@ -5,7 +5,7 @@ use crate::api::{CommandInput, EngineConfig, Response};
 use crate::execution::incident;
 use crate::execution::transaction::Transaction;
 use crate::state::{Address, Event, Phase, State, Step, Timer};
-use beegate_model::{CommandKind, ErrorCode, Key, Millis};
+use beegate_model::{CommandKind, EmbeddedError, ErrorCode, Key, Millis};
 use beegate_wire::record::{BusinessIdRecord, MessageCorrelationRecord, Record as _, SignalRecord};
 
 /// How long a repeating timer pauses at the limit.
@@ -99,9 +99,10 @@ fn over_budget(config: &EngineConfig, state: &State) -> String {
         true => "let them expire, shorten their time to live",
         false => "finish or cancel process instances",
     };
+    let setting = EmbeddedError::VariablesFull.marker();
     format!(
         "{largest} take {bytes} of the {} bytes in this partition, whose share of \
-         `broker.variables_size` is {}; {remedy}, or raise the limit",
+         {setting} is {}; {remedy}, or raise the limit",
         state.variable_bytes(),
         config.max_variable_bytes
     )

@@ -58,10 +58,7 @@ async fn page_file(broker: &Broker, name: &str) -> Result<String, CallError> {
     let request = Request::get(format!("{}/page/{name}", broker.addresses.rest));
     let response = broker.client.http().await?.send(request, "").await?;
     if !response.status().is_success() {
-        return Err(CallError::Status {
-            status: response.status(),
-            detail: format!("/page/{name}"),
-        });
+        return Err(CallError::status(&response, format!("/page/{name}")));
     }
     Ok(String::from_utf8_lossy(response.body()).into_owned())
 }

@@ -71,7 +71,7 @@ pub(super) async fn exchange(
             let status = response.status();
             envelope = Some(Envelope::new(&response, &body));
             let backpressure = status == 429 || body["title"] == "RESOURCE_EXHAUSTED";
-            let error = CallError::Status { status, detail: text(&body["detail"]) };
+            let error = CallError::status(&response, text(&body["detail"]));
             (if status.is_success() { Ok(body) } else { Err(error) }, backpressure)
         };
         if !backpressure || Instant::now() >= deadline {
@@ -169,6 +169,7 @@ mod tests {
             is_in_doubt(&CallError::Status {
                 status: status.try_into().unwrap(),
                 detail: "".into(),
+                cause: None,
             })
         };
         assert!(rest(502) && rest(504) && rest(503) && !rest(403));

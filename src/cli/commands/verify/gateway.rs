@@ -18,7 +18,7 @@ use crate::client::{Client, HttpClient, Metadata, Transport};
 use crate::error::CallError;
 use beegate_auth::core::credentials::bearer_token;
 use beegate_auth::core::jwt::Claims;
-use beegate_model::UtcTime;
+use beegate_model::{ErrorCause, UtcTime};
 use beegate_operations::{Failure as _, Rest};
 use beegate_proto::gateway::gateway_client::GatewayClient;
 use beegate_rest_model::workers::VERIFY;
@@ -186,17 +186,19 @@ pub(super) fn status_of(error: &CallError) -> Option<u16> {
 
 /// The failure for a gRPC error.
 pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
+    let cause = status.metadata().get(ErrorCause::HEADER);
+    let cause = cause.and_then(|value| ErrorCause::parse(value.to_str().ok()?));
     let cure = match status.code() {
         Code::Unauthenticated => CREDENTIALS,
         Code::PermissionDenied => PERMISSIONS,
         Code::ResourceExhausted => {
             "the cluster is overloaded or a quota is used up: run again later"
         }
-        Code::Unavailable if status.message().contains("identity provider") => {
+        Code::Unavailable if cause == Some(ErrorCause::NoProviderKeys) => {
             "check that the identity provider is up, and authentication.issuer and issuer_backend_url \
              on the gateway; its log has the URL and the cause"
         }
-        Code::Unavailable if status.message().contains("verify credentials") => {
+        Code::Unavailable if cause == Some(ErrorCause::NoClusterCheck) => {
             "check that rest.reads_from on the gateway names the cluster's REST API, and that it is up"
         }
         Code::Unavailable | Code::DeadlineExceeded => {
@@ -215,7 +217,7 @@ pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
 /// The failure for a REST error.
 pub(super) fn rest_failure(operation: &str, error: &CallError) -> Finding {
     let (status, detail) = match error {
-        CallError::Status { status, detail } => (status.as_u16(), detail),
+        CallError::Status { status, detail, .. } => (status.as_u16(), detail),
         CallError::Failed(cause) => return fail(format!("{operation}: {cause}"), REST_PORT),
         _ => {
             let cure = "pass the URL of the gateway's REST port with --rest-address; for https with \
@@ -225,7 +227,7 @@ pub(super) fn rest_failure(operation: &str, error: &CallError) -> Finding {
     };
     let cure = match status {
         401 => CREDENTIALS,
-        403 if detail.contains("rest.reads_from") => {
+        403 if error.cause() == Some(ErrorCause::NoReadsFrom) => {
             "set rest.reads_from on the gateway to the address of the cluster's REST API; that \
              implies the mode cluster, unless authentication.mode is set"
         }
@@ -246,15 +248,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cure_for_a_403_depends_on_its_detail() {
-        let cure = |detail: &str| {
-            let error =
-                CallError::Status { status: http::StatusCode::FORBIDDEN, detail: detail.into() };
+    fn the_cure_for_a_403_depends_on_its_cause() {
+        let cure = |detail: &str, cause| {
+            let error = CallError::Status {
+                status: http::StatusCode::FORBIDDEN,
+                detail: detail.into(),
+                cause,
+            };
             rest_failure("POST /v2/users/search", &error).cure.expect("a cure")
         };
-        let unconfigured = cure("This needs secondary storage, but `rest.reads_from` is empty");
+        let unconfigured = cure(
+            "This needs secondary storage, but `rest.reads_from` is empty",
+            Some(ErrorCause::NoReadsFrom),
+        );
         assert!(unconfigured.starts_with("set rest.reads_from"), "{unconfigured}");
-        assert!(cure("This endpoint requires secondary storage").starts_with("enable secondary"));
-        assert_eq!(cure("Insufficient permissions"), PERMISSIONS);
+        assert!(
+            cure("This endpoint requires secondary storage", None).starts_with("enable secondary")
+        );
+        assert_eq!(cure("Insufficient permissions", None), PERMISSIONS);
     }
 }

@@ -12,7 +12,7 @@ use super::search::SEARCH;
 use crate::commands::status::Status;
 use crate::output::listed;
 use beegate_auth::core::current_user::CurrentUser;
-use beegate_model::Release;
+use beegate_model::{ErrorCause, Release};
 use beegate_operations::Rest as _;
 use beegate_proto::gateway::partition::PartitionBrokerRole;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
@@ -219,7 +219,7 @@ pub(super) async fn reads(gateway: &Gateway, topology: &TopologyResponse) -> Out
         Some(403..=405) if predates(topology, ORCHESTRATION) => {
             return Ok(skip("brokers before 8.8 have no search API"));
         }
-        Some(403) if failure.detail.contains("Several embedded brokers") => {
+        Some(403) if error.cause() == Some(ErrorCause::SeveralEmbeddedBrokers) => {
             return Ok(skip("several embedded brokers have no search"));
         }
         // Camunda's words. An empty `rest.reads_from` is the gateway's fault, and fails.

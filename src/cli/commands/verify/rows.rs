@@ -179,7 +179,7 @@ mod tests {
             [(401, true), (403, true), (404, true), (400, false), (429, false), (503, false)]
         {
             let status = http::StatusCode::from_u16(status).expect("a status");
-            let error = CallError::Status { status, detail: String::new() };
+            let error = CallError::Status { status, detail: String::new(), cause: None };
             assert_eq!(keeps_caller_out(&error), expected, "{status}");
         }
         assert!(!keeps_caller_out(&tonic::Status::invalid_argument("").into()));

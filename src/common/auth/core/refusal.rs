@@ -1,6 +1,8 @@
 //! Reasons for refusing a call, and the messages that clients receive (gateway-behaviour §6,
 //! rest-v2 §4).
 
+use beegate_model::ErrorCause;
+
 /// The reason for refusing a call. It contains no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -140,6 +142,18 @@ impl Refusal {
                 | Self::NoUserEndpoint
                 | Self::Unprotected
         )
+    }
+
+    /// What an operator must repair, if the credentials could not be checked.
+    #[must_use]
+    pub fn cause(&self) -> Option<ErrorCause> {
+        match self {
+            Self::NoKeys => Some(ErrorCause::NoProviderKeys),
+            Self::ClusterUnavailable | Self::NoUserEndpoint | Self::Unprotected => {
+                Some(ErrorCause::NoClusterCheck)
+            }
+            _ => None,
+        }
     }
 
     /// The message of the gRPC status.

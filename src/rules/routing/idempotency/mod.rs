@@ -13,7 +13,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
 use beegate_error::GatewayError;
-use beegate_model::{Millis, Reply, ValueType};
+use beegate_model::{EmbeddedError, Millis, Reply, ValueType};
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{Document, property_bytes, with_properties};
 pub use fingerprint::Fingerprint;
@@ -21,9 +21,6 @@ use fingerprint::digest;
 
 /// Maximum length of a client's key, in bytes.
 const KEY_MAX: usize = 255;
-/// How the embedded broker begins its rejection when an awaited instance is cancelled. Only the text
-/// distinguishes it from a rejected start, which has the same type.
-const RESULT_CANCELLED: &str = "Expected to return the result";
 /// Why a retry is refused, although its attempt has succeeded.
 const RESPONSE_DROPPED: &str = "it succeeded, but its response did not fit `idempotency.bytes`";
 /// Why a retry is refused whose attempt was running when its gateway stopped.
@@ -364,7 +361,9 @@ fn may_have_been_executed(error: &GatewayError) -> bool {
         | GatewayError::Internal(_)
         | GatewayError::OutcomeUnknown { .. } => true,
         GatewayError::Broker { .. } => !error.provably_not_executed(),
-        GatewayError::Rejected { reason, .. } => reason.starts_with(RESULT_CANCELLED),
+        GatewayError::Rejected { reason, .. } => {
+            EmbeddedError::of(reason) == Some(EmbeddedError::ResultCancelled)
+        }
         _ => false,
     }
 }
