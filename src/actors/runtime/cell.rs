@@ -152,11 +152,9 @@ impl ActorCell {
         self.messages_out.fetch_add(1, Relaxed);
     }
 
-    /// Counts a command that was sent on the actor's behalf, bypassing its mailbox.
-    pub(crate) fn count_direct(&self) {
+    /// Ends its idle time, because something was done on its behalf without a message.
+    pub(crate) fn mark_active(&self) {
         self.last_poll.store(self.clock.now().0, Relaxed);
-        self.received();
-        self.sent();
     }
 
     /// Whether the actor has had work for [`STALL_TIME`] without running, because it or another

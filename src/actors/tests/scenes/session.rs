@@ -10,7 +10,7 @@ use crate::gateway::{ConnectionLimits, Effect, EndReason, RuleRequest, Scope};
 use crate::jobs::job_return::{JobReturn, JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
 use crate::submitter::Submitter;
-use crate::tests::{groups::wanted, panics::poll, polls::activate_one};
+use crate::tests::{panics::poll, physical_tenants::wanted, polls::activate_one};
 use beegate_limits::budget::Purpose;
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_model::{ActivateJobs, Millis};
@@ -41,7 +41,7 @@ async fn a_session_counts_its_calls_and_ends_without_a_failure() {
     config.multi_tenancy.enabled = true;
     let mut scene = Scene::start(config).await;
     scene.pass(100).await;
-    let counts = |n: u32| json!({"commands": n, "in_flight": n, "refused": n, "messages_in": n});
+    let counts = |n: u32| json!({"commands": n, "in_flight": n, "refused": n, "messages_in": 0, "messages_out": 0});
     scene.shows(SESSION, counts(0)).await;
     let _open = scene.send(creation()).await;
     scene.session.record_error(&execute(&scene.session, creation()).await.unwrap_err());
@@ -60,7 +60,7 @@ async fn a_session_counts_its_calls_and_ends_without_a_failure() {
     let (watcher, revoked) = tokio::sync::oneshot::channel();
     let revoked = revoked.map(Result::unwrap).boxed();
     let stream = scene.session.stream_jobs(wanted()).end_when(Some(revoked));
-    scene.shows(SESSION, json!({"open_polls": 2, "open_streams": 1, "messages_out": 4})).await;
+    scene.shows(SESSION, json!({"open_polls": 2, "open_streams": 1, "messages_out": 3})).await;
     drop((polls, stream));
     scene
         .shows(SESSION, json!({"open_polls": 0, "open_streams": 0, "polls": 2, "streams": 1}))
@@ -238,7 +238,7 @@ async fn idle_connections_are_shed_first_and_a_closed_one_has_no_job_calls() {
     scene.pass(1_000).await;
     assert_eq!(metrics.count(Reason::FleetBalance), 1);
     connection.abort();
-    scene.gateway.move_clients();
+    scene.gateway.clients().move_away();
     scene.shows(SESSION, json!({"closing": true})).await;
     assert!(soon(idle.stream_jobs(wanted()).next()).await.is_none());
     for (mut config, shedding, runs) in
