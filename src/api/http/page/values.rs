@@ -1,4 +1,4 @@
-//! `POST /page/spellings`: tells the page's search how brokers spell a value.
+//! `POST /page/spellings`: how brokers spell a value, for the page's search.
 
 use super::super::problem::Problem;
 use beegate_operations::spellings;

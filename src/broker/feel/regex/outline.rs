@@ -1,4 +1,4 @@
-//! A search in linear time that tells where a match can start at the earliest, if anywhere.
+//! A search in linear time that finds where a match can start at the earliest, if anywhere.
 //!
 //! Backtracking is slowest where a pattern does not match: quadratic for `.*urgent.*`, and
 //! exponential for `^(\w+\s?)*$`. A pattern's *outline* omits what needs backtracking, such as

@@ -20,7 +20,7 @@ use crate::verdicts::{Dispute, NonMembers, Rival, Verdict};
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Properties, Request, Response};
 
-/// After this time without another check, a non-member is forgotten and a rival is not reported.
+/// After this time without another check, a non-member is removed and a rival is not reported.
 const MEMORY: Millis = Millis(30_000);
 /// How many non-members are checked within the time of a verdict. Gossip introduces the others.
 const CHECKS_MAX: usize = 8;

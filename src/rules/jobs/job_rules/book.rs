@@ -121,8 +121,8 @@ impl Book {
         self.0.insert(key, Write { rule, at, removed });
     }
 
-    /// Whether the fleet may have ended this stored rule so long ago that it has forgotten it.
-    pub(super) fn may_have_forgotten(&self, stored: &Write, wall: Millis) -> bool {
+    /// Whether the fleet may have ended this stored rule so long ago that it has dropped it.
+    pub(super) fn may_have_dropped(&self, stored: &Write, wall: Millis) -> bool {
         !self.0.contains_key(&stored.rule.key()) && stored.at + RETAIN_ENDED <= wall
     }
 

@@ -409,7 +409,7 @@ impl JobRules {
         self.loaded |= self.brokers_found.is_some_and(|found| now >= found + wait);
         if let Some(StoredRules(mut writes)) = self.restored.take_if(|_| self.loaded) {
             if self.has_older_peer {
-                writes.retain(|write| !self.book.may_have_forgotten(write, now + self.wall_offset));
+                writes.retain(|write| !self.book.may_have_dropped(write, now + self.wall_offset));
             }
             let behind = Millis(0) - self.wall_offset;
             self.book.merge(writes.into_iter().map(|write| write.shifted(behind)));

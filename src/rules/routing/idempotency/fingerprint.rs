@@ -1,4 +1,4 @@
-//! Tells a retry from another request with the same idempotency key.
+//! Distinguishes a retry from another request with the same idempotency key.
 //!
 //! A retry need not have the same bytes: a map's members and a set's items have no order, and the
 //! two APIs write an absent number differently. So the record is hashed in a canonical form.

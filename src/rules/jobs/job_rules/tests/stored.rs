@@ -40,7 +40,7 @@ fn paused(is_resumed: bool) -> StoredRules {
 }
 
 #[test]
-fn the_last_change_wins_in_a_fleet_unless_it_may_be_forgotten() {
+fn the_last_change_wins_in_a_fleet_unless_it_may_have_been_dropped() {
     const DAY: i64 = 24 * 3_600_000;
     let none = StoredRules::default;
     for (what, file, peers_file, is_peer_older, downtime, active) in [
