@@ -34,6 +34,7 @@
 //! | job rules | `GateChanged`: a job type was paused, throttled or released | both job actors |
 //! | session handle, other gateways | `Create`, `Recall`: a creation with a key, or its lookup | idempotency |
 //! | the workers' recorder, job rules, other gateways | `Changed` | workers |
+//! | topology, through [`Shared::on_view`](shared::Shared::on_view); a health check | `Recheck`: the command path may have changed | isolation |
 //! | admin port | `Manage`: a cluster operation | management |
 //! | a reload, through [`Shared::on_config`](shared::Shared::on_config) | `Reconfigured` | both job actors, idempotency; workers gets `Changed` |
 //! | shutdown | `Retire`: end all polls and streams | both job actors |
@@ -53,6 +54,7 @@ pub mod dispatcher;
 pub mod fleet;
 pub mod gateway;
 pub mod idempotency;
+mod isolation;
 pub mod jobs;
 pub mod leader;
 pub mod management;

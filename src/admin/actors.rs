@@ -18,6 +18,7 @@ const KINDS: &[&str] = &[
     "management",
     "fleet",
     "workers",
+    "isolation",
     "crashed-sessions",
 ];
 

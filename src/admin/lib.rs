@@ -22,7 +22,6 @@ mod fleet;
 mod gateway_metrics;
 mod health;
 mod history;
-mod isolation;
 mod job_streams;
 mod job_type;
 mod job_types;

@@ -17,12 +17,10 @@
 //! | module | subject |
 //! |---|---|
 //! | [`lifecycle`] | whether the gateway is starting, serving or shutting down |
-//! | [`command_path`] | whether commands can reach a leader |
 //! | [`fleet`] | the gateways that clients should use |
 
 pub mod assets;
 mod call;
-pub mod command_path;
 pub mod cross_origin;
 pub mod fleet;
 pub mod grpc;

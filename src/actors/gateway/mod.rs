@@ -13,7 +13,7 @@ pub use crate::jobs::delivery::{
 pub use crate::jobs::polling::PollStatus;
 pub use crate::jobs::queue::EndReason;
 pub use crate::jobs::streams::{ListedStream, StreamsStatus};
-pub use crate::leader::{Concurrency, LeaderStatus};
+pub use crate::leader::{CommandPath, Concurrency, LeaderStatus};
 pub use crate::runtime::spawner::{Executor, ServingThread};
 pub use crate::runtime::supervise::Fatal;
 pub use crate::session::activity::{ActiveCall, Activity};

@@ -1,6 +1,7 @@
 //! Whether commands can reach a leader. Gossip cannot tell, because it uses another port.
 
-use beegate_actors::gateway::{Gateway, LeaderStatus};
+use super::status::LeaderStatus;
+use crate::shared::Shared;
 
 /// The state of the connections to the leaders.
 #[derive(Clone, Debug, Default)]
@@ -15,10 +16,9 @@ pub struct CommandPath {
 
 impl CommandPath {
     /// Reads what the leader connections have published.
-    #[must_use]
-    pub fn of(gateway: &Gateway) -> Self {
-        let actors = gateway.statuses::<LeaderStatus>();
-        let now = gateway.now();
+    pub(crate) fn of(shared: &Shared) -> Self {
+        let actors = shared.registry().statuses::<LeaderStatus>();
+        let now = shared.clock().now();
         let leaders = || actors.iter().map(|actor| &actor.observed);
         Self {
             is_open: leaders().any(|leader| leader.is_reachable(now)),

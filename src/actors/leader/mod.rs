@@ -10,6 +10,7 @@
 //! no longer respond to fails at once, not at its deadline.
 
 mod channel;
+mod command_path;
 mod connection;
 mod connector;
 mod dialing;
@@ -42,6 +43,7 @@ use beegate_model::{Millis, PartitionId};
 use beegate_routing::health::PING_AFTER;
 use beegate_routing::{CircuitBreaker, Throttle};
 
+pub use command_path::CommandPath;
 use connection::OpenConnection;
 pub use connector::{Connector, Evidence, LeaderHint};
 use gauges::Gauges;

@@ -21,6 +21,8 @@ pub const TOPOLOGY: Policy = ESSENTIAL;
 pub const JOB_ACTIVATION: Policy = ESSENTIAL;
 /// Policy of idempotent creations.
 pub const IDEMPOTENCY: Policy = ESSENTIAL;
+/// Policy of the verdict "cut off".
+pub const ISOLATION: Policy = ESSENTIAL;
 /// Policy of management: commands do not need it.
 pub const MANAGEMENT: Policy = Policy::Always(RESTART);
 /// Policy of the fleet: commands do not need it.

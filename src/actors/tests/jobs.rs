@@ -235,7 +235,7 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
     let fixture = fixture().await;
     let mut early = fixture.open("early");
     let id = fixture.only_stream().await;
-    fixture.gateway.set_cut_off(true);
+    fixture.gateway.clients().set_cut_off(true);
     eventually("withdrawn", || fixture.removed.lock().unwrap().len() == 1).await;
     let _late = fixture.open("late");
     eventually("both are open", || fixture.shutdown.jobs().open_streams() == 2).await;
@@ -244,8 +244,8 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
     eventually("withdrawn again", || fixture.removed.lock().unwrap().len() == 2).await;
     assert_eq!(fixture.added.lock().unwrap().len(), 1);
 
-    fixture.gateway.move_clients();
-    fixture.gateway.set_cut_off(false);
+    fixture.gateway.clients().move_away();
+    fixture.gateway.clients().set_cut_off(false);
     eventually("both are added", || fixture.added.lock().unwrap().len() == 3).await;
     let added = fixture.added.lock().unwrap().clone();
     for (key, stream) in (8..).zip(&added[1..]) {

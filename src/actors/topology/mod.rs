@@ -10,9 +10,9 @@
 mod actor;
 mod configuration;
 mod discovery;
-mod groups;
 mod join;
 mod observe;
+mod physical_tenants;
 
 pub use actor::Topology;
 pub(crate) use actor::start;

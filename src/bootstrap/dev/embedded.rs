@@ -9,11 +9,10 @@ use super::project::{Dev, DevError};
 use super::seed::{Seed, SeedError};
 use beegate_actors::gateway::{Gateway, MemberOptions, StartError};
 use beegate_admin::{
-    BrokerProblem, ClockNotice, Components, Diagnosis, EVENTS, Lifecycle, Observation, TestBroker,
-    Time,
+    BrokerProblem, ClockNotice, Components, Diagnosis, EVENTS, Observation, TestBroker, Time,
 };
-use beegate_api::command_path::CommandPath;
 use beegate_api::http::DocumentStore;
+use beegate_api::lifecycle::Lifecycle;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_cli::dev::{Addresses, DevArguments};
 use beegate_config::Config;
@@ -230,7 +229,7 @@ async fn wait_for_leaders(gateway: &Gateway, partitions: u16) {
         while !is_known() {
             changed.notified().await;
         }
-        while !CommandPath::of(gateway).is_open {
+        while !gateway.command_path().is_open {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use beegate_actors::gateway::{Gateway, MemberOptions, StartError};
-use beegate_admin::{Components, Diagnosis, Lifecycle, Observation, TestBroker};
+use beegate_admin::{Components, Diagnosis, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
+use beegate_api::lifecycle::Lifecycle;
 use beegate_cli::dev::{Addresses, DevArguments};
 use beegate_config::Config;
 

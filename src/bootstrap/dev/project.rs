@@ -10,7 +10,7 @@ use futures::stream::BoxStream;
 
 use super::seed;
 use beegate_actors::gateway::{Gateway, SessionHandle};
-use beegate_admin::Lifecycle;
+use beegate_api::lifecycle::Lifecycle;
 use beegate_broker::BrokerHandle;
 use beegate_cli::dev::{Addresses, DevArguments};
 use beegate_cli::events::describe_incident;

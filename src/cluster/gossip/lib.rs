@@ -17,9 +17,9 @@ mod batches;
 mod broker_directory;
 mod config;
 mod detector;
-mod groups;
 mod io;
 mod members;
+mod physical_tenants;
 mod swim;
 mod targets;
 #[cfg(test)]
@@ -28,8 +28,8 @@ mod verdicts;
 
 pub use broker_directory::{BrokerDirectory, Change, Configuration, SyncReply};
 pub use config::{Limits, SwimConfig};
-pub use groups::Groups;
 pub use io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 pub use members::{Counters, KnownMember};
+pub use physical_tenants::Groups;
 pub use swim::Swim;
 pub use verdicts::Rival;

@@ -1,6 +1,5 @@
 //! Whether this gateway alone has lost the leaders.
 
-use beegate_api::command_path::CommandPath;
 use beegate_model::{ClusterView, Millis};
 
 /// How long a leader must gossip, or serve another gateway, while no command port can be reached,
@@ -12,7 +11,7 @@ const WORD_TTL: Millis = Millis(5_000);
 /// Whether a gateway that reaches no leader is alone in that. Its peers know best. Only without
 /// their word does it judge by gossip, which cannot show a fault that all gateways share.
 #[derive(Debug, Default)]
-pub(super) struct Isolation {
+pub struct Isolation {
     by_gossip: ByGossip,
     peers: Option<PeersWord>,
 }
@@ -32,26 +31,28 @@ impl PeersWord {
 }
 
 impl Isolation {
-    /// Records the state of the connections to the leaders.
-    pub(super) fn observe(&mut self, now: Millis, view: &ClusterView, path: &CommandPath) {
-        self.by_gossip = self.by_gossip.next(now, view, path);
-        self.peers = self.peers.filter(|word| !path.is_open && now - word.at <= WORD_TTL);
+    /// Records whether any connection to a leader works.
+    pub fn observe(&mut self, now: Millis, view: &ClusterView, is_open: bool) {
+        self.by_gossip = self.by_gossip.next(now, view, is_open);
+        self.peers = self.peers.filter(|word| !is_open && now - word.at <= WORD_TTL);
     }
 
     /// Records whether a peer reaches a leader, and returns whether clients should move there.
-    pub(super) fn hear(&mut self, now: Millis, reaches_leader: bool) -> bool {
+    pub fn hear(&mut self, now: Millis, reaches_leader: bool) -> bool {
         let since = self.peers.and_then(|word| word.reach_since).unwrap_or(now);
         let word = PeersWord { at: now, reach_since: reaches_leader.then_some(since) };
         self.peers.insert(word).shows_own_fault()
     }
 
-    pub(super) fn is_cut_off(&self) -> bool {
+    /// Whether the fault is this gateway's own.
+    #[must_use]
+    pub fn is_cut_off(&self) -> bool {
         self.peers.map_or(self.by_gossip == ByGossip::CutOff, PeersWord::shows_own_fault)
     }
 }
 
-/// Tells a gateway that has lost the command port from an outage of the brokers, which also ends
-/// their gossip or their leadership.
+/// Distinguishes a gateway that has lost the command port from an outage of the brokers, which also
+/// ends their gossip or their leadership.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum ByGossip {
     /// A leader is reachable, or there is none.
@@ -66,14 +67,14 @@ enum ByGossip {
 }
 
 impl ByGossip {
-    fn next(self, now: Millis, view: &ClusterView, path: &CommandPath) -> Self {
+    fn next(self, now: Millis, view: &ClusterView, is_open: bool) -> Self {
         let leaders =
             view.partitions.iter().filter_map(|it| view.broker(view.announced_leader(it.id)?));
         let members = leaders.filter_map(|leader| {
             view.members.iter().find(|member| member.address == leader.internal_address)
         });
         match (self, members.map(|member| member.last_seen).max()) {
-            _ if path.is_open => Self::None,
+            _ if is_open => Self::None,
             (Self::CutOff, _) => self,
             (_, None) => Self::None,
             (Self::None, _) => Self::Unreachable(now),
@@ -87,21 +88,61 @@ impl ByGossip {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use beegate_model::{BrokerId, MemberId, MemberState, MemberView, PartitionId};
 
     /// Whether a gateway that has lost the leaders is cut off, and whether it moves its clients,
     /// after each second. A letter stands for the peers' word in it: yes, no, or none.
     fn verdicts(by_gossip: ByGossip, words: &str) -> (String, String) {
         let mut isolation = Isolation { by_gossip, peers: None };
         let view = ClusterView::default();
-        let path = CommandPath::default();
         let mark = |holds| if holds { 'x' } else { '.' };
         let second = |(second, word): (i64, char)| {
             let now = Millis(second * 1_000);
             let moves = word != '-' && isolation.hear(now, word == 'y');
-            isolation.observe(now, &view, &path);
+            isolation.observe(now, &view, false);
             (mark(isolation.is_cut_off()), mark(moves))
         };
         (0..).zip(words.chars()).map(second).unzip()
+    }
+
+    /// Whether it is cut off at the second `now`, if the leader last gossiped at `seen`. In every
+    /// other second, a leader that cannot be reached is missing from its partition.
+    fn by_gossip(isolation: &mut Isolation, now: i64, seen: i64, is_open: bool) -> bool {
+        let mut view = harness::views::one_broker(1, "a:1");
+        if !is_open && now % 2 == 0 {
+            view.partitions[0].leader = None;
+        }
+        view.doubted_leaders.insert(PartitionId(1), BrokerId(0));
+        view.members.push(MemberView {
+            id: MemberId::new("0"),
+            address: view.brokers[0].internal_address.clone(),
+            state: MemberState::Alive,
+            incarnation: 1,
+            version: None,
+            is_broker: true,
+            last_seen: Millis(seen * 1000),
+        });
+        isolation.observe(Millis(now * 1000), &view, is_open);
+        isolation.is_cut_off()
+    }
+
+    #[test]
+    fn a_gateway_without_the_command_port_is_cut_off_until_it_connects() {
+        let mut isolation = Isolation::default();
+        assert!(!by_gossip(&mut isolation, 1, 1, true));
+        for now in 2..60 {
+            assert_eq!(by_gossip(&mut isolation, now, now, false), now >= 8, "{now}");
+        }
+        assert!(!by_gossip(&mut isolation, 60, 60, true));
+    }
+
+    #[test]
+    fn it_is_not_cut_off_while_the_leader_is_down_and_while_it_reconnects() {
+        let mut isolation = Isolation::default();
+        for now in 1..24 {
+            let seen = if now < 20 { 0 } else { now };
+            assert!(!by_gossip(&mut isolation, now, seen, false), "{now}");
+        }
     }
 
     #[test]
@@ -127,8 +168,7 @@ mod tests {
     fn a_connection_ends_it_at_once() {
         let mut isolation = Isolation { by_gossip: ByGossip::CutOff, peers: None };
         assert!(!isolation.hear(Millis(0), true) && isolation.hear(Millis(5_000), true));
-        let path = CommandPath { is_open: true, ..CommandPath::default() };
-        isolation.observe(Millis(5_000), &ClusterView::default(), &path);
+        isolation.observe(Millis(5_000), &ClusterView::default(), true);
         assert!(!isolation.is_cut_off() && !isolation.hear(Millis(6_000), true));
     }
 }

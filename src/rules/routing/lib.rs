@@ -10,6 +10,7 @@ pub mod failures;
 pub mod health;
 pub mod hold;
 pub mod idempotency;
+pub mod isolation;
 pub mod management;
 pub mod partition;
 mod process_turns;

@@ -52,7 +52,6 @@ async fn a_gateway_that_hears_a_leader_but_cannot_reach_it_is_cut_off() {
     let silent = Address::new("127.0.0.1", ports::next());
     let mut cluster = view(1, &[Some(&leader), Some(&silent)]);
     let fixture = Fixture::detached(config(), cluster.clone());
-    let metrics = fixture.monitor();
     let member = |id: &str, address: &Address, last_seen| MemberView {
         id: MemberId::new(id),
         address: address.to_string(),
@@ -69,7 +68,9 @@ async fn a_gateway_that_hears_a_leader_but_cannot_reach_it_is_cut_off() {
         fixture.gateway.publish(cluster.clone());
         retry.pause("the gateway is not cut off").await;
     }
-    metrics.show(r#"zeebe_smp_members_incarnation_number{memberId="0"} 42"#).await;
+    // The verdict needs no monitoring port.
+    assert!(*fixture.gateway.cut_off().borrow());
+    fixture.monitor().show(r#"zeebe_smp_members_incarnation_number{memberId="0"} 42"#).await;
     let _broker = FakeBroker::start_at(&[1], leader.port).await;
     events.logged("INFO event=gateway_reconnected").await;
 }

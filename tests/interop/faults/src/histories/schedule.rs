@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::history::{BROKERS, GATEWAYS, KEY_TTL, PARTITIONS, Time};
 use Member::{Broker, Gateway};
 
-const ACTORS: [&str; 10] = [
+const ACTORS: [&str; 11] = [
     "session",
     "dispatcher",
     "job-activation",
@@ -22,6 +22,7 @@ const ACTORS: [&str; 10] = [
     "management",
     "fleet",
     "workers",
+    "isolation",
 ];
 /// The waits between faults, with their weights. The longest outlasts a job's timeout, a request's
 /// timeout and a suspicion.
