@@ -42,10 +42,10 @@
 //! `gateway/start.rs` connects the topology with the dispatchers and leader connections. What the
 //! actors read without a message is in [`shared`].
 //!
-//! # Partition groups and bounds
+//! # Partition physical tenants and bounds
 //!
-//! Each partition group other than the default one has its own dispatchers, leader connections, job
-//! actors and idempotency keys (`paths`). Their names end with the group.
+//! Each physical tenant other than the default one has its own dispatchers, leader connections, job
+//! actors and idempotency keys (`paths`). Their names end with the physical tenant.
 //!
 //! Work in flight is bounded by permits ([`admission`]), not by mailboxes. Handlers take
 //! microseconds and never block, and no actor holds a future or a timer per command.

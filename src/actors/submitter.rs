@@ -25,7 +25,7 @@ impl Submitter {
         Self { shared, dispatchers: dispatchers.into() }
     }
 
-    /// The state of its partition group.
+    /// The state of its physical tenant.
     pub(crate) fn shared(&self) -> &Shared {
         &self.shared
     }

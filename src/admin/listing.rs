@@ -7,7 +7,7 @@ use beegate_actors::gateway::{
     EffectFields, Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
 };
 use beegate_metrics::{Exposition, Kind};
-use beegate_model::{DEFAULT_GROUP, PHYSICAL_TENANT};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, PHYSICAL_TENANT};
 use beegate_request_log::iso_time;
 use beegate_rest_model::admin::{JobType, Member, Reply, RuleReport};
 use beegate_runtime::clock::wall;
@@ -94,7 +94,8 @@ pub(super) fn expose_unserved(report: Report, backlog: &Backlog, out: &mut Expos
         let JobTypeName { job_type, physical_tenant } = &report.name;
         let mut labels = vec![("type", job_type.as_str())];
         labels.extend(
-            (physical_tenant != DEFAULT_GROUP).then_some((PHYSICAL_TENANT, &**physical_tenant)),
+            (physical_tenant != DEFAULT_PHYSICAL_TENANT)
+                .then_some((PHYSICAL_TENANT, &**physical_tenant)),
         );
         let state = state_of(report, &backlog.count(&report.name), false);
         out.sample(UNSERVED, &labels, u8::from(state == State::NoWorker));
@@ -102,7 +103,7 @@ pub(super) fn expose_unserved(report: Report, backlog: &Backlog, out: &mut Expos
 }
 
 pub(super) fn type_name(job_type: &str, physical_tenant: Option<&str>) -> JobTypeName {
-    let physical_tenant = physical_tenant.unwrap_or(DEFAULT_GROUP).to_owned();
+    let physical_tenant = physical_tenant.unwrap_or(DEFAULT_PHYSICAL_TENANT).to_owned();
     JobTypeName { job_type: job_type.to_owned(), physical_tenant }
 }
 

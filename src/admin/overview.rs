@@ -15,7 +15,7 @@ pub(super) struct Overview {
     started: Instant,
     mode: &'static str,
     is_dev: bool,
-    emulate_8_6: bool,
+    is_exact: bool,
     cluster: String,
     processes_page: Option<Value>,
 }
@@ -39,7 +39,7 @@ impl Overview {
             started: Instant::now(),
             mode,
             is_dev,
-            emulate_8_6: config.compatibility.exact,
+            is_exact: config.compatibility.exact,
             cluster: config.cluster.name.clone(),
             processes_page: has_page.then_some(page),
         }
@@ -62,7 +62,7 @@ impl Overview {
         json!({
             "version": env!("CARGO_PKG_VERSION"),
             "build": beegate_runtime::build_id::get(),
-            "gateway_version": gateway_version(&view, self.emulate_8_6),
+            "gateway_version": gateway_version(&view, self.is_exact),
             "mode": self.mode,
             "dev": self.is_dev,
             "dev_cluster": gateway.config().broker.dev_cluster,

@@ -7,7 +7,7 @@
 //! | [`grpc`] | the gRPC frontend, with health checks, reflection and xDS |
 //! | [`http`] | the REST frontend, with forwarding, documents, MCP and the processes page |
 //! | `call` | the rules that both frontends share, and the order of their checks |
-//! | `physical_tenant` | the partition group that a call names |
+//! | `physical_tenant` | the physical tenant that a call names |
 //! | [`cross_origin`] | which requests a browser may make on behalf of another site |
 //! | [`assets`] | the files of embedded web pages |
 //! | [`server`] | the connections of all ports |

@@ -1,4 +1,4 @@
-//! Physical tenants (8.10): separate partition groups within one cluster. A call names its physical
+//! Physical tenants (8.10): separate sets of partitions within one cluster. A call names its physical
 //! tenant, or goes to the default one.
 //!
 //! Invariant: a call for an unknown physical tenant reaches no broker.
@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use beegate_actors::gateway::Gateway;
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_PHYSICAL_TENANT;
 use beegate_model::text::shortened;
 
 /// The gRPC metadata key that names a physical tenant.
@@ -24,10 +24,10 @@ pub enum Unknown {
 
 /// The gateway of the named physical tenant; `None` for the default one, which `gateway` serves.
 pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, Unknown> {
-    let Some(name) = named.filter(|name| *name != DEFAULT_GROUP.as_bytes()) else {
+    let Some(name) = named.filter(|name| *name != DEFAULT_PHYSICAL_TENANT.as_bytes()) else {
         return Ok(None);
     };
-    let found = std::str::from_utf8(name).ok().and_then(|name| gateway.for_group(name));
+    let found = std::str::from_utf8(name).ok().and_then(|name| gateway.for_physical_tenant(name));
     if found.is_some() {
         return Ok(found);
     }
@@ -56,12 +56,12 @@ pub fn split(path: &str) -> (&str, &str) {
         let (tenant, rest) = rest.split_at_checked(rest.find('/')?)?;
         rest.starts_with("/v2/").then_some((tenant, rest))
     });
-    named.unwrap_or((DEFAULT_GROUP, path))
+    named.unwrap_or((DEFAULT_PHYSICAL_TENANT, path))
 }
 
 /// The physical tenant at the start of any path, unless it is the default one.
 pub(crate) fn named_in(path: &str) -> Option<&str> {
-    path.strip_prefix(PATH)?.split('/').next().filter(|name| *name != DEFAULT_GROUP)
+    path.strip_prefix(PATH)?.split('/').next().filter(|name| *name != DEFAULT_PHYSICAL_TENANT)
 }
 
 /// The path without a leading `/physical-tenants/{id}`, whatever follows it.

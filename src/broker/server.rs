@@ -49,7 +49,7 @@ use beegate_wire::swim::{Properties, Version};
 const EVENTS_MAX: usize = 256;
 /// How long a stopping member of a cluster keeps its connections, to respond to accepted commands.
 const DRAIN: Duration = Duration::from_secs(1);
-/// The prefixes of subjects. Gateways add the partition group for brokers of 8.10.
+/// The prefixes of subjects. Gateways add the physical tenant for brokers of 8.10.
 const GROUPS: [&str; 2] = ["", "default-"];
 
 /// The bound sockets of a broker.

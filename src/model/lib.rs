@@ -49,5 +49,5 @@ pub use release::{CamundaVersion, Release, Requirement};
 pub use significance::Significance;
 pub use time::{Millis, UtcTime};
 
-/// Partition group of all brokers before 8.10, and of calls that name no physical tenant.
-pub const DEFAULT_GROUP: &str = "default";
+/// The physical tenant of all brokers before 8.10, and of calls that name none.
+pub const DEFAULT_PHYSICAL_TENANT: &str = "default";

@@ -49,7 +49,7 @@ releases! {
     V8_8 = 8, 8, "8.8";
     /// The first with business ids and cluster variables.
     V8_9 = 8, 9, "8.9";
-    /// The first whose subject names are prefixed with the partition group.
+    /// The first whose subject names are prefixed with the physical tenant.
     V8_10 = 8, 10, "8.10";
 }
 

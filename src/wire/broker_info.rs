@@ -9,7 +9,9 @@ use bytes::BufMut;
 
 use super::DecodeError;
 use super::little_endian::LittleEndian;
-use beegate_model::{BrokerId, DEFAULT_GROUP, PartitionHealth, PartitionId, PartitionRole};
+use beegate_model::{
+    BrokerId, DEFAULT_PHYSICAL_TENANT, PartitionHealth, PartitionId, PartitionRole,
+};
 
 /// Name of the member property that carries the info.
 pub const PROPERTY: &str = "brokerInfo";
@@ -29,14 +31,18 @@ const GROUP_MAX: usize = 254;
 /// Name of the property that carries the broker info for this partition group.
 #[must_use]
 pub fn property_of(group: &str) -> String {
-    if group == DEFAULT_GROUP { PROPERTY.to_owned() } else { format!("{PROPERTY}:{group}") }
+    if group == DEFAULT_PHYSICAL_TENANT {
+        PROPERTY.to_owned()
+    } else {
+        format!("{PROPERTY}:{group}")
+    }
 }
 
 /// The partition group that a broker info property belongs to, unless it is the default group.
 #[must_use]
 pub fn other_group(property: &str) -> Option<&str> {
     let group = property.strip_prefix(PROPERTY)?.strip_prefix(':')?;
-    (!group.is_empty() && group != DEFAULT_GROUP).then_some(group)
+    (!group.is_empty() && group != DEFAULT_PHYSICAL_TENANT).then_some(group)
 }
 
 /// A broker's announcement.

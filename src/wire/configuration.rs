@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use prost::Message as _;
 
-use beegate_model::{DEFAULT_GROUP, MemberId, PartitionId};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, MemberId, PartitionId};
 
 use super::varint::read_u64;
 
@@ -167,13 +167,13 @@ pub fn decode_groups(payload: &[u8]) -> Result<GroupTopologies, ConfigurationErr
         availability: group.availability.unwrap_or_default(),
         topology: topology_of(global.clone(), group),
     };
-    let others = grouped.groups.into_iter().filter(|(name, _)| name != DEFAULT_GROUP);
+    let others = grouped.groups.into_iter().filter(|(name, _)| name != DEFAULT_PHYSICAL_TENANT);
     Ok(others.take(GROUPS_MAX).map(|(name, group)| (name, topology(group))).collect())
 }
 
 /// The default group, for brokers that no longer write the format of 8.9.
 fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
-    Some(topology_of(grouped.global?, grouped.groups.remove(DEFAULT_GROUP)?))
+    Some(topology_of(grouped.global?, grouped.groups.remove(DEFAULT_PHYSICAL_TENANT)?))
 }
 
 /// A group in the format of 8.9. Versions are added up, so that they increase when either part

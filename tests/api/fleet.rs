@@ -4,7 +4,7 @@ use beegate::config::{Config, TopologyAddresses};
 use beegate_actors::Gateway;
 use beegate_actors::gateway::{Effect, RuleRequest, Scope};
 use beegate_broker::BrokerHandle;
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_PHYSICAL_TENANT;
 use harness::eventually;
 use harness::views::one_broker;
 use serde_json::{Value, json};
@@ -158,7 +158,7 @@ async fn a_command_that_another_one_undoes_names_it() {
     let second = &members.1.gateway;
     let request = |remove| RuleRequest {
         scope: Scope {
-            physical_tenant: DEFAULT_GROUP.to_owned(),
+            physical_tenant: DEFAULT_PHYSICAL_TENANT.to_owned(),
             job_type: "mail".to_owned(),
             tenant: None,
         },

@@ -25,7 +25,7 @@ async fn two_tenants(config: Config) -> (Fixture, RecordedBroker, RecordedBroker
     let fixture = Fixture::detached(config, default.view(3));
     let mut view = ClusterView { partitions_count: 2, ..billing.view(2) };
     view.partitions.truncate(2);
-    fixture.gateway.publish_group(TENANT, view);
+    fixture.gateway.publish_physical_tenant(TENANT, view);
     (fixture, default, billing)
 }
 
@@ -251,7 +251,7 @@ async fn the_topology_shows_the_recovery_mode_of_a_physical_tenant() {
     let (fixture, _default, billing) = two_tenants(config()).await;
     let mut view = billing.view(2);
     view.brokers[0].replicas[0].transition = Some(beegate_model::ReplicaTransition::Recovering);
-    fixture.gateway.publish_group(TENANT, view);
+    fixture.gateway.publish_physical_tenant(TENANT, view);
     for (tenant, state) in [("default", "active"), (TENANT, "recovering")] {
         let path = format!("/physical-tenants/{tenant}/v2/topology");
         let topology = Request::new("GET", &path).send(fixture.rest).await.json();

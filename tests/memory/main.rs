@@ -20,7 +20,7 @@ mod setup;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use beegate::config::Keys;
-use beegate_model::{DEFAULT_GROUP, ErrorCode};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, ErrorCode};
 use harness::broker::FakeBroker;
 use harness::views::one_broker;
 use peak_alloc::PeakAlloc;
@@ -74,7 +74,7 @@ async fn the_densest_requests_are_refused_or_stay_within_64_mib() {
     })
     .await;
     let job = rest::waiting_job(embedded.rest).await;
-    let broker = FakeBroker::of_group(DEFAULT_GROUP, &[1]).await;
+    let broker = FakeBroker::of_group(DEFAULT_PHYSICAL_TENANT, &[1]).await;
     broker.on_command(|arrived| {
         AT_BROKER.store(arrived.request.value.len(), Relaxed);
         arrived.fail(ErrorCode::MalformedRequest, "too dense");

@@ -9,7 +9,7 @@ use beegate_jobs::job_rules::{Effect, Exchange, JobRules, Rule, Scope, Source};
 use beegate_jobs::long_poll::{
     ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Wait,
 };
-use beegate_model::{DEFAULT_GROUP, Millis, PartitionId};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, Millis, PartitionId};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -49,7 +49,7 @@ impl Gateway {
         let now = Millis(now + skew);
         let rules = JobRules::new(true, now);
         polls.set_partitions((1..=3).map(PartitionId).collect(), now, &mut Vec::new());
-        polls.set_gate(Arc::new(rules.gate(DEFAULT_GROUP)), now, &mut Vec::new());
+        polls.set_gate(Arc::new(rules.gate(DEFAULT_PHYSICAL_TENANT)), now, &mut Vec::new());
         Self { rules, polls, skew, workers: BTreeMap::new() }
     }
 }
@@ -73,7 +73,7 @@ struct Fleet {
 }
 
 fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
-    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let physical_tenant = DEFAULT_PHYSICAL_TENANT.to_owned();
     let job_type = "t".to_owned();
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
@@ -136,7 +136,7 @@ impl Fleet {
             let gateway = &mut self.gateways[index];
             gateway.rules.set_peers(&peers, true, now);
             if gateway.rules.refresh(now).is_some() {
-                let gate = Arc::new(gateway.rules.gate(DEFAULT_GROUP));
+                let gate = Arc::new(gateway.rules.gate(DEFAULT_PHYSICAL_TENANT));
                 gateway.polls.set_gate(gate, now, &mut out);
             }
             for (to, message) in gateway.rules.requests(now) {

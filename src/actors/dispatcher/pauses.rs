@@ -9,13 +9,13 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use beegate_metrics::{Exposition, Kind, Source};
-use beegate_model::{DEFAULT_GROUP, Millis, PHYSICAL_TENANT};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, Millis, PHYSICAL_TENANT};
 use beegate_routing::Awaited;
 
-/// The pauses of one partition group.
+/// The pauses of one physical tenant.
 #[derive(Debug)]
 pub(super) struct Pauses {
-    group: Arc<str>,
+    physical_tenant: Arc<str>,
     partitions: Mutex<BTreeMap<Awaited, Partition>>,
 }
 
@@ -38,7 +38,7 @@ struct Totals {
 /// A pause of one partition. It is logged when the last dispatcher drops it.
 #[derive(Debug)]
 pub(super) struct Pause {
-    group: Arc<str>,
+    physical_tenant: Arc<str>,
     awaited: Awaited,
     pub began: Millis,
     /// Negative until a dispatcher has seen it end.
@@ -54,8 +54,8 @@ pub(super) struct Pause {
 pub(super) struct Waiting(Arc<Pause>);
 
 impl Pauses {
-    pub fn new(group: Arc<str>) -> Self {
-        Self { group, partitions: Mutex::default() }
+    pub fn new(physical_tenant: Arc<str>) -> Self {
+        Self { physical_tenant, partitions: Mutex::default() }
     }
 
     /// The partition's current pause, which begins now if there is none.
@@ -64,7 +64,7 @@ impl Pauses {
         let partition = partitions.entry(awaited).or_default();
         partition.current.upgrade().unwrap_or_else(|| {
             let pause = Arc::new(Pause {
-                group: Arc::clone(&self.group),
+                physical_tenant: Arc::clone(&self.physical_tenant),
                 awaited,
                 began: now,
                 length_millis: AtomicI64::new(-1),
@@ -115,15 +115,15 @@ impl Drop for Pause {
         let [held, expired, rejected] =
             [&self.held, &self.expired, &self.rejected].map(|count| count.load(Relaxed));
         let level = if expired + rejected == 0 { log::Level::Info } else { log::Level::Warn };
-        let group = match &*self.group {
-            DEFAULT_GROUP => String::new(),
+        let field = match &*self.physical_tenant {
+            DEFAULT_PHYSICAL_TENANT => String::new(),
             other => format!(" {PHYSICAL_TENANT}={other:?}"),
         };
         log::log!(
             level,
-            partition:% = self.awaited, physical_tenant:% = self.group, paused_ms = length, held,
+            partition:% = self.awaited, physical_tenant:% = self.physical_tenant, paused_ms = length, held,
             expired, rejected;
-            "event=partition_resumed partition={}{group} paused_ms={length} held={held} \
+            "event=partition_resumed partition={}{field} paused_ms={length} held={held} \
              expired={expired} rejected={rejected}",
             self.awaited
         );

@@ -18,7 +18,7 @@ pub use crate::runtime::spawner::{Executor, ServingThread};
 pub use crate::runtime::supervise::Fatal;
 pub use crate::session::activity::{ActiveCall, Activity};
 pub use crate::session::control::ConnectionControl;
-pub use crate::session::handle::{CallScope, OpenCall, PartitionGroup, SessionHandle};
+pub use crate::session::handle::{CallScope, OpenCall, PhysicalTenantPath, SessionHandle};
 pub use crate::session::jobs::JobDeliveries;
 pub use crate::session::lifetime::ConnectionLimits;
 pub use crate::session::state::SessionStatus;

@@ -9,7 +9,7 @@ use crate::jobs::streams::{self, Open, Recreate};
 use crate::shared::{Retire, Shared};
 use crate::submitter::Submitter;
 use beegate_limits::budget::Permit;
-use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
+use beegate_model::{ActivateJobs, DEFAULT_PHYSICAL_TENANT, StreamJobs};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
 
@@ -18,8 +18,8 @@ use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
 pub struct Jobs {
     activation: polling::Shards,
     streams: streams::Shards,
-    /// Their partition group.
-    group: Arc<str>,
+    /// Their physical tenant.
+    physical_tenant: Arc<str>,
 }
 
 impl Jobs {
@@ -29,7 +29,7 @@ impl Jobs {
         let returner = JobReturner::new(submitter.clone());
         let activation = polling::Shards::start(shared, &submitter, &returner);
         let streams = streams::Shards::start(shared, &messenger, &returner, &activation);
-        Self { activation, streams, group: Arc::clone(shared.group()) }
+        Self { activation, streams, physical_tenant: Arc::clone(shared.physical_tenant()) }
     }
 
     /// The actors that serve polls.
@@ -44,12 +44,13 @@ impl Jobs {
         &self.streams
     }
 
-    /// Registers the handlers for this group's job messages. The default group accepts them with and
-    /// without its prefix.
+    /// Registers the handlers for this physical tenant's job messages. The default physical tenant
+    /// accepts them with and without its prefix.
     pub fn register(&self, handlers: &mut Handlers) {
         let subjects = |name: &str| {
-            let unprefixed = (&*self.group == DEFAULT_GROUP).then(|| name.to_owned());
-            unprefixed.into_iter().chain([format!("{}-{name}", self.group)])
+            let unprefixed =
+                (&*self.physical_tenant == DEFAULT_PHYSICAL_TENANT).then(|| name.to_owned());
+            unprefixed.into_iter().chain([format!("{}-{name}", self.physical_tenant)])
         };
         for subject in subjects(JOBS_AVAILABLE) {
             let Self { activation, streams, .. } = self.clone();

@@ -40,8 +40,8 @@ impl fmt::Debug for Connector {
 /// An observation about a partition's leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderHint {
-    /// The partition group.
-    pub group: Arc<str>,
+    /// The physical tenant.
+    pub physical_tenant: Arc<str>,
     /// The presumed leader.
     pub target: Target,
     /// The observation.

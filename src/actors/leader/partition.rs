@@ -87,9 +87,9 @@ impl Partition {
 
     /// Notifies the topology.
     pub fn hint(&self, target: &Target, evidence: Evidence) {
-        let group = Arc::clone(self.shared.group());
+        let physical_tenant = Arc::clone(self.shared.physical_tenant());
         let target = target.clone();
-        (self.connector.leader_hint)(LeaderHint { group, target, evidence });
+        (self.connector.leader_hint)(LeaderHint { physical_tenant, target, evidence });
     }
 
     /// What all threads know about the leader.

@@ -7,8 +7,8 @@ use serde_json::value::RawValue;
 use super::configuration;
 use beegate_model::management::{ExportingMode, ManagementOperation, PartitionBackup};
 use beegate_model::{
-    AdminRequestType, BackupRequestType, BackupStatusCode, DEFAULT_GROUP, Key, PartitionId,
-    RecordType, ValueType, intent,
+    AdminRequestType, BackupRequestType, BackupStatusCode, DEFAULT_PHYSICAL_TENANT, Key,
+    PartitionId, RecordType, ValueType, intent,
 };
 use beegate_net::RequestError;
 use beegate_routing::management::{BrokerResponse, Destination, ManagementError, Target};
@@ -32,13 +32,19 @@ pub(super) fn request(
     let backup = |kind, backup_id| {
         // Brokers from 8.8 on read the empty pattern; older ones ignore it.
         let request = BackupRequest { partition: partition.0, kind, backup_id, pattern: true };
-        (subject(DEFAULT_GROUP, &format!("backup-api-{partition}"), to.release), encode(&request))
+        (
+            subject(DEFAULT_PHYSICAL_TENANT, &format!("backup-api-{partition}"), to.release),
+            encode(&request),
+        )
     };
     // Requests to leaders name no broker; all others name their recipient (command-api §8).
     let broker = to.broker.and_then(|broker| u16::try_from(broker.node()).ok());
     let admin = |kind, broker, key: Key, payload| {
         let request = AdminRequest { partition: partition.0, kind, broker, key: key.0, payload };
-        (subject(DEFAULT_GROUP, &format!("admin-api-{partition}"), to.release), encode(&request))
+        (
+            subject(DEFAULT_PHYSICAL_TENANT, &format!("admin-api-{partition}"), to.release),
+            encode(&request),
+        )
     };
     let plain = |kind, broker| admin(kind, broker, Key::NONE, Bytes::new());
     match operation {

@@ -119,7 +119,7 @@ pub(super) fn refused(error: wire::Error) -> ManagementError {
 }
 
 /// Decodes the configuration that a broker of 8.10 or later shares with other members. It has the
-/// default partition group in the older format, for as long as brokers support mixed clusters.
+/// default physical tenant in the older format, for as long as brokers support mixed clusters.
 pub(super) fn gossiped(payload: &Bytes) -> Result<ManagementOutcome, ManagementError> {
     let state = wire::GossipState::decode(payload.clone())
         .map_err(|error| ManagementError::Unreadable(error.to_string()))?;

@@ -235,7 +235,7 @@ async fn a_change_of_exporting_succeeds_only_when_it_is_complete() {
             };
             assert_eq!((subject, payload.to_vec()), expected);
             match number {
-                // Change 7, with one phase and no step in the default group.
+                // Change 7, with one phase and no step in the default physical tenant.
                 0 => Ok(Bytes::from_static(b"\x12\x04\x08\x07\x3a\x00")),
                 1 => Ok(ended(6, 1)),
                 2 => Err(beegate_net::RequestError::Protocol),

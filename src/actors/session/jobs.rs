@@ -74,7 +74,7 @@ impl SessionHandle {
     ) -> Option<Presence> {
         let shared = &self.path().shared;
         let info = &self.inner.state.info;
-        let worker = WorkerRef { physical_tenant: shared.group(), job_type, name };
+        let worker = WorkerRef { physical_tenant: shared.physical_tenant(), job_type, name };
         let certificate = info.principal.as_ref().map(|principal| &*principal.name);
         let peer = info.peer.map(|peer| peer.ip().to_canonical());
         // A proxy sends the calls of several clients over one connection.

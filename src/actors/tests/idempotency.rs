@@ -492,7 +492,7 @@ async fn a_broken_link_to_a_healthy_owner_allows_a_retry() {
 }
 
 #[tokio::test]
-async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
+async fn gateways_of_a_fleet_share_keys_within_each_physical_tenant() {
     const KEYS: usize = 12;
     let brokers = [FakeBroker::start(&[1]).await, FakeBroker::of_group("billing", &[1]).await];
     let created = brokers.each_ref().map(number_responses);
@@ -502,11 +502,14 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     let (one, one_stop) = joined("one", &contact).await;
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
-    let known = || [&one, &two].iter().all(|gateway| gateway.for_group("billing").is_some());
+    let known =
+        || [&one, &two].iter().all(|gateway| gateway.for_physical_tenant("billing").is_some());
     eventually("the group", known).await;
 
-    let there = [&one, &two]
-        .map(|gateway| session(gateway).for_call(in_group(&gateway.for_group("billing").unwrap())));
+    let there = [&one, &two].map(|gateway| {
+        session(gateway)
+            .for_call(in_physical_tenant(&gateway.for_physical_tenant("billing").unwrap()))
+    });
     let through_one = responses_to(&there[0], KEYS).await;
     assert_eq!(responses_to(&there[1], KEYS).await, through_one);
     let counts = || created.each_ref().map(|created| created.load(Relaxed));

@@ -114,7 +114,7 @@ fn call(session: &SessionHandle, command: Command) -> Call {
     tokio::spawn(async move { execute(&session, command).await })
 }
 
-/// The scope of an anonymous call to this gateway's partition group.
-fn in_group(gateway: &Gateway) -> CallScope {
-    CallScope { group: Some(gateway.partition_group()), ..CallScope::default() }
+/// The scope of an anonymous call to this gateway's physical tenant.
+fn in_physical_tenant(gateway: &Gateway) -> CallScope {
+    CallScope { physical_tenant: Some(gateway.physical_tenant_path()), ..CallScope::default() }
 }

@@ -1,4 +1,5 @@
-//! A broker with a second partition group: a request reaches only the group that it is for.
+//! A broker with a second physical tenant: a request reaches only the physical tenant that it is
+//! for.
 
 use std::sync::{Arc, Mutex};
 
@@ -22,7 +23,7 @@ use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
 const GROUP: &str = "billing";
 
-/// The fixture, and its broker's command port for partitions 1 and 2 of another group.
+/// The fixture, and its broker's command port for partitions 1 and 2 of another physical tenant.
 async fn fixture(register: impl FnOnce(&mut Handlers)) -> (Fixture, FakeBroker) {
     let mut config = config();
     config.multi_tenancy.enabled = true;
@@ -33,16 +34,20 @@ async fn fixture(register: impl FnOnce(&mut Handlers)) -> (Fixture, FakeBroker) 
 }
 
 impl Fixture {
-    /// Gossips that the broker leads these partitions of the group.
+    /// Gossips that the broker leads these partitions of the physical tenant.
     fn announce_role(&self, billing: &FakeBroker, partitions: &[u16]) {
         let info = info(0, &billing.address, partitions).to_property().unwrap();
         self.member.membership.set_property(&property_of(GROUP), Some(info));
     }
 
-    /// Sends a cluster configuration that lists the group.
-    async fn configure_group(&self, availability: Availability) {
-        let group = GroupConfiguration { availability: Some(availability), ..Default::default() };
-        let grouped = GroupedConfiguration { global: None, groups: [(GROUP.into(), group)].into() };
+    /// Sends a cluster configuration that lists the physical tenant.
+    async fn configure_physical_tenant(&self, availability: Availability) {
+        let physical_tenant =
+            GroupConfiguration { availability: Some(availability), ..Default::default() };
+        let grouped = GroupedConfiguration {
+            global: None,
+            physical_tenants: [(GROUP.into(), physical_tenant)].into(),
+        };
         let state = GossipState {
             cluster_topology: Some(Default::default()),
             grouped: grouped.encode_to_vec(),
@@ -52,11 +57,11 @@ impl Fixture {
         self.member.messenger.request(&gateway, SYNC_SUBJECT, payload, TEST_TIMEOUT).await.unwrap();
     }
 
-    /// Announces that it leads both partitions, and returns the group's handle.
-    async fn open_group(&self, billing: &FakeBroker) -> Gateway {
+    /// Announces that it leads both partitions, and returns the physical tenant's handle.
+    async fn open_physical_tenant(&self, billing: &FakeBroker) -> Gateway {
         self.announce_role(billing, &[1, 2]);
-        eventually("the group", || self.gateway.for_group(GROUP).is_some()).await;
-        self.gateway.for_group(GROUP).unwrap()
+        eventually("the group", || self.gateway.for_physical_tenant(GROUP).is_some()).await;
+        self.gateway.for_physical_tenant(GROUP).unwrap()
     }
 }
 
@@ -96,13 +101,13 @@ fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
 }
 
 #[tokio::test]
-async fn commands_and_polls_reach_the_group_that_they_are_for() {
+async fn commands_and_polls_reach_the_physical_tenant_that_they_are_for() {
     let (fixture, billing) = fixture(|_| ()).await;
-    assert!(fixture.gateway.for_group(GROUP).is_none(), "it was not announced");
+    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none(), "it was not announced");
     let default = note(&fixture.broker);
     let other = note(&billing);
     let here = session(&fixture.gateway);
-    let there = here.for_call(in_group(&fixture.open_group(&billing).await));
+    let there = here.for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
     for _ in 0..4 {
         execute(&there, creation()).await.unwrap();
     }
@@ -117,8 +122,11 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
     execute(&here, keyed(1, 8)).await.unwrap();
     execute(&here, creation()).await.unwrap();
     assert_eq!((partitions(&default), partitions(&other)), (vec![1, 1], vec![]));
-    assert!(fixture.gateway.for_group("sales").is_none());
-    assert!(fixture.gateway.for_group("default").is_none(), "the default handle serves it");
+    assert!(fixture.gateway.for_physical_tenant("sales").is_none());
+    assert!(
+        fixture.gateway.for_physical_tenant("default").is_none(),
+        "the default handle serves it"
+    );
 
     let actors = fixture.gateway.actors();
     for name in
@@ -140,12 +148,12 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
 }
 
 #[tokio::test]
-async fn keys_and_quotas_of_tenants_hold_within_a_group() {
+async fn keys_and_quotas_of_tenants_hold_within_a_physical_tenant() {
     let (fixture, billing) = fixture(|_| ()).await;
     let default = note(&fixture.broker);
     let other = note(&billing);
     let here = session(&fixture.gateway);
-    let there = here.for_call(in_group(&fixture.open_group(&billing).await));
+    let there = here.for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
     for session in [&here, &there, &here, &there] {
         let fingerprint = crate::gateway::Fingerprint::of(&creation());
         let (reply, _) =
@@ -162,7 +170,7 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
 }
 
 #[tokio::test]
-async fn notifications_and_pushed_jobs_reach_their_group() {
+async fn notifications_and_pushed_jobs_reach_their_physical_tenant() {
     // The prefix of the subject and the id of each registered stream.
     let added = Arc::new(Mutex::new(Vec::new()));
     let register = |handlers: &mut Handlers| {
@@ -176,8 +184,8 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
         }
     };
     let (fixture, billing) = fixture(register).await;
-    let other = fixture.open_group(&billing).await;
-    let there = session(&fixture.gateway).for_call(in_group(&other));
+    let other = fixture.open_physical_tenant(&billing).await;
+    let there = session(&fixture.gateway).for_call(in_physical_tenant(&other));
 
     // An empty poll waits for a notification on a topic that the gateway subscribes to.
     let seen = note(&billing);
@@ -203,7 +211,7 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
 
     billing.on_command(Arrived::complete);
 
-    // Streams are registered per group, but all jobs are pushed under one subject.
+    // Streams are registered per physical tenant, but all jobs are pushed under one subject.
     let mut streams = [
         ("", session(&fixture.gateway).stream_jobs(wanted())),
         ("billing-", there.stream_jobs(wanted())),
@@ -229,21 +237,23 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
 }
 
 #[tokio::test]
-async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
+async fn a_physical_tenant_that_is_gone_is_unknown_until_it_is_back() {
     let (fixture, billing) = fixture(|_| ()).await;
-    let there = session(&fixture.gateway).for_call(in_group(&fixture.open_group(&billing).await));
+    let there = session(&fixture.gateway)
+        .for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
     let seen = note(&billing);
     let mut waits = there.activate_jobs(endless_poll());
     eventually("both queried", || seen.lock().unwrap().len() == 2).await;
     eventually("subscribed", || fixture.topics().len() == 2).await;
     fixture.announce_role(&billing, &[]);
-    eventually("gone", || fixture.gateway.for_group(GROUP).is_none()).await;
+    eventually("gone", || fixture.gateway.for_physical_tenant(GROUP).is_none()).await;
     let ended = tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap();
     assert!(ended.is_none(), "its waiting poll ends");
     eventually("unsubscribed", || fixture.topics().len() == 1).await;
-    let there = session(&fixture.gateway).for_call(in_group(&fixture.open_group(&billing).await));
+    let there = session(&fixture.gateway)
+        .for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
     eventually("a leader", || {
-        fixture.gateway.for_group(GROUP).unwrap().view().has_leader(PartitionId(2))
+        fixture.gateway.for_physical_tenant(GROUP).unwrap().view().has_leader(PartitionId(2))
     })
     .await;
     let command = Command { kind: CommandKind::FailJob, ..keyed(2, 1) };
@@ -252,15 +262,16 @@ async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
 }
 
 #[tokio::test]
-async fn a_shutdown_ends_the_polls_of_a_group_even_if_that_appears_later() {
+async fn a_shutdown_ends_the_polls_of_a_physical_tenant_even_if_that_appears_later() {
     for appears_later in [false, true] {
         let (fixture, billing) = fixture(|_| ()).await;
         if appears_later {
             fixture.shutdown.retire();
         }
-        let group = fixture.open_group(&billing).await;
-        let mut waits =
-            session(&fixture.gateway).for_call(in_group(&group)).activate_jobs(endless_poll());
+        let physical_tenant = fixture.open_physical_tenant(&billing).await;
+        let mut waits = session(&fixture.gateway)
+            .for_call(in_physical_tenant(&physical_tenant))
+            .activate_jobs(endless_poll());
         if !appears_later {
             fixture.shutdown.retire();
         }
@@ -269,21 +280,21 @@ async fn a_shutdown_ends_the_polls_of_a_group_even_if_that_appears_later() {
 }
 
 #[tokio::test]
-async fn a_disabled_group_stays_disabled_when_the_topology_restarts() {
+async fn a_disabled_physical_tenant_stays_disabled_when_the_topology_restarts() {
     let (fixture, billing) = fixture(|_| ()).await;
-    fixture.open_group(&billing).await;
-    fixture.configure_group(Availability { version: 1, is_disabled: true }).await;
-    assert!(fixture.gateway.for_group(GROUP).is_none());
+    fixture.open_physical_tenant(&billing).await;
+    fixture.configure_physical_tenant(Availability { version: 1, is_disabled: true }).await;
+    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none());
     fixture.shutdown.topology().send(crate::test_panic::Panic);
     // The response comes from the restarted actor.
     let gateway = fixture.gateway_address();
     let messenger = &fixture.member.messenger;
     messenger.request(&gateway, SYNC_SUBJECT, Bytes::new(), TEST_TIMEOUT).await.unwrap();
-    assert!(fixture.gateway.for_group(GROUP).is_none());
+    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none());
 }
 
 #[tokio::test]
-async fn a_group_that_is_enabled_again_streams_from_a_broker_that_joined_meanwhile() {
+async fn a_physical_tenant_that_is_enabled_again_streams_from_a_broker_that_joined_meanwhile() {
     let (added, mut streams) = tokio::sync::mpsc::unbounded_channel();
     let register = |handlers: &mut Handlers| {
         on_streams(handlers, "billing-", move |change| {
@@ -293,16 +304,18 @@ async fn a_group_that_is_enabled_again_streams_from_a_broker_that_joined_meanwhi
         });
     };
     let (fixture, billing) = fixture(register).await;
-    fixture.configure_group(Availability { version: 0, is_disabled: false }).await;
-    assert!(fixture.gateway.for_group(GROUP).is_some(), "no broker needs to announce it");
-    fixture.configure_group(Availability { version: 1, is_disabled: true }).await;
-    assert!(fixture.gateway.for_group(GROUP).is_none());
+    fixture.configure_physical_tenant(Availability { version: 0, is_disabled: false }).await;
+    assert!(fixture.gateway.for_physical_tenant(GROUP).is_some(), "no broker needs to announce it");
+    fixture.configure_physical_tenant(Availability { version: 1, is_disabled: true }).await;
+    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none());
 
     let version = fixture.gateway.view().version;
     fixture.announce_role(&billing, &[1, 2]);
     eventually("the announcement", || fixture.gateway.view().version > version).await;
-    fixture.configure_group(Availability { version: 2, is_disabled: false }).await;
-    let group = fixture.gateway.for_group(GROUP).unwrap();
-    let _stream = session(&fixture.gateway).for_call(in_group(&group)).stream_jobs(wanted());
+    fixture.configure_physical_tenant(Availability { version: 2, is_disabled: false }).await;
+    let physical_tenant = fixture.gateway.for_physical_tenant(GROUP).unwrap();
+    let _stream = session(&fixture.gateway)
+        .for_call(in_physical_tenant(&physical_tenant))
+        .stream_jobs(wanted());
     assert_eq!(harness::soon(streams.recv()).await, Some(()));
 }

@@ -28,7 +28,7 @@ impl Fixture {
 }
 
 #[tokio::test]
-async fn brokers_after_8_10_announce_jobs_on_the_default_groups_own_topic() {
+async fn brokers_after_8_10_announce_jobs_on_the_default_physical_tenants_own_topic() {
     let fixture = Fixture::start(config(), |_| ()).await;
     eventually("the old topic", || fixture.topics() == ["jobsAvailable"]).await;
     fixture.upgrade("8.11.0").await;

@@ -16,7 +16,7 @@ use crate::runtime::policy::TOPOLOGY;
 use crate::runtime::supervise;
 use crate::shared::{BrokerEvent, Shared};
 use beegate_gossip::{self as gossip, BrokerDirectory, Change, Event};
-use beegate_model::{ClusterView, DEFAULT_GROUP, MemberState, Millis, Release, event};
+use beegate_model::{ClusterView, DEFAULT_PHYSICAL_TENANT, MemberState, Millis, Release, event};
 use beegate_net::Messenger;
 use beegate_net::membership::{Members, Membership};
 use beegate_wire::events::JOBS_AVAILABLE;
@@ -39,7 +39,7 @@ pub(super) struct TopologyParts {
     pub shared: Shared,
     pub membership: Membership,
     pub messenger: Messenger,
-    /// Receives the views of the non-default partition groups.
+    /// Receives the views of the non-default physical tenants.
     pub paths: Paths,
     /// The merged cluster configuration.
     pub configuration: Arc<ArcSwapOption<gossip::Configuration>>,
@@ -48,10 +48,10 @@ pub(super) struct TopologyParts {
 /// The actor that maintains the cluster view.
 pub struct Topology {
     pub(super) parts: TopologyParts,
-    /// The brokers of the default partition group.
+    /// The brokers of the default physical tenant.
     pub(super) directory: BrokerDirectory,
-    /// The brokers of the other partition groups.
-    pub(super) groups: gossip::Groups,
+    /// The brokers of the other physical tenants.
+    pub(super) physical_tenants: gossip::PhysicalTenants,
     /// The event topics that this gateway subscribes to.
     pub(super) topics: BTreeSet<String>,
     /// The version of the directory that was published last.
@@ -63,8 +63,8 @@ pub struct Topology {
     warned_of_release: bool,
 }
 
-/// Starts the topology actor. It publishes the view of the default partition group to `shared`, and
-/// those of the other groups to `paths`.
+/// Starts the topology actor. It publishes the view of the default physical tenant to `shared`, and
+/// those of the other physical tenants to `paths`.
 #[must_use]
 pub(crate) fn start(
     shared: &Shared,
@@ -94,12 +94,12 @@ pub(crate) fn start(
 
 impl Topology {
     fn new(parts: TopologyParts) -> Self {
-        let (directory, groups, members, alarm, discovery) = Default::default();
+        let (directory, physical_tenants, members, alarm, discovery) = Default::default();
         let topics = BTreeSet::from([JOBS_AVAILABLE.to_owned()]);
         Self {
             parts,
             directory,
-            groups,
+            physical_tenants,
             topics,
             published: 0,
             members,
@@ -116,17 +116,17 @@ impl Topology {
     /// Rebuilds the directories from the current members, after a start or restart.
     fn rebuild(&mut self) {
         if let Some(configuration) = self.parts.configuration.load_full() {
-            self.groups.configure(self.now(), &configuration);
+            self.physical_tenants.configure(self.now(), &configuration);
             self.directory.configure(self.now(), Some(configuration));
         }
         for known in &self.parts.membership.members().others {
             if known.member.state != Some(MemberState::Dead) {
                 let event = Event::MemberAdded(known.member.clone());
                 self.learn(&event);
-                self.learn_groups(&event);
+                self.learn_physical_tenants(&event);
             }
         }
-        self.retain_groups();
+        self.retain_physical_tenants();
     }
 
     fn learn(&mut self, event: &Event) -> Vec<Change> {
@@ -161,7 +161,7 @@ impl Topology {
             }
             self.parts.shared.publish_broker_event(&event);
         }
-        self.learn_groups(event);
+        self.learn_physical_tenants(event);
         self.arm(context);
     }
 
@@ -210,7 +210,7 @@ impl Topology {
             log::warn!("event=no_broker_found {warning}");
         }
         self.parts.shared.refresh(Arc::new(self.view()));
-        self.refresh_groups();
+        self.refresh_physical_tenants();
         self.drop_former_series(&members);
     }
 
@@ -226,8 +226,11 @@ impl Topology {
 
     /// Sets the alarm to the next timeout of a directory or the next configuration request.
     pub(super) fn arm(&mut self, context: &mut Context<Self>) {
-        let due =
-            [self.directory.poll_timeout(), self.groups.poll_timeout(), self.directory.sync_due()];
+        let due = [
+            self.directory.poll_timeout(),
+            self.physical_tenants.poll_timeout(),
+            self.directory.sync_due(),
+        ];
         let Some(due) = due.into_iter().flatten().min() else { return };
         self.alarm.set_by(due, self.parts.shared.clock(), context, Self::timeout);
     }
@@ -235,7 +238,7 @@ impl Topology {
     fn timeout(&mut self, context: &mut Context<Self>) {
         self.alarm.fired();
         self.request_configuration();
-        self.handle_group_timeouts();
+        self.handle_physical_tenant_timeouts();
         let now = self.now();
         if self.directory.handle_timeout(now) {
             self.publish(context);
@@ -247,10 +250,10 @@ impl Topology {
     fn leader_hint(&mut self, hint: &LeaderHint, context: &mut Context<Self>) {
         let Target { partition, broker, ref address, term, .. } = hint.target;
         let now = self.now();
-        let is_default = &*hint.group == DEFAULT_GROUP;
+        let is_default = &*hint.physical_tenant == DEFAULT_PHYSICAL_TENANT;
         let directory = match is_default {
             true => Some(&mut self.directory),
-            false => self.groups.get_mut(&hint.group),
+            false => self.physical_tenants.get_mut(&hint.physical_tenant),
         };
         let Some(directory) = directory else { return };
         let changed = match &hint.evidence {
@@ -265,7 +268,7 @@ impl Topology {
                         broker,
                         term,
                         address,
-                        group = hint.group,
+                        group = hint.physical_tenant,
                         cause = quoted(cause)
                     );
                 }
@@ -274,11 +277,11 @@ impl Topology {
         };
         match (changed, is_default) {
             (true, true) => {
-                self.publish_groups();
+                self.publish_physical_tenants();
                 self.publish(context);
             }
             (true, false) => {
-                self.publish_group(&hint.group);
+                self.publish_physical_tenant(&hint.physical_tenant);
                 self.arm(context);
             }
             (false, _) => {}

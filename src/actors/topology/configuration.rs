@@ -60,11 +60,12 @@ impl Topology {
         }
         self.parts.configuration.store(self.directory.configuration().cloned());
         if let Some(configuration) = self.directory.configuration() {
-            self.groups.configure(self.now(), configuration);
+            self.physical_tenants.configure(self.now(), configuration);
         }
-        // The groups come first: the gateway is ready as soon as the default group is published.
-        self.publish_groups();
-        self.retain_groups();
+        // The physical tenants come first: the gateway is ready as soon as the default physical
+        // tenant is published.
+        self.publish_physical_tenants();
+        self.retain_physical_tenants();
         self.publish(context);
     }
 
@@ -83,7 +84,7 @@ impl Topology {
     }
 }
 
-/// Logs a configuration that could not be used, or only for the default partition group.
+/// Logs a configuration that could not be used, or only for the default physical tenant.
 fn log_refusal(from: &Address, payload: &[u8], result: &Result<(), ConfigurationError>) {
     if let Err(error) = result {
         event!(Warn as Significance::Ignored, "configuration_refused", from, cause = quoted(error));

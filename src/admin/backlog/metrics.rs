@@ -6,7 +6,7 @@ use super::cache::Backlog;
 use super::survey::TYPES_MAX;
 use beegate_actors::gateway::Report;
 use beegate_metrics::{Exposition, Kind};
-use beegate_model::{DEFAULT_GROUP, PHYSICAL_TENANT};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, PHYSICAL_TENANT};
 use beegate_rest_model::admin::Count;
 
 const CURRENT: &str = "beegate_backlog_current";
@@ -15,7 +15,7 @@ const CAPPED: &str = "beegate_job_type_open_jobs_capped";
 const OLDEST: &str = "beegate_job_type_oldest_job_age_seconds";
 
 fn group_label(name: &str) -> Option<(&str, &str)> {
-    (name != DEFAULT_GROUP).then_some((PHYSICAL_TENANT, name))
+    (name != DEFAULT_PHYSICAL_TENANT).then_some((PHYSICAL_TENANT, name))
 }
 
 /// Exposes the current counts. Some of the `known` types are included without open jobs, so

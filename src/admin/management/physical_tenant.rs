@@ -7,7 +7,7 @@ use actix_web::web::Query;
 use serde::Deserialize;
 
 use super::response::Refused;
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_PHYSICAL_TENANT;
 use beegate_model::management::{ConfigurationRequest, ManagementOperation};
 
 const PARAMETER: &str = "physicalTenant";
@@ -72,7 +72,7 @@ pub(crate) fn names_default(query: &str, body: &[u8]) -> Result<bool, Refused> {
         names.push(physical_tenant);
     }
     names.retain(|name| !name.is_empty());
-    if names.iter().any(|name| name != DEFAULT_GROUP) {
+    if names.iter().any(|name| name != DEFAULT_PHYSICAL_TENANT) {
         return Err(Refused::NotSupported(
             "Selecting a physical tenant is not supported. Use this path on a broker's management \
              port",

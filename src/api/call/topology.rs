@@ -8,8 +8,8 @@ const EXACT_VERSION: &str = "8.6.0";
 /// The version reported as `gatewayVersion`. Clients enable features by it, and a feature works only
 /// if every leader supports it. A version that clients could not parse counts as the newest, as
 /// everywhere else.
-pub fn gateway_version(cluster: &ClusterView, emulate_8_6: bool) -> &str {
-    match cluster.cluster_version().filter(|_| !emulate_8_6) {
+pub fn gateway_version(cluster: &ClusterView, is_exact: bool) -> &str {
+    match cluster.cluster_version().filter(|_| !is_exact) {
         None => EXACT_VERSION,
         Some(version) if numbers(version).is_some() => version,
         Some(_) => Release::SUPPORTED_VERSION,

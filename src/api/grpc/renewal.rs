@@ -18,7 +18,7 @@ use super::rpcs::Input;
 use crate::call::{self, Caller, Guard};
 use beegate_actors::gateway::{CallScope, Gateway, JobDeliveries, SessionHandle};
 use beegate_config::Compatibility;
-use beegate_model::{DEFAULT_GROUP, event};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, event};
 
 /// Whose tokens may continue a stream.
 #[derive(PartialEq, Eq, Hash)]
@@ -97,7 +97,8 @@ impl Renewal {
     }
 
     async fn next_caller(&mut self) -> Option<Arc<Caller>> {
-        let tenant = Some(&self.gateway).filter(|gateway| &**gateway.group() != DEFAULT_GROUP);
+        let tenant = Some(&self.gateway)
+            .filter(|gateway| &**gateway.physical_tenant() != DEFAULT_PHYSICAL_TENANT);
         loop {
             let header = next_token(&mut self.tokens, &self.shutdown).await?;
             let caller =

@@ -14,11 +14,11 @@ use pb::partition::{PartitionBrokerHealth, PartitionBrokerRole};
 #[must_use]
 pub fn topology(
     view: &ClusterView,
-    Compatibility { exact: emulate_8_6 }: Compatibility,
+    Compatibility { exact: is_exact }: Compatibility,
 ) -> pb::TopologyResponse {
     let ranks = view.partitions.iter().map(|partition| partition.id).zip(0..).collect();
     let brokers = view.brokers.iter().map(|broker| {
-        let id = if emulate_8_6 { String::new() } else { broker_id(view, broker) };
+        let id = if is_exact { String::new() } else { broker_id(view, broker) };
         describe(&ranks, broker, id)
     });
     pb::TopologyResponse {
@@ -26,13 +26,8 @@ pub fn topology(
         cluster_size: view.cluster_size,
         partitions_count: view.partitions_count,
         replication_factor: view.replication_factor,
-        gateway_version: gateway_version(view, emulate_8_6).to_owned(),
-        cluster_id: view
-            .cluster_id
-            .as_deref()
-            .filter(|_| !emulate_8_6)
-            .unwrap_or_default()
-            .to_owned(),
+        gateway_version: gateway_version(view, is_exact).to_owned(),
+        cluster_id: view.cluster_id.as_deref().filter(|_| !is_exact).unwrap_or_default().to_owned(),
     }
 }
 

@@ -244,11 +244,11 @@ impl Endpoint {
     }
 
     /// Whether it accepts a body of this media type.
-    pub(super) fn accepts_type(&self, media_type: &str, emulate_8_6: bool) -> bool {
+    pub(super) fn accepts_type(&self, media_type: &str, is_exact: bool) -> bool {
         match self.body {
             Body::None | Body::Any => true,
             Body::Required | Body::Optional | Body::OptionalSince88 => {
-                media::is_json(media_type, emulate_8_6)
+                media::is_json(media_type, is_exact)
             }
             Body::Multipart | Body::Upload => media_type == MULTIPART,
         }

@@ -66,7 +66,7 @@ pub(super) struct Frontend {
     /// The bytes of variables after which a response with jobs accepts no more of them.
     pub(super) jobs_max: usize,
     /// Respond exactly as the JVM gateway of 8.6 does (`compatibility.exact`).
-    pub(super) emulate_8_6: bool,
+    pub(super) is_exact: bool,
     /// Whether the embedded broker serves the searches.
     pub(super) embedded: bool,
     /// Whether the brokers are embedded ones, in this process or in those of `beegate dev`.
@@ -111,13 +111,13 @@ impl Frontend {
 
     /// Whether a command may go to the cluster's REST API instead of a broker.
     pub(super) fn may_forward_commands(&self) -> bool {
-        !self.emulate_8_6
+        !self.is_exact
             && self.forwarder.as_ref().is_some_and(|forwarder| forwarder.routes.takes_commands())
     }
 
     /// Whether errors have the form of 8.8, as at the cluster's own gateway.
     pub(super) fn has_errors_of_8_8(&self) -> bool {
-        !self.emulate_8_6 && self.gateway.view().release() >= Some(Release::V8_8)
+        !self.is_exact && self.gateway.view().release() >= Some(Release::V8_8)
     }
 
     /// Creates the frontend.
@@ -130,7 +130,7 @@ impl Frontend {
         authenticator: Option<Authenticator>,
         lifecycle: Lifecycle,
     ) -> io::Result<Self> {
-        let emulate_8_6 = config.compatibility.exact;
+        let is_exact = config.compatibility.exact;
         let own_release = config.broker.camunda_version.release();
         let rows = |endpoints: &'static [Endpoint]| -> Vec<(&str, &str)> {
             endpoints.iter().map(|endpoint| (endpoint.method.as_str(), endpoint.path)).collect()
@@ -146,7 +146,7 @@ impl Frontend {
             gateway,
             forwarder,
             lifecycle,
-            router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), emulate_8_6)
+            router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), is_exact)
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
             openapi: openapi::document::at(config.rest.base_path.clone()),
@@ -157,7 +157,7 @@ impl Frontend {
             body_max: config.rest.max_body_size,
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,
-            emulate_8_6,
+            is_exact,
             embedded: config.rest.reads_embedded,
             has_own_brokers: config.has_own_brokers(),
             id_pattern: config.rest.id_pattern.clone(),
@@ -166,7 +166,7 @@ impl Frontend {
             disabled_apis: DisabledApis::new(config),
             // 8.6 has no string keys. The embedded broker's release is known before it has joined.
             keys: match config.rest.keys {
-                _ if emulate_8_6 => Keys::Number,
+                _ if is_exact => Keys::Number,
                 Keys::Auto if config.has_own_brokers() && own_release >= Release::V8_7 => {
                     Keys::String
                 }

@@ -266,7 +266,7 @@ mod tests {
             caller: &Caller::anonymous(Frontend::Rest, false),
             cluster: &ClusterView::default(),
             id_pattern: &Config::defaults().rest.id_pattern,
-            emulate_8_6: false,
+            is_exact: false,
             embedded: false,
             is_own_tool: false,
             unknown: Default::default(),

@@ -8,13 +8,13 @@ use super::request::media;
 use super::response::fallback::Miss;
 use crate::physical_tenant;
 use beegate_config::BasePath;
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_PHYSICAL_TENANT;
 
 /// The endpoints, by number of path segments.
 #[derive(Debug)]
 pub(super) struct Router {
     by_length: Vec<Vec<Row>>,
-    emulate_8_6: bool,
+    is_exact: bool,
     base: BasePath,
 }
 
@@ -52,14 +52,13 @@ pub(super) struct Found<'a> {
 
 impl Router {
     /// A router over these endpoints. A later one replaces an earlier one with the same method and
-    /// path. With `emulate_8_6`, endpoints newer than 8.6 are omitted.
+    /// path. With `is_exact`, endpoints newer than 8.6 are omitted.
     pub(super) fn new(
         endpoints: impl IntoIterator<Item = &'static Endpoint>,
-        emulate_8_6: bool,
+        is_exact: bool,
     ) -> Self {
         let mut by_length: Vec<Vec<Row>> = Vec::new();
-        let served =
-            endpoints.into_iter().enumerate().filter(|(_, e)| !(emulate_8_6 && e.after_8_6));
+        let served = endpoints.into_iter().enumerate().filter(|(_, e)| !(is_exact && e.after_8_6));
         for (index, endpoint) in served {
             let segments: Vec<Segment> = split(endpoint.path).map(segment).collect();
             if by_length.len() <= segments.len() {
@@ -77,7 +76,7 @@ impl Router {
         for rows in &mut by_length {
             rows.sort_by_key(|row| row.segments.iter().filter(|s| s.is_variable()).count());
         }
-        Self { by_length, emulate_8_6, base: BasePath::default() }
+        Self { by_length, is_exact, base: BasePath::default() }
     }
 
     /// Serves all paths below `base`.
@@ -92,7 +91,7 @@ impl Router {
 
     /// Splits a relative path into its physical tenant and the rest.
     fn split_tenant<'p>(&self, path: &'p str) -> (&'p str, &'p str) {
-        if self.emulate_8_6 { (DEFAULT_GROUP, path) } else { physical_tenant::split(path) }
+        if self.is_exact { (DEFAULT_PHYSICAL_TENANT, path) } else { physical_tenant::split(path) }
     }
 
     /// The physical tenant that a path addresses.
@@ -107,7 +106,7 @@ impl Router {
     ) -> impl Iterator<Item = Found<'p>> + use<'r, 'p> {
         let (tenant, path) = self.split_tenant(path);
         let rows = self.by_length.get(split(path).count()).map_or(&[][..], Vec::as_slice);
-        let default = tenant == DEFAULT_GROUP;
+        let default = tenant == DEFAULT_PHYSICAL_TENANT;
         let rows = rows.iter().filter(move |row| default || row.endpoint.is_per_physical_tenant());
         rows.filter_map(move |row| row.matches(path))
     }
@@ -146,7 +145,7 @@ impl Router {
         if let Some(consumes) = found.endpoint.consumes() {
             let optional = match found.endpoint.body {
                 Body::Optional => true,
-                Body::OptionalSince88 => !self.emulate_8_6,
+                Body::OptionalSince88 => !self.is_exact,
                 _ => false,
             };
             let without = optional && !media::has_body(headers);
@@ -157,11 +156,11 @@ impl Router {
         // A client may ask for the type that it has uploaded. Current Camunda allows any.
         let is_download =
             matches!(found.endpoint.handler, Handler::Documents(DocumentAction::Read));
-        if is_download && !self.emulate_8_6 {
+        if is_download && !self.is_exact {
             return Ok(found);
         }
         let produced = found.endpoint.produces();
-        if !produced.is_empty() && !media::accepts(headers, produced, self.emulate_8_6) {
+        if !produced.is_empty() && !media::accepts(headers, produced, self.is_exact) {
             return Err(Miss::NotAcceptable { produces: produced.join(", ") });
         }
         Ok(found)
@@ -173,7 +172,7 @@ impl Router {
             return true;
         }
         let given = media::content_type(headers);
-        given.is_some_and(|given| endpoint.accepts_type(&given, self.emulate_8_6))
+        given.is_some_and(|given| endpoint.accepts_type(&given, self.is_exact))
     }
 }
 
@@ -272,8 +271,8 @@ mod tests {
 
     #[test]
     fn paths_may_name_a_physical_tenant() {
-        let found = |path, emulate_8_6| {
-            let router = Router::new(ENDPOINTS, emulate_8_6);
+        let found = |path, is_exact| {
+            let router = Router::new(ENDPOINTS, is_exact);
             router.find(&Method::GET, path, &HeaderMap::new()).map(|found| found.endpoint.path)
         };
         assert_eq!(found("/physical-tenants/default/v2/topology", false), Ok("/v2/topology"));
@@ -281,10 +280,10 @@ mod tests {
         assert_eq!(found("/physical-tenants/default/v2/status", false), Ok("/v2/status"));
         assert_eq!(found("/physical-tenants/other/v2/status", false), Err(Miss::NotFound));
         assert_eq!(found("/physical-tenants/default/v2/topology", true), Err(Miss::NotFound));
-        let tenant = |path, emulate_8_6| Router::new(ENDPOINTS, emulate_8_6).tenant(path);
+        let tenant = |path, is_exact| Router::new(ENDPOINTS, is_exact).tenant(path);
         assert_eq!(tenant("/physical-tenants/other/v2/topology", false), "other");
-        assert_eq!(tenant("/v2/topology", false), DEFAULT_GROUP);
-        assert_eq!(tenant("/physical-tenants/other/v2/topology", true), DEFAULT_GROUP);
+        assert_eq!(tenant("/v2/topology", false), DEFAULT_PHYSICAL_TENANT);
+        assert_eq!(tenant("/physical-tenants/other/v2/topology", true), DEFAULT_PHYSICAL_TENANT);
     }
 
     #[test]

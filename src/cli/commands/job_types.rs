@@ -12,7 +12,7 @@ use crate::error::CallError;
 use crate::output::workers::{configuration_line, confirmed, rules};
 use crate::output::{cell, print_result, warn};
 use beegate_config::JobRule;
-use beegate_model::{DEFAULT_GROUP, Millis};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, Millis};
 use beegate_rest_model::admin::{RuleChange, RuleReport, Rules};
 
 const WITHOUT_GRACE: &str = "without a grace period, such as --grace 1h, jobs still become incidents \
@@ -206,7 +206,7 @@ pub(crate) async fn run(
 
 /// Says where the new rule differs from what its operator may expect, and how to keep it.
 fn explain_protection(rules: &[RuleReport], target: &Target, grace: Option<&str>) {
-    let physical_tenant = target.physical_tenant.as_deref().unwrap_or(DEFAULT_GROUP);
+    let physical_tenant = target.physical_tenant.as_deref().unwrap_or(DEFAULT_PHYSICAL_TENANT);
     let Some(rule) = rules.iter().find(|rule| {
         rule.is_breaker()
             && rule.tenant == target.tenant

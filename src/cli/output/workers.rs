@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use super::terminal::{cell, json_line, table, warn};
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_PHYSICAL_TENANT;
 use beegate_model::jobs::BreakerSettings;
 use beegate_rest_model::admin::{Count, JobType, Member, RuleReport, State};
 use beegate_rest_model::workers::{Client, JobTypeName, Retrying, WorkerReport};
@@ -59,7 +59,10 @@ pub(crate) fn configuration_line(rule: &RuleReport) -> String {
         ("after", rule.after.filter(|after| *after != default.after).map(|it| it.to_string())),
         ("rate", rule.rate.filter(|rate| *rate != default.rate).map(|it| it.to_string())),
         ("tenant", rule.tenant.clone()),
-        ("physical_tenant", Some(physical_tenant.clone()).filter(|name| name != DEFAULT_GROUP)),
+        (
+            "physical_tenant",
+            Some(physical_tenant.clone()).filter(|name| name != DEFAULT_PHYSICAL_TENANT),
+        ),
         ("until", rule.expires_at.clone()),
     ];
     let mut entry = job_type.clone();
@@ -154,7 +157,11 @@ fn open_jobs(backlog: &Count) -> String {
 }
 
 fn type_name(JobTypeName { job_type, physical_tenant: tenant }: &JobTypeName) -> String {
-    if tenant == DEFAULT_GROUP { job_type.clone() } else { format!("{job_type} ({tenant})") }
+    if tenant == DEFAULT_PHYSICAL_TENANT {
+        job_type.clone()
+    } else {
+        format!("{job_type} ({tenant})")
+    }
 }
 
 fn effect(rule: &RuleReport) -> String {

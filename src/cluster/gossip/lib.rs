@@ -3,8 +3,8 @@
 //! [`Swim`] consumes requests, replies, datagrams and the time, and produces requests, replies,
 //! datagrams and events. The gateway's topology and the embedded broker each drive one.
 //! [`BrokerDirectory`] turns the events into the cluster view that commands are routed by, and
-//! [`Groups`] does so for each non-default partition group. The source is cluster-protocol §3;
-//! `src/cluster/gossip/LIFECYCLE.md` lists the states and deviations.
+//! [`PhysicalTenants`] does so for each non-default physical tenant. The source is cluster-protocol
+//! §3; `src/cluster/gossip/LIFECYCLE.md` lists the states and deviations.
 //!
 //! Invariants: the same seed and inputs produce the same outputs; every collection that peers can
 //! grow has a limit; every request gets its response in the call that delivers it, except for
@@ -30,6 +30,6 @@ pub use broker_directory::{BrokerDirectory, Change, Configuration, SyncReply};
 pub use config::{Limits, SwimConfig};
 pub use io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 pub use members::{Counters, KnownMember};
-pub use physical_tenants::Groups;
+pub use physical_tenants::PhysicalTenants;
 pub use swim::Swim;
 pub use verdicts::Rival;

@@ -34,8 +34,8 @@ impl RetryPolicy {
     /// The policy for this view. A gateway that has never seen a partition is more likely
     /// misconfigured than waiting for an election, so it holds no more than the JVM gateway does.
     #[must_use]
-    pub fn new(emulate_8_6: bool, view: &ClusterView) -> Self {
-        if emulate_8_6 || view.partitions.is_empty() { Self::Jvm } else { Self::Uniform }
+    pub fn new(is_exact: bool, view: &ClusterView) -> Self {
+        if is_exact || view.partitions.is_empty() { Self::Jvm } else { Self::Uniform }
     }
 
     /// Decides what to do after an attempt failed with `error`.

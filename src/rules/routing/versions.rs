@@ -5,18 +5,19 @@
 
 use beegate_error::GatewayError;
 use beegate_model::{
-    Authorization, ClusterView, Command, CommandKind, DEFAULT_GROUP, PartitionId, Release,
-    Requirement,
+    Authorization, ClusterView, Command, CommandKind, DEFAULT_PHYSICAL_TENANT, PartitionId,
+    Release, Requirement,
 };
 use beegate_wire::record::{JobRecord, Record as _};
 
-/// The subject on which a broker of this release listens for `name` in a partition group. For the
-/// default group, 8.9 and 8.10 accept both forms, and older brokers only the one without a prefix.
+/// The subject on which a broker of this release listens for `name` in a physical tenant. For the
+/// default physical tenant, 8.9 and 8.10 accept both forms, and older brokers only the one without
+/// a prefix.
 #[must_use]
-pub fn subject(group: &str, name: &str, release: Release) -> String {
-    match group == DEFAULT_GROUP && release < Release::V8_10 {
+pub fn subject(physical_tenant: &str, name: &str, release: Release) -> String {
+    match physical_tenant == DEFAULT_PHYSICAL_TENANT && release < Release::V8_10 {
         true => name.to_owned(),
-        false => format!("{group}-{name}"),
+        false => format!("{physical_tenant}-{name}"),
     }
 }
 
@@ -167,10 +168,12 @@ mod tests {
     }
 
     #[test]
-    fn subjects_name_the_group_from_8_10_on() {
-        let subject = |group, release| subject(group, "command-api-1", Release::of(release));
-        assert_eq!(subject(DEFAULT_GROUP, "8.9.4"), "command-api-1");
-        assert_eq!(subject(DEFAULT_GROUP, "8.10.0"), "default-command-api-1");
+    fn subjects_name_the_physical_tenant_from_8_10_on() {
+        let subject = |physical_tenant, release| {
+            subject(physical_tenant, "command-api-1", Release::of(release))
+        };
+        assert_eq!(subject(DEFAULT_PHYSICAL_TENANT, "8.9.4"), "command-api-1");
+        assert_eq!(subject(DEFAULT_PHYSICAL_TENANT, "8.10.0"), "default-command-api-1");
         assert_eq!(subject("billing", "8.10.0"), "billing-command-api-1");
     }
 

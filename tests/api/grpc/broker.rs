@@ -53,7 +53,7 @@ impl RecordedBroker {
         Self::new(FakeBroker::start(&[1, 2, 3]).await)
     }
 
-    /// Starts a broker of a partition group other than the default one.
+    /// Starts a broker of a physical tenant other than the default one.
     pub async fn of_group(group: &str) -> Self {
         Self::new(FakeBroker::of_group(group, &[1, 2, 3]).await)
     }

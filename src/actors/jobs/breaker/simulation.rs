@@ -16,7 +16,7 @@ use crate::jobs::job_return::command;
 use beegate_jobs::breaker::Protection;
 use beegate_jobs::job_rules::{Effect, JobRules, Rule, Scope, Source};
 use beegate_model::jobs::BreakerSettings;
-use beegate_model::{Command, CommandKind, DEFAULT_GROUP, Key, Route};
+use beegate_model::{Command, CommandKind, DEFAULT_PHYSICAL_TENANT, Key, Route};
 use beegate_wire::record::{AuthInfo, JobRecord, Record as _};
 
 const SEEDS: Range<u64> = 0..60;
@@ -99,7 +99,7 @@ impl World {
         let skew = self.rng.random_range(0..100 * MINUTE);
         let mut rules = JobRules::new(false, Millis(self.now + skew));
         if let Some(breaker) = self.breaker {
-            let physical_tenant = DEFAULT_GROUP.to_owned();
+            let physical_tenant = DEFAULT_PHYSICAL_TENANT.to_owned();
             let job_type = "pay".to_owned();
             let scope = Scope { physical_tenant, job_type, tenant: None };
             rules.configure(vec![Rule::new(
@@ -179,7 +179,8 @@ impl World {
         let lock = JobLock { since: clock, timeout: Millis(JOB_TIMEOUT) };
         if self.rng.random_bool(self.loss) {
             self.give_back(index, JobReturn::unsent(job, lock, &breakers));
-        } else if let Some(hold) = judge(&mut job, lock, &breakers, DEFAULT_GROUP, clock) {
+        } else if let Some(hold) = judge(&mut job, lock, &breakers, DEFAULT_PHYSICAL_TENANT, clock)
+        {
             assert!(!stored.attempts.is_empty(), "seed {seed}: a first attempt is held");
             self.holds += 1;
             self.give_back(index, hold);
@@ -213,10 +214,10 @@ impl World {
             let failure = JobRecord { retries, error_message, ..JobRecord::default() };
             let failure = JobRecord { retry_backoff: self.backoff, ..failure };
             stored.fail(through_gateway(job.key, &failure, &breakers), self.now);
-            breakers.failed(facts(DEFAULT_GROUP, job.key, &stored.record), clock);
+            breakers.failed(facts(DEFAULT_PHYSICAL_TENANT, job.key, &stored.record), clock);
         } else {
             stored.is_completed = true;
-            breakers.completed(facts(DEFAULT_GROUP, job.key, &stored.record), clock);
+            breakers.completed(facts(DEFAULT_PHYSICAL_TENANT, job.key, &stored.record), clock);
         }
     }
 

@@ -22,7 +22,7 @@ impl Activated {
         let jobs = split_front(&mut self.jobs, count);
         let mut slots = split_front(&mut self.slots, count).into_iter();
         let ActivateJobs { job_type, worker: name, .. } = request;
-        let worker = WorkerRef { physical_tenant: parts.shared.group(), job_type, name };
+        let worker = WorkerRef { physical_tenant: parts.shared.physical_tenant(), job_type, name };
         let watched = |job| (job, slots.next().and_then(|slots| Watch::new(None, slots)));
         parts.shared.workers().activated(worker, jobs.iter().map(watched), self.lock.timeout);
 

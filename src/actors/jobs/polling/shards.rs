@@ -73,7 +73,7 @@ impl Shards {
         let followers = shards.clone();
         shared.on_config(move |_| followers.all().for_each(|one| one.send(Reconfigured)));
         let followers = shards.clone();
-        shared.job_rules().subscribe(shared.group(), move |changed| {
+        shared.job_rules().subscribe(shared.physical_tenant(), move |changed| {
             followers.all().for_each(|one| one.send(changed.clone()));
         });
         shards

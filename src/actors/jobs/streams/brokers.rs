@@ -204,7 +204,7 @@ impl JobStreamActor {
         ended: impl FnOnce(Result<Bytes, RequestError>) -> Ended + 'static,
     ) {
         let Some(Peer { address, release }) = self.brokers.get(broker).cloned() else { return };
-        let subject = versions::subject(self.parts.shared.group(), subject, release);
+        let subject = versions::subject(self.parts.shared.physical_tenant(), subject, release);
         let messenger = self.parts.messenger.clone();
         let mailbox = self.parts.mailbox.clone();
         self.parts.mailbox.cell().sent();
@@ -215,9 +215,9 @@ impl JobStreamActor {
     }
 
     pub(super) fn send_to_all(&self, subject: &str, payload: &Bytes) {
-        let group = self.parts.shared.group();
+        let physical_tenant = self.parts.shared.physical_tenant();
         for (broker, Peer { address, release }) in &self.brokers {
-            let subject = &versions::subject(group, subject, *release);
+            let subject = &versions::subject(physical_tenant, subject, *release);
             if let Err(error) = self.parts.messenger.send(address, subject, payload.clone()) {
                 event!(Debug, "broker_not_told", subject, broker, cause = quoted(error));
             }

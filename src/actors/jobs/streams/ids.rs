@@ -1,27 +1,27 @@
-//! Job stream ids. Brokers push the jobs of all partition groups under one subject, so a stream's
-//! id encodes its group and its actor.
+//! Job stream ids. Brokers push the jobs of all physical tenants under one subject, so a stream's
+//! id encodes its physical tenant and its actor.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use rand::RngExt as _;
 use uuid::Uuid;
 
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_PHYSICAL_TENANT;
 use beegate_runtime::random;
 
 /// The byte that holds the actor's index.
 const SHARD: usize = 7;
-/// The bytes that hold the group's hash. They follow the UUID version and variant.
+/// The bytes that hold the physical tenant's hash. They follow the UUID version and variant.
 const MARK: std::ops::Range<usize> = 9..16;
 
-/// A new stream id. Ids of the default group carry no hash.
-pub(super) fn fresh_id(group: &str, shard: usize) -> Uuid {
+/// A new stream id. Ids of the default physical tenant carry no hash.
+pub(super) fn fresh_id(physical_tenant: &str, shard: usize) -> Uuid {
     let mut bytes: [u8; 16] = random::rng().random();
     bytes[SHARD] = shard as u8;
-    if group != DEFAULT_GROUP
+    if physical_tenant != DEFAULT_PHYSICAL_TENANT
         && let Some(end) = bytes.get_mut(MARK)
     {
-        end.copy_from_slice(&mark(group));
+        end.copy_from_slice(&mark(physical_tenant));
     }
     uuid::Builder::from_random_bytes(bytes).into_uuid()
 }
@@ -31,15 +31,15 @@ pub(super) fn shard_of(stream: Uuid) -> usize {
     stream.as_bytes()[SHARD].into()
 }
 
-/// Whether a stream belongs to `group`, which must not be the default one.
+/// Whether a stream belongs to `physical_tenant`, which must not be the default one.
 #[must_use]
-pub fn is_of_group(stream: Uuid, group: &str) -> bool {
-    stream.as_bytes().get(MARK).is_some_and(|end| end == mark(group))
+pub fn is_of_physical_tenant(stream: Uuid, physical_tenant: &str) -> bool {
+    stream.as_bytes().get(MARK).is_some_and(|end| end == mark(physical_tenant))
 }
 
-fn mark(group: &str) -> [u8; 7] {
+fn mark(physical_tenant: &str) -> [u8; 7] {
     let mut hasher = DefaultHasher::new();
-    group.hash(&mut hasher);
+    physical_tenant.hash(&mut hasher);
     let [_, mark @ ..] = hasher.finish().to_be_bytes();
     mark
 }
@@ -49,14 +49,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_unique_and_encode_their_group() {
+    fn ids_are_unique_and_encode_their_physical_tenant() {
         let one = fresh_id("billing", 3);
         let other = fresh_id("billing", 3);
         assert_ne!(one, other);
         for id in [one, other] {
-            assert!(is_of_group(id, "billing") && !is_of_group(id, "sales"));
+            assert!(is_of_physical_tenant(id, "billing") && !is_of_physical_tenant(id, "sales"));
             assert_eq!((id.get_version_num(), shard_of(id)), (4, 3));
         }
-        assert!(!is_of_group(fresh_id(DEFAULT_GROUP, 0), "billing"));
+        assert!(!is_of_physical_tenant(fresh_id(DEFAULT_PHYSICAL_TENANT, 0), "billing"));
     }
 }

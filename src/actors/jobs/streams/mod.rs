@@ -22,6 +22,6 @@ mod status;
 mod warning;
 
 pub use actor::{JobStreamActor, KIND, Open, PUSH, Recreate};
-pub use ids::is_of_group;
+pub use ids::is_of_physical_tenant;
 pub use published::{ListedStream, StreamsStatus};
 pub use shards::Shards;

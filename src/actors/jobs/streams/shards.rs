@@ -81,7 +81,7 @@ impl Shards {
         let all = actors.clone();
         shared.on_config(move |_| all.iter().for_each(|actor| actor.send(polling::Reconfigured)));
         let followers = actors.clone();
-        shared.job_rules().subscribe(shared.group(), move |changed| {
+        shared.job_rules().subscribe(shared.physical_tenant(), move |changed| {
             followers.iter().for_each(|one| one.send(changed.clone()));
         });
         Self { actors: actors.into(), open }

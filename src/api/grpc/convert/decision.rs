@@ -69,16 +69,16 @@ pub fn conditional_evaluated(
 }
 
 /// EvaluateDecision's response. A failed evaluation is a success reply that names the failed
-/// decision and has no output. With `emulate_8_6`, fields newer than 8.6 are omitted.
+/// decision and has no output. With `is_exact`, fields newer than 8.6 are omitted.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
 pub fn evaluated(
     reply: &Reply,
-    emulate_8_6: bool,
+    is_exact: bool,
 ) -> Result<pb::EvaluateDecisionResponse, GatewayError> {
     let mut record: DecisionEvaluationRecord = read(reply)?;
-    if !emulate_8_6 {
+    if !is_exact {
         record.add_instance_keys(reply.key);
     }
     let failed = !record.failed_decision_id.is_empty();
@@ -102,7 +102,7 @@ pub fn evaluated(
         tenant_id: record.tenant_id,
         decision_instance_key: reply.key.0,
         // Newer clients read the same key under this name (gateway-behaviour §16).
-        decision_evaluation_key: if emulate_8_6 { 0 } else { reply.key.0 },
+        decision_evaluation_key: if is_exact { 0 } else { reply.key.0 },
     })
 }
 

@@ -152,11 +152,8 @@ pub fn delete(
 ///
 /// # Errors
 /// As [`deployed`].
-pub fn deleted(
-    reply: &Reply,
-    emulate_8_6: bool,
-) -> Result<pb::DeleteResourceResponse, GatewayError> {
-    if emulate_8_6 {
+pub fn deleted(reply: &Reply, is_exact: bool) -> Result<pb::DeleteResourceResponse, GatewayError> {
+    if is_exact {
         return Ok(pb::DeleteResourceResponse::default());
     }
     let record: ResourceDeletionRecord = read(reply)?;

@@ -178,7 +178,7 @@ impl Object<'_> {
     }
 
     /// Whether fields that 8.6 does not have are omitted.
-    pub(in crate::http) fn emulates_8_6(&self) -> bool {
+    pub(in crate::http) fn is_exact(&self) -> bool {
         matches!(self.style.fields, Fields::Of8_6_0 | Fields::Of8_6_1)
     }
 
@@ -247,7 +247,7 @@ impl Object<'_> {
 
     /// A key field that 8.6 does not have; omitted for strict clients.
     pub(in crate::http) fn newer_key(&mut self, name: &'static str, value: i64) {
-        if !self.emulates_8_6() {
+        if !self.is_exact() {
             self.key(name, value);
         }
     }
@@ -278,7 +278,7 @@ impl Object<'_> {
     /// A string field that 8.6 does not have; omitted for strict clients.
     #[inline(always)]
     pub(in crate::http) fn newer_string(&mut self, name: &'static str, value: &str) {
-        if !self.emulates_8_6() {
+        if !self.is_exact() {
             self.string(name, value);
         }
     }

@@ -9,7 +9,7 @@ use beegate_wire::record::IncidentRecord;
 /// 8.6 ignores the body; from 8.8 on it may have an operation reference.
 pub(super) fn resolve(input: &Input<'_>) -> Result<Command, Problem> {
     let request: ChangeStateRequest<'_> =
-        if input.emulate_8_6 { ChangeStateRequest::default() } else { input.optional()? };
+        if input.is_exact { ChangeStateRequest::default() } else { input.optional()? };
     let mut violations = Violations::default();
     violations.operation_reference(request.operation_reference);
     violations.check()?;

@@ -36,7 +36,7 @@ pub(in crate::http) async fn status(
     let fleet = gateway.workers().report_for_clients(|it| job_types.contains(&it.job_type)).await;
     let rules = gateway.workers().rules();
     let status = |job_type: String| {
-        let name = JobTypeName { job_type, physical_tenant: gateway.group().to_string() };
+        let name = JobTypeName { job_type, physical_tenant: gateway.physical_tenant().to_string() };
         let unknown = JobTypeReport { name, ..JobTypeReport::default() };
         let report = fleet.job_types.iter().find(|it| it.name == unknown.name).unwrap_or(&unknown);
         let (state, reason) = match judge(report, &rules, &tenant) {

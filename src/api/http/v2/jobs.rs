@@ -136,7 +136,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         }
         Some(_) => {}
     }
-    let filter = request.tenant_filter.filter(|_| !input.emulate_8_6);
+    let filter = request.tenant_filter.filter(|_| !input.is_exact);
     let filter = filter.map(|filter| constant(filter, TENANT_FILTERS));
     let assigned = filter.as_deref() == Some("ASSIGNED");
     if let Some(other) = filter.filter(|filter| !assigned && filter != "PROVIDED") {
@@ -146,7 +146,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     let mut fields = input.versioned();
     let caller = input.caller;
     let named = request.tenant_ids.unwrap_or_default();
-    let (tenant_ids, authorization) = if input.emulate_8_6 {
+    let (tenant_ids, authorization) = if input.is_exact {
         (named, caller.default_tenant_authorization())
     } else {
         let with_lease = request.with_lease == Some(true);
@@ -248,7 +248,7 @@ fn user_task(o: &mut Object<'_>, task: &UserTask) -> Result<(), DecodeError> {
 pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
     let request: CompleteRequest<'_> = input.optional()?;
     let mut fields = input.versioned();
-    if let Some(result) = request.result.filter(|_| !input.emulate_8_6) {
+    if let Some(result) = request.result.filter(|_| !input.is_exact) {
         fields.job_result(&job_result(result)?);
     }
     fields.business_id(&BUSINESS_ID, request.business_id);
@@ -332,11 +332,11 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     let request: UpdateRequest<'_> = input.required()?;
     let changes = request.changeset.unwrap_or_default();
     let mut violations = Violations::default();
-    let priority = changes.priority.filter(|_| !input.emulate_8_6);
+    let priority = changes.priority.filter(|_| !input.is_exact);
     if changes.retries.is_none() && changes.timeout.is_none() && priority.is_none() {
         violations.add("At least one of [retries, timeout] is required");
     }
-    let operation_reference = request.operation_reference.filter(|_| !input.emulate_8_6);
+    let operation_reference = request.operation_reference.filter(|_| !input.is_exact);
     violations.operation_reference(operation_reference);
     violations.check()?;
     let mut record = JobRecord::default();

@@ -134,7 +134,7 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         caller,
         cluster: &cluster,
         id_pattern: &config.rest.id_pattern,
-        emulate_8_6: false,
+        is_exact: false,
         embedded: false,
         is_own_tool: false,
         unknown: Default::default(),

@@ -12,10 +12,10 @@ use beegate_wire::DecodeError;
 pub(in crate::http) fn topology(
     view: &ClusterView,
     gateway_version: &str,
-    emulate_8_6: bool,
+    is_exact: bool,
     out: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
-    if !emulate_8_6 || !view.brokers.is_empty() {
+    if !is_exact || !view.brokers.is_empty() {
         out.array("brokers", |brokers| {
             view.brokers.iter().try_for_each(|b| brokers.object(|o| broker(o, view, b)))
         })?;
@@ -36,7 +36,7 @@ pub(in crate::http) fn topology(
 pub(in crate::http) fn license(out: &mut Object<'_>) -> Result<(), DecodeError> {
     out.bool("validLicense", false);
     out.string("licenseType", "unknown");
-    if !out.emulates_8_6() {
+    if !out.is_exact() {
         out.bool("isCommercial", false);
     }
     if out.all() {

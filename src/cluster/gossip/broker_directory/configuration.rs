@@ -11,22 +11,25 @@ use beegate_wire::configuration::{
     RequestPartitions, RoutingState, State,
 };
 
-/// The cluster configuration of one partition group.
+/// The cluster configuration of one physical tenant.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Configuration {
     /// The decoded message.
     pub topology: ClusterTopology,
     /// The partitions that accept commands without a key.
     requests: Option<RequestPartitions>,
-    /// In the default group's configuration, those of the other groups.
-    pub(crate) groups: GroupTopologies,
+    /// In the default physical tenant's configuration, those of the other physical tenants.
+    pub(crate) physical_tenants: GroupTopologies,
 }
 
 impl Configuration {
-    fn new(topology: ClusterTopology, groups: GroupTopologies) -> Result<Self, ConfigurationError> {
+    fn new(
+        topology: ClusterTopology,
+        physical_tenants: GroupTopologies,
+    ) -> Result<Self, ConfigurationError> {
         let routing = topology.routing_state.as_ref();
         let requests = routing.map(RoutingState::requests).transpose()?.flatten();
-        Ok(Self { topology, requests, groups })
+        Ok(Self { topology, requests, physical_tenants })
     }
 
     /// Decodes a payload. Returns `None` if the sender has no configuration yet.
@@ -34,14 +37,16 @@ impl Configuration {
     /// # Errors
     /// The payload is malformed.
     pub fn read(payload: &[u8]) -> Result<Option<Self>, ConfigurationError> {
-        // An unknown format of the other groups must not stop the default one.
-        let groups = configuration::decode_groups(payload).unwrap_or_default();
-        configuration::decode(payload)?.map(|topology| Self::new(topology, groups)).transpose()
+        // An unknown format of the other physical tenants must not stop the default one.
+        let physical_tenants = configuration::decode_groups(payload).unwrap_or_default();
+        configuration::decode(payload)?
+            .map(|topology| Self::new(topology, physical_tenants))
+            .transpose()
     }
 
-    /// The configuration of a non-default partition group, if it is valid and names partitions.
-    pub(crate) fn of_group(&self, name: &str) -> Option<Self> {
-        let topology = &self.groups.get(name)?.topology;
+    /// The configuration of a non-default physical tenant, if it is valid and names partitions.
+    pub(crate) fn of_physical_tenant(&self, name: &str) -> Option<Self> {
+        let topology = &self.physical_tenants.get(name)?.topology;
         if topology.routing_state.is_none() && topology.partitions_count() == 0 {
             return None;
         }
@@ -57,15 +62,15 @@ impl Configuration {
         if self.is_of_other_cluster(received) {
             return Ok(self.clone());
         }
-        let mut groups = self.groups.clone();
-        for (name, theirs) in &received.groups {
-            let ours = groups.entry(name.clone()).or_default();
+        let mut physical_tenants = self.physical_tenants.clone();
+        for (name, theirs) in &received.physical_tenants {
+            let ours = physical_tenants.entry(name.clone()).or_default();
             ours.topology = ours.topology.merge(&theirs.topology);
             if theirs.availability.version >= ours.availability.version {
                 ours.availability = theirs.availability;
             }
         }
-        Self::new(self.topology.merge(&received.topology), groups)
+        Self::new(self.topology.merge(&received.topology), physical_tenants)
     }
 
     fn is_of_other_cluster(&self, other: &Self) -> bool {

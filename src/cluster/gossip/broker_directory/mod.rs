@@ -54,11 +54,11 @@ struct Broker {
     dimensions: Dimensions,
 }
 
-/// The brokers and partitions of one partition group.
+/// The brokers and partitions of one physical tenant.
 #[derive(Debug, Default)]
 pub struct BrokerDirectory {
     version: u64,
-    /// The member property that holds the broker info; `None` for the default partition group.
+    /// The member property that holds the broker info; `None` for the default physical tenant.
     property: Option<String>,
     /// Cluster size, partitions and replicas; `None` until a broker or configuration was seen.
     dimensions: Option<Dimensions>,
@@ -69,7 +69,8 @@ pub struct BrokerDirectory {
     configuration: Option<Arc<Configuration>>,
     /// Whether a leader has turned out to be too old to have a configuration.
     lacks_configuration: bool,
-    /// Only the default group requests the configuration, which includes the other groups.
+    /// Only the default physical tenant requests the configuration, which includes the other
+    /// physical tenants.
     sync: SyncSchedule,
     replaced_at: Option<Millis>,
 }
@@ -82,16 +83,16 @@ struct Dimensions {
 }
 
 impl BrokerDirectory {
-    /// Creates an empty directory for the default partition group.
+    /// Creates an empty directory for the default physical tenant.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Creates an empty directory for a non-default partition group.
+    /// Creates an empty directory for a non-default physical tenant.
     #[must_use]
-    pub fn for_group(group: &str) -> Self {
-        Self { property: Some(broker_info::property_of(group)), ..Self::default() }
+    pub fn for_physical_tenant(physical_tenant: &str) -> Self {
+        Self { property: Some(broker_info::property_of(physical_tenant)), ..Self::default() }
     }
 
     /// Whether any broker has a replica of any partition.
@@ -289,7 +290,7 @@ impl BrokerDirectory {
             unconfirmed_brokers: self.unconfirmed_brokers(),
             replaced_at: self.replaced_at,
             configured_members: topology.map(|topology| topology.member_ids()).unwrap_or_default(),
-            // Configuration changes are reported only for the default group.
+            // Configuration changes are reported only for the default physical tenant.
             configuration: configuration
                 .filter(|_| self.property.is_none())
                 .map(Configuration::view),
@@ -302,15 +303,16 @@ impl BrokerDirectory {
         }
     }
 
-    /// The value of [`ClusterView::unconfirmed_brokers`]. That of the default group applies to all.
+    /// The value of [`ClusterView::unconfirmed_brokers`]. That of the default physical tenant
+    /// applies to all.
     #[must_use]
     pub fn unconfirmed_brokers(&self) -> Vec<String> {
         let brokers = self.sync.unconfirmed().into_iter().filter_map(|id| self.brokers.get(&id));
         brokers.map(|broker| broker.internal_address.to_string()).collect()
     }
 
-    /// The dimensions of a non-default group that the configuration lacks. They are derived from the
-    /// announced replicas, because newer brokers do not report them.
+    /// The dimensions of a non-default physical tenant that the configuration lacks. They are
+    /// derived from the announced replicas, because newer brokers do not report them.
     fn derived_dimensions(&self) -> Dimensions {
         let partitions = self.partitions.views();
         let highest = partitions.iter().map(|partition| i32::from(partition.id.0)).max();

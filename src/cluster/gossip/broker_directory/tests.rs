@@ -445,9 +445,9 @@ fn the_grouped_format_alone_configures_the_default_group() {
     let replicas = field(3, &[&entry(b"0", &[&replica(1), &replica(2), &replica(3)])]);
     let two = field(1, &[&[0x08, 4]]);
     let routing = field(4, &[&field(3, &[&two]), &field(4, &[&two])]);
-    let group = field(3, &[&entry(b"default", &[&[0x08, 2], &replicas, &routing])]);
+    let physical_tenant = field(3, &[&entry(b"default", &[&[0x08, 2], &replicas, &routing])]);
 
-    let view = view_with(&field(2, &[&global, &group]));
+    let view = view_with(&field(2, &[&global, &physical_tenant]));
     assert_eq!((view.cluster_size, view.partitions_count, view.replication_factor), (1, 3, 1));
     assert_eq!(view.correlation_partitions, Some(2));
     assert_eq!(view.active_partitions, Some([1, 2].map(PartitionId).into()));

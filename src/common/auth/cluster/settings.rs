@@ -54,7 +54,7 @@ impl Settings {
             event!(
                 Info,
                 "cluster_settings",
-                physical_tenant = physical_tenant.unwrap_or(beegate_model::DEFAULT_GROUP),
+                physical_tenant = physical_tenant.unwrap_or(beegate_model::DEFAULT_PHYSICAL_TENANT),
                 multi_tenancy = tenant_checks.map_or("unknown", TenantChecks::name),
                 groups = groups.map_or("unknown", GroupSource::name)
             );

@@ -4,14 +4,14 @@ mod grace;
 mod tasks;
 
 use beegate_model::jobs::BreakerSettings;
-use beegate_model::{DEFAULT_GROUP, Key, Millis};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, Key, Millis};
 
 use super::Verdict::{Deliver, FreeAttempt, Hold};
 use super::*;
 use crate::scope::Scope;
 
 fn scope(tenant: Option<&str>) -> Scope {
-    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let physical_tenant = DEFAULT_PHYSICAL_TENANT.to_owned();
     let job_type = "pay".to_owned();
     Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) }
 }
@@ -39,7 +39,7 @@ fn open() -> Breakers {
 fn new(key: i64) -> JobFacts<'static> {
     JobFacts {
         key: Key(key),
-        physical_tenant: DEFAULT_GROUP,
+        physical_tenant: DEFAULT_PHYSICAL_TENANT,
         job_type: "pay",
         tenant: "a",
         process: "order",

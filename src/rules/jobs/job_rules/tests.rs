@@ -4,14 +4,14 @@ mod in_progress;
 mod rounds;
 mod stored;
 
-use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT, Millis, PartitionId};
 
 use super::*;
 use crate::breaker::Protection;
 use crate::long_poll::{LongPolls, NewPoll, Output, PartitionResponse, QueueKey, Settings, Wait};
 
 fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
-    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let physical_tenant = DEFAULT_PHYSICAL_TENANT.to_owned();
     let job_type = "t".to_owned();
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
@@ -34,7 +34,7 @@ fn alone(rules: &[Rule]) -> JobRules {
 
 fn admit(rules: &JobRules, tenants: &[&str], now: i64) -> Admission {
     let tenants: Vec<String> = tenants.iter().map(|tenant| (*tenant).to_owned()).collect();
-    rules.gate(DEFAULT_GROUP).admit("t", &tenants, 100, Millis(now))
+    rules.gate(DEFAULT_PHYSICAL_TENANT).admit("t", &tenants, 100, Millis(now))
 }
 
 fn permit(admission: Admission) -> Box<Permit> {
@@ -61,9 +61,9 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     assert_eq!(permit(admit(&rules, &["a", "b", "a"], 0)).tenants, Some(vec!["b".to_owned()]));
     assert!(matches!(admit(&rules, &[UNKNOWN_TENANTS], 0), Admission::Wait(_)));
     let a = ["a".to_owned()];
-    assert!(!rules.gate(DEFAULT_GROUP).restricts("other", &a));
+    assert!(!rules.gate(DEFAULT_PHYSICAL_TENANT).restricts("other", &a));
     assert!(!rules.gate("billing").restricts("t", &a));
-    let coverage = |tenants: &[String]| rules.gate(DEFAULT_GROUP).coverage("t", tenants);
+    let coverage = |tenants: &[String]| rules.gate(DEFAULT_PHYSICAL_TENANT).coverage("t", tenants);
     assert_eq!((coverage(&[]), coverage(&a)), (Coverage::None, Coverage::AllTenants));
     assert_eq!(coverage(&["a".to_owned(), "b".to_owned()]), Coverage::SomeTenants);
     let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
@@ -516,7 +516,7 @@ fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
     let mut polls = LongPolls::new(settings);
     let mut out = Vec::new();
     polls.set_partitions(vec![PartitionId(1), PartitionId(2)], Millis(0), &mut out);
-    polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut out);
+    polls.set_gate(rules.gate(DEFAULT_PHYSICAL_TENANT).into(), Millis(0), &mut out);
     for _ in 0..2 {
         let queue = QueueKey::new("t", &[]);
         let wait = Wait::For(Millis(60_000));

@@ -1,7 +1,7 @@
 //! The grouped configuration of 8.10, written with the numbers of Camunda's `topology.proto`.
 
 use super::*;
-use crate::Groups;
+use crate::PhysicalTenants;
 use beegate_model::ReplicaTransition;
 
 const ACTIVE: u8 = 2;
@@ -23,11 +23,11 @@ fn configuration(mode: u8, replica_state: u8, rest: &[u8]) -> Arc<Configuration>
 }
 
 #[test]
-fn a_group_without_brokers_exists_while_its_newest_availability_enables_it() {
+fn a_physical_tenant_without_brokers_exists_while_its_newest_availability_enables_it() {
     let enabled = 0;
     let disabled = 1;
     let removed = 2;
-    let mut groups = Groups::default();
+    let mut physical_tenants = PhysicalTenants::default();
     let mut known = configuration(PROCESSING, ACTIVE, &[]);
     for (version, state, exists) in [
         (0, enabled, true),
@@ -39,10 +39,10 @@ fn a_group_without_brokers_exists_while_its_newest_availability_enables_it() {
     ] {
         let availability = field(7, &[&[0x08, version, 0x10, state]]);
         known = Arc::new(known.merge(&configuration(PROCESSING, ACTIVE, &availability)).unwrap());
-        groups.configure(NOW, &known);
+        physical_tenants.configure(NOW, &known);
         for now in [NOW, NOW + Millis(60_000)] {
-            groups.prune(now, true);
-            assert_eq!(groups.iter().count(), usize::from(exists), "version {version}");
+            physical_tenants.prune(now, true);
+            assert_eq!(physical_tenants.iter().count(), usize::from(exists), "version {version}");
         }
     }
 }

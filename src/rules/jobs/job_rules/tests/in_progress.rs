@@ -323,7 +323,10 @@ fn a_changed_limit_gets_its_round_at_once_and_a_request_no_more_slots_than_it_as
         rules.requests(Millis(0));
         assert_eq!(permit(admit(&rules, &[], 0)).jobs, jobs);
     }
-    assert!(matches!(rules.gate(DEFAULT_GROUP).admit("t", &[], 0, Millis(0)), Admission::Wait(_)));
+    assert!(matches!(
+        rules.gate(DEFAULT_PHYSICAL_TENANT).admit("t", &[], 0, Millis(0)),
+        Admission::Wait(_)
+    ));
 }
 
 #[test]

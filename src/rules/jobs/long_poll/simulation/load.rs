@@ -9,7 +9,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::super::savings::Savings;
 use super::super::*;
 use crate::job_rules::{Effect, JobRules, Rule, Scope, Slots, Source};
-use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT, Millis, PartitionId};
 
 const JOB_TYPE: &str = "t";
 const LED_BY_A_BROKER: u16 = 6;
@@ -139,7 +139,7 @@ impl Simulation {
         let last = backlog_partitions.min(self.last_working());
         (1..=last).filter(|_| backlog > 0).for_each(|partition| self.add(partition, backlog));
         if let Some(effect) = limit {
-            let physical_tenant = DEFAULT_GROUP.to_owned();
+            let physical_tenant = DEFAULT_PHYSICAL_TENANT.to_owned();
             let job_type = JOB_TYPE.to_owned();
             let scope = Scope { physical_tenant, job_type, tenant: None };
             let rule = Rule::new(scope, effect, Source::Admin);
@@ -157,7 +157,7 @@ impl Simulation {
     fn tick(&mut self) {
         self.now = self.now + TICK;
         if self.rules.refresh(self.now).is_some() {
-            let gate = self.rules.gate(DEFAULT_GROUP).into();
+            let gate = self.rules.gate(DEFAULT_PHYSICAL_TENANT).into();
             self.input(|polls, now, out| polls.set_gate(gate, now, out));
         }
         assert!(self.rules.requests(self.now).is_empty(), "there is no other gateway");

@@ -1,13 +1,13 @@
 //! Polls under job rules.
 
-use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT};
+use beegate_model::{DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT};
 
 use super::*;
 use crate::job_rules::{Effect, Gate, JobRules, Rule, Scope, Source};
 
 /// A scheduler under a rate, or else under a pause.
 fn restricted(partitions: u16, tenant: Option<&str>, jobs_per_second: Option<f64>) -> LongPolls {
-    let physical_tenant = DEFAULT_GROUP.to_owned();
+    let physical_tenant = DEFAULT_PHYSICAL_TENANT.to_owned();
     let job_type = "t".to_owned();
     let rule = Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
@@ -23,7 +23,7 @@ fn restricted(partitions: u16, tenant: Option<&str>, jobs_per_second: Option<f64
     rules.set(rule, Millis(0)).unwrap();
     rules.refresh(Millis(0));
     let mut polls = scheduler(partitions);
-    polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut Vec::new());
+    polls.set_gate(rules.gate(DEFAULT_PHYSICAL_TENANT).into(), Millis(0), &mut Vec::new());
     polls
 }
 
@@ -53,13 +53,16 @@ fn the_only_token_passes_at_once_from_an_empty_or_stuck_partition_to_the_next() 
 
 #[test]
 fn a_poll_without_a_timeout_waits_for_a_first_slot_but_not_for_a_running_job() {
-    let scope =
-        Scope { physical_tenant: DEFAULT_GROUP.to_owned(), job_type: "t".to_owned(), tenant: None };
+    let scope = Scope {
+        physical_tenant: DEFAULT_PHYSICAL_TENANT.to_owned(),
+        job_type: "t".to_owned(),
+        tenant: None,
+    };
     let mut rules = JobRules::new(false, Millis(0));
     rules.set(Rule::new(scope, Effect::Concurrency(1), Source::Admin), Millis(0)).unwrap();
     rules.refresh(Millis(0));
     let mut polls = scheduler(1);
-    polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut Vec::new());
+    polls.set_gate(rules.gate(DEFAULT_PHYSICAL_TENANT).into(), Millis(0), &mut Vec::new());
 
     let (in_vain, sent) = arrive(&mut polls, 1, Wait::Never, 0);
     assert_eq!((sent, advance(&mut polls, 1_099)), (vec![], vec![]));
