@@ -228,4 +228,14 @@ mod tests {
         assert_eq!(advice(io::ErrorKind::ConnectionRefused, german), Some(expected));
         assert_eq!(advice(io::ErrorKind::TimedOut, "Connection refused"), None);
     }
+
+    #[test]
+    fn the_cause_comes_from_the_header_and_not_from_the_text() {
+        let named =
+            http::Response::builder().status(501).header("beegate-cause", "brokers_too_old=8.9");
+        let named = CallError::status(&named.body(()).unwrap(), String::new());
+        assert_eq!(named.cause(), Some(ErrorCause::BrokersTooOld(beegate_model::Release::V8_9)));
+        let other = http::Response::builder().status(501).body(()).unwrap();
+        assert_eq!(CallError::status(&other, "only brokers from 8.9".to_owned()).cause(), None);
+    }
 }

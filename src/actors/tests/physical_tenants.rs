@@ -21,7 +21,7 @@ use beegate_wire::record::{JobPush, JobRecord};
 use beegate_wire::sbe::stream::PushStreamResponse;
 use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
-const GROUP: &str = "billing";
+const BILLING: &str = "billing";
 
 /// The fixture, and its broker's command port for partitions 1 and 2 of another physical tenant.
 async fn fixture(register: impl FnOnce(&mut Handlers)) -> (Fixture, FakeBroker) {
@@ -30,14 +30,14 @@ async fn fixture(register: impl FnOnce(&mut Handlers)) -> (Fixture, FakeBroker) 
     config.quotas.tenant.concurrency = 100;
     // No probe may hide a missed notification.
     config.long_polling.probe_timeout = TEST_TIMEOUT * 10;
-    (Fixture::start(config, register).await, FakeBroker::of_group(GROUP, &[1, 2]).await)
+    (Fixture::start(config, register).await, FakeBroker::of_group(BILLING, &[1, 2]).await)
 }
 
 impl Fixture {
     /// Gossips that the broker leads these partitions of the physical tenant.
     fn announce_role(&self, billing: &FakeBroker, partitions: &[u16]) {
         let info = info(0, &billing.address, partitions).to_property().unwrap();
-        self.member.membership.set_property(&property_of(GROUP), Some(info));
+        self.member.membership.set_property(&property_of(BILLING), Some(info));
     }
 
     /// Sends a cluster configuration that lists the physical tenant.
@@ -46,7 +46,7 @@ impl Fixture {
             GroupConfiguration { availability: Some(availability), ..Default::default() };
         let grouped = GroupedConfiguration {
             global: None,
-            physical_tenants: [(GROUP.into(), physical_tenant)].into(),
+            groups: [(BILLING.into(), physical_tenant)].into(),
         };
         let state = GossipState {
             cluster_topology: Some(Default::default()),
@@ -60,8 +60,8 @@ impl Fixture {
     /// Announces that it leads both partitions, and returns the physical tenant's handle.
     async fn open_physical_tenant(&self, billing: &FakeBroker) -> Gateway {
         self.announce_role(billing, &[1, 2]);
-        eventually("the group", || self.gateway.for_physical_tenant(GROUP).is_some()).await;
-        self.gateway.for_physical_tenant(GROUP).unwrap()
+        eventually("the group", || self.gateway.for_physical_tenant(BILLING).is_some()).await;
+        self.gateway.for_physical_tenant(BILLING).unwrap()
     }
 }
 
@@ -103,7 +103,7 @@ fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
 #[tokio::test]
 async fn commands_and_polls_reach_the_physical_tenant_that_they_are_for() {
     let (fixture, billing) = fixture(|_| ()).await;
-    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none(), "it was not announced");
+    assert!(fixture.gateway.for_physical_tenant(BILLING).is_none(), "it was not announced");
     let default = note(&fixture.broker);
     let other = note(&billing);
     let here = session(&fixture.gateway);
@@ -246,14 +246,14 @@ async fn a_physical_tenant_that_is_gone_is_unknown_until_it_is_back() {
     eventually("both queried", || seen.lock().unwrap().len() == 2).await;
     eventually("subscribed", || fixture.topics().len() == 2).await;
     fixture.announce_role(&billing, &[]);
-    eventually("gone", || fixture.gateway.for_physical_tenant(GROUP).is_none()).await;
+    eventually("gone", || fixture.gateway.for_physical_tenant(BILLING).is_none()).await;
     let ended = tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap();
     assert!(ended.is_none(), "its waiting poll ends");
     eventually("unsubscribed", || fixture.topics().len() == 1).await;
     let there = session(&fixture.gateway)
         .for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
     eventually("a leader", || {
-        fixture.gateway.for_physical_tenant(GROUP).unwrap().view().has_leader(PartitionId(2))
+        fixture.gateway.for_physical_tenant(BILLING).unwrap().view().has_leader(PartitionId(2))
     })
     .await;
     let command = Command { kind: CommandKind::FailJob, ..keyed(2, 1) };
@@ -284,13 +284,13 @@ async fn a_disabled_physical_tenant_stays_disabled_when_the_topology_restarts() 
     let (fixture, billing) = fixture(|_| ()).await;
     fixture.open_physical_tenant(&billing).await;
     fixture.configure_physical_tenant(Availability { version: 1, is_disabled: true }).await;
-    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none());
+    assert!(fixture.gateway.for_physical_tenant(BILLING).is_none());
     fixture.shutdown.topology().send(crate::test_panic::Panic);
     // The response comes from the restarted actor.
     let gateway = fixture.gateway_address();
     let messenger = &fixture.member.messenger;
     messenger.request(&gateway, SYNC_SUBJECT, Bytes::new(), TEST_TIMEOUT).await.unwrap();
-    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none());
+    assert!(fixture.gateway.for_physical_tenant(BILLING).is_none());
 }
 
 #[tokio::test]
@@ -305,15 +305,18 @@ async fn a_physical_tenant_that_is_enabled_again_streams_from_a_broker_that_join
     };
     let (fixture, billing) = fixture(register).await;
     fixture.configure_physical_tenant(Availability { version: 0, is_disabled: false }).await;
-    assert!(fixture.gateway.for_physical_tenant(GROUP).is_some(), "no broker needs to announce it");
+    assert!(
+        fixture.gateway.for_physical_tenant(BILLING).is_some(),
+        "no broker needs to announce it"
+    );
     fixture.configure_physical_tenant(Availability { version: 1, is_disabled: true }).await;
-    assert!(fixture.gateway.for_physical_tenant(GROUP).is_none());
+    assert!(fixture.gateway.for_physical_tenant(BILLING).is_none());
 
     let version = fixture.gateway.view().version;
     fixture.announce_role(&billing, &[1, 2]);
     eventually("the announcement", || fixture.gateway.view().version > version).await;
     fixture.configure_physical_tenant(Availability { version: 2, is_disabled: false }).await;
-    let physical_tenant = fixture.gateway.for_physical_tenant(GROUP).unwrap();
+    let physical_tenant = fixture.gateway.for_physical_tenant(BILLING).unwrap();
     let _stream = session(&fixture.gateway)
         .for_call(in_physical_tenant(&physical_tenant))
         .stream_jobs(wanted());

@@ -1,6 +1,6 @@
 //! How the view remembers gateways that have vanished.
 
-use crate::{Announcement, Fleet, PROPERTY, Peer};
+use crate::{Announcement, Fleet, PROPERTY, Peer, Secret};
 use beegate_model::MemberState::{self, Alive, Suspect};
 use beegate_model::{MemberId, Millis};
 

@@ -1,5 +1,5 @@
-//! The physical tenants other than the default one. Each has a
-//! [`BrokerDirectory`], and all are fed the same events.
+//! The physical tenants other than the default one. Each has a [`BrokerDirectory`], and all are fed
+//! the same events.
 //!
 //! Invariant: a physical tenant in the cluster configuration exists unless it is disabled there,
 //! whether or not its brokers are up. Any other exists while a broker has a replica in it, and for
