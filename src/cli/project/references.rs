@@ -1,5 +1,7 @@
 //! What model files refer to in other files.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::models::Model;
 use crate::features::did_you_mean;
 use beegate_operations::outline::{Outline, Reference};
@@ -8,13 +10,16 @@ use beegate_operations::outline::{Outline, Reference};
 /// files that cannot be parsed, and ids that expressions compute.
 pub(crate) fn missing(models: &[Model]) -> Vec<String> {
     let outlines: Vec<Outline> = models.iter().map(Model::outline).collect();
-    let defined = outlines.iter().flat_map(|outline| &outline.ids);
+    let mut defined = BTreeMap::<&str, BTreeSet<&String>>::new();
+    for (kind, id) in outlines.iter().flat_map(|outline| &outline.ids) {
+        defined.entry(kind).or_default().insert(id);
+    }
     let mut sentences = Vec::new();
     for (model, outline) in models.iter().zip(&outlines) {
         for Reference { kind, id, offset, .. } in &outline.references {
-            let known = defined.clone().filter(|(other, _)| other == kind);
-            let known: Vec<String> = known.map(|(_, id)| id.clone()).collect();
+            let known = defined.entry(kind).or_default();
             if *kind != "resource" && !id.starts_with('=') && !known.contains(id) {
+                let known = Vec::from_iter(known.iter().copied().cloned());
                 let line = outline.text[..*offset].matches('\n').count() + 1;
                 let problem = format!("is not in these files{}", did_you_mean(id, &known));
                 sentences.push(format!("{}:{line}: the {kind} {id} {problem}", model.file()));

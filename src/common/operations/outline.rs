@@ -23,6 +23,9 @@ const DEFAULTS: &str = "associationDirection=None behavior=All cancelActivity=tr
     itemKind=Information maximum=1 minimum=0 parallelMultiple=false preferredOrientation=Rule-as-Row \
     processType=None startQuantity=1 testBefore=false textFormat=text/plain triggeredByEvent=false";
 
+/// The children of a file's root by their ids, such as messages and signals.
+type Named<'a, 'input> = HashMap<String, Node<'a, 'input>>;
+
 /// The parts of a model file. One that is not well-formed has none; its deployment says why.
 #[derive(Debug, Default)]
 pub struct Outline {
@@ -145,9 +148,13 @@ impl Outline {
         let mut outline = Self::default();
         let Some(document) = document(text) else { return outline };
         let root = document.root_element();
+        let mut named = HashMap::new();
+        for node in root.children() {
+            named.entry(id(node)).or_insert(node);
+        }
         for node in root.children() {
             match name(node) {
-                "process" if is_true(node, "isExecutable") => outline.add_process(node),
+                "process" if is_true(node, "isExecutable") => outline.add_process(node, &named),
                 "decision" => outline.add_decision(node),
                 "message" => outline.add_name("messageName", node.attribute("name")),
                 "signal" => outline.add_name("signalName", node.attribute("name")),
@@ -172,7 +179,7 @@ impl Outline {
         self.processes.into_iter().find(|process| process.id == id)
     }
 
-    fn add_process(&mut self, xml: Node<'_, '_>) {
+    fn add_process(&mut self, xml: Node<'_, '_>, named: &Named<'_, '_>) {
         let mut process = Process { id: id(xml), ..Process::default() };
         for node in xml.descendants() {
             match name(node) {
@@ -192,9 +199,9 @@ impl Outline {
                 "header" | "property" => {
                     self.connector_expressions.extend(connector_expression(node))
                 }
-                "sequenceFlow" => process.elements.push(element(node)),
+                "sequenceFlow" => process.elements.push(element(node, named)),
                 _ if is_flow_node(node) => {
-                    process.elements.push(element(node));
+                    process.elements.push(element(node, named));
                     self.add_name("elementId", node.attribute("id"));
                     self.add_name("elementName", node.attribute("name"));
                 }
@@ -277,7 +284,7 @@ fn is_flow_node(node: Node<'_, '_>) -> bool {
         && ENDINGS.iter().any(|ending| name(node).ends_with(ending))
 }
 
-fn element(node: Node<'_, '_>) -> Element {
+fn element(node: Node<'_, '_>, named: &Named<'_, '_>) -> Element {
     let scope = node.parent_element().unwrap_or(node);
     let is_handler = name(node) == "startEvent" && is_true(scope, "triggeredByEvent");
     let definition = node.children().find(|child| name(*child).ends_with("EventDefinition"));
@@ -295,7 +302,7 @@ fn element(node: Node<'_, '_>) -> Element {
         ends: attribute(node, "sourceRef").zip(attribute(node, "targetRef")),
         host: if is_handler { scope.parent().map(id) } else { attribute(node, "attachedToRef") },
         event: definition.map(|definition| name(definition).replace("EventDefinition", "")),
-        trigger: definition.and_then(trigger).unwrap_or_default(),
+        trigger: definition.and_then(|definition| trigger(definition, named)).unwrap_or_default(),
         interrupts: !matches!(interrupts, Some("false" | "0")),
         is_multi_instance: repeat.is_some(),
         input_element: items.and_then(|items| attribute(items, "inputElement")),
@@ -305,14 +312,13 @@ fn element(node: Node<'_, '_>) -> Element {
     }
 }
 
-fn trigger(definition: Node<'_, '_>) -> Option<String> {
+fn trigger(definition: Node<'_, '_>, named: &Named<'_, '_>) -> Option<String> {
     let Some(wanted) = definition.attribute("signalRef").or(definition.attribute("messageRef"))
     else {
         let parts = ["condition", "timeDate", "timeDuration", "timeCycle"];
         return Some(parts.map(|part| text(definition, part)).concat());
     };
-    let mut named = definition.document().root_element().children();
-    attribute(named.find(|node| node.attribute("id") == Some(wanted))?, "name")
+    attribute(*named.get(wanted)?, "name")
 }
 
 /// The nodes at a path of tags, such as `decisionTable/rule`.

@@ -23,4 +23,5 @@ pub use element::{Branching, Element, ElementKind, IoMapping, Mapping, PassTask}
 pub use event::{Boundary, Condition, Message, Start, Throw, Timer, Trigger};
 pub use index::{ElementIndex, FlowIndex};
 pub use job::{Binding, JobTask, JobTaskKind, LinkedResource};
+pub(crate) use process::ById;
 pub use process::{Process, SequenceFlow};

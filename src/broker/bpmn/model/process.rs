@@ -19,6 +19,28 @@ pub struct Process {
     pub elements: Vec<Element>,
     /// All sequence flows.
     pub flows: Vec<SequenceFlow>,
+    pub(crate) by_id: ById,
+}
+
+/// The parts of a process, sorted by their ids. Of several with one id, the first stays first.
+#[derive(Clone, Debug)]
+pub(crate) struct ById {
+    elements: Vec<ElementIndex>,
+    flows: Vec<FlowIndex>,
+    calls: Vec<ElementIndex>,
+}
+
+impl ById {
+    pub(crate) fn new(elements: &[Element], flows: &[SequenceFlow]) -> Self {
+        let element = |index: &ElementIndex| &elements[index.0 as usize];
+        let mut sorted_elements = Vec::from_iter((0..elements.len() as u32).map(ElementIndex));
+        sorted_elements.sort_by_key(|index| &element(index).id);
+        let mut sorted_flows = Vec::from_iter((0..flows.len() as u32).map(FlowIndex));
+        sorted_flows.sort_by_key(|index| &flows[index.0 as usize].id);
+        let mut calls = sorted_elements.clone();
+        calls.retain(|index| matches!(element(index).kind, ElementKind::CallActivity(_)));
+        Self { elements: sorted_elements, flows: sorted_flows, calls }
+    }
 }
 
 impl Process {
@@ -43,7 +65,17 @@ impl Process {
     /// The element with this id.
     #[must_use]
     pub fn find(&self, id: &str) -> Option<ElementIndex> {
-        self.indices().find(|index| self.element(*index).id == id)
+        let sorted = &self.by_id.elements;
+        let at = sorted.partition_point(|index| self.element(*index).id.as_str() < id);
+        sorted.get(at).copied().filter(|index| self.element(*index).id == id)
+    }
+
+    /// The sequence flow with this id.
+    #[must_use]
+    pub fn find_flow(&self, id: &str) -> Option<FlowIndex> {
+        let sorted = &self.by_id.flows;
+        let at = sorted.partition_point(|index| self.flow(*index).id.as_str() < id);
+        sorted.get(at).copied().filter(|index| self.flow(*index).id == id)
     }
 
     /// Whether an ad-hoc sub-process can activate the element: no flow or event leads to it.
@@ -60,10 +92,7 @@ impl Process {
     #[must_use]
     pub fn call_number(&self, call: ElementIndex) -> i32 {
         let id = &self.element(call).id;
-        let is_before = |element: &&Element| {
-            matches!(element.kind, ElementKind::CallActivity(_)) && element.id < *id
-        };
-        self.elements.iter().filter(is_before).count() as i32
+        self.by_id.calls.partition_point(|index| self.element(*index).id < *id) as i32
     }
 
     /// The indices of all elements, the process itself first.

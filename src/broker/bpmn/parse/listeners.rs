@@ -1,5 +1,7 @@
 //! Parsing of task listeners and execution listeners.
 
+use std::collections::HashSet;
+
 use roxmltree::Node;
 
 use super::attributes::{extension, required};
@@ -48,19 +50,18 @@ pub(super) fn execution_listeners(
 ) -> Listeners {
     let mut listeners = Listeners::default();
     let Some(holder) = extension(node, "executionListeners") else { return listeners };
-    let mut seen = Vec::new();
+    let mut seen = HashSet::new();
     for listener in holder.zeebe_children("executionListener") {
         let event = required(reader, listener, "eventType");
         let job_type = required(reader, listener, "type");
         let (Some(event), Some(job_type)) = (event, job_type) else { continue };
-        if seen.contains(&(event, job_type)) {
+        if !seen.insert((event, job_type)) {
             let message = format!(
                 "Found '2' duplicates based on eventType[{event}] and type[{job_type}], these \
                  combinations should be unique."
             );
             reader.findings.add(node.label(), message);
         }
-        seen.push((event, job_type));
         let Some(listener) = one_listener(reader, node, listener) else { continue };
         let list = match event {
             "beforeAll" => &mut listeners.before_all,

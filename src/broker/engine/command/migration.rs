@@ -11,7 +11,7 @@ use crate::element;
 use crate::execution::agents;
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, ElementInstance, Entry, MigrationPlan, Phase};
-use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Process};
+use beegate_bpmn::{ElementIndex, ElementKind, Process};
 use beegate_model::intent::process_instance_migration;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{ProcessInstanceMigrationRecord, Record};
@@ -97,9 +97,6 @@ fn plan(
     record: &ProcessInstanceMigrationRecord,
 ) -> Result<MigrationPlan, Refusal> {
     let source = &instance.definition.process;
-    let flow = |process: &Process, id: &str| {
-        process.flows.iter().position(|flow| flow.id == id).map(|at| FlowIndex(at as u32))
-    };
     let mut plan = MigrationPlan::default();
     let mut mapped = BTreeSet::new();
     for mapping in &record.mapping_instructions {
@@ -107,7 +104,7 @@ fn plan(
         let to = &mapping.target_element_id;
         for (side, id, process) in [("source", from, source), ("target", to, &target.process)] {
             if process.find(id).is_none()
-                && flow(process, id).is_none()
+                && process.find_flow(id).is_none()
                 && !names_inner_instances(process, id)
             {
                 let problem = format!(
@@ -126,7 +123,7 @@ fn plan(
         }
         // An element that is mapped to a flow, or the reverse, counts as unmapped.
         plan.elements.extend(source.find(from).zip(target.process.find(to)));
-        plan.flows.extend(flow(source, from).zip(flow(&target.process, to)));
+        plan.flows.extend(source.find_flow(from).zip(target.process.find_flow(to)));
     }
     plan.elements.insert(ElementIndex::PROCESS, ElementIndex::PROCESS);
     Ok(plan)

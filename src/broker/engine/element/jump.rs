@@ -29,8 +29,7 @@ pub enum NotActivatable {
 /// The reason why it cannot.
 pub fn activatable(process: &Process, id: &str) -> Result<ElementIndex, NotActivatable> {
     let Some(index) = process.find(id) else {
-        let is_flow = process.flows.iter().any(|flow| flow.id == id);
-        return Err(if is_flow {
+        return Err(if process.find_flow(id).is_some() {
             NotActivatable::Type("SEQUENCE_FLOW")
         } else {
             NotActivatable::Unknown
