@@ -12,6 +12,9 @@ use unicode_width::UnicodeWidthStr as _;
 use beegate_model::text::controls_terminal;
 use beegate_rest_model::{Json, Object};
 
+/// The widest cell to which the others of its column are padded.
+const COLUMN_WIDTH_MAX: usize = 200;
+
 /// Prints lines to standard output. Pass values through `printable` if they must stay on one line.
 pub fn print(text: impl Display) {
     let text = text.to_string();
@@ -127,22 +130,30 @@ pub(crate) fn listed(ids: &[i32]) -> String {
 }
 
 /// An empty line and columns as wide as their widest cell, unless there are no rows. The names in
-/// a row are the headers.
+/// a row are the headers. A very wide cell shifts only its own row.
 pub(crate) fn table(rows: impl IntoIterator<Item = Object>) -> String {
     let mut rows = rows.into_iter().peekable();
     let Some(first) = rows.peek() else { return String::new() };
     let mut lines = vec![Vec::from_iter(first.0.keys().cloned())];
     lines.extend(rows.map(|row| row.0.values().map(cell).collect()));
-    let width = |column: usize| lines.iter().map(|line| line[column].width()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..lines[0].len()).map(width).collect();
+    // The last column needs no padding.
+    let mut widths = vec![0; lines[0].len().saturating_sub(1)];
+    for line in &lines {
+        for (cell, width) in line.iter().zip(&mut widths) {
+            let own = cell.width();
+            if own <= COLUMN_WIDTH_MAX {
+                *width = own.max(*width);
+            }
+        }
+    }
     let mut out = "\n".to_owned();
     for line in &lines {
-        // `format!` counts characters, and cannot pad to the width of a large variable.
-        let pad =
-            |(cell, width): (&String, usize)| cell.clone() + &" ".repeat(width + 2 - cell.width());
-        out.push_str(
-            line.iter().zip(widths.iter().copied()).map(pad).collect::<String>().trim_end(),
-        );
+        // `format!` would count characters.
+        for (cell, width) in line.iter().zip(&widths) {
+            out.push_str(cell);
+            out.push_str(&" ".repeat(width.saturating_sub(cell.width()) + 2));
+        }
+        out.push_str(line.last().map_or("", |cell| cell.trim_end()));
         out.push('\n');
     }
     out
@@ -157,6 +168,14 @@ mod tests {
         let rows =
             ["注文", "e\u{301}", ""].map(|name| beegate_rest_model::object! {"a": name, "b": 1});
         assert_eq!(table(rows), "\na     b\n注文  1\ne\u{301}     1\n-     1\n");
+    }
+
+    #[test]
+    fn a_large_cell_does_not_widen_the_other_rows() {
+        let large = "x".repeat(COLUMN_WIDTH_MAX + 1);
+        let rows = [[&*large, "1"], ["yy", &large], ["z", "3"]]
+            .map(|[a, b]| beegate_rest_model::object! {"a": a, "b": b});
+        assert_eq!(table(rows), format!("\na   b\n{large}  1\nyy  {large}\nz   3\n"));
     }
 
     #[test]
