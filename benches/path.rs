@@ -233,7 +233,8 @@ fn embedded_broker(criterion: &mut Criterion) {
     (config.broker.command_port, config.broker.internal_port) = (0, 0);
     config.broker.partitions = 1;
     (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
-    let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
+    let broker =
+        broker::start(&config.broker, &config.cluster, config.limits.frame_size).expect("a broker");
 
     let runtime = Runtime::new().expect("a runtime");
     let local = endpoint(&config.cluster.name);

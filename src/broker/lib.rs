@@ -79,15 +79,20 @@ pub use time::ClockChange;
 /// The Zeebe version whose protocol and record format this broker implements.
 pub const VERSION: &str = beegate_model::Release::SUPPORTED_VERSION;
 
-/// Starts a broker and blocks until it serves, which takes milliseconds.
+/// The part of a frame that is reserved for what surrounds the record of a response.
+const ENVELOPE_BYTES: usize = 1 << 10;
+
+/// Starts a broker and blocks until it serves, which takes milliseconds. `frame_size` is the largest
+/// frame that its gateways accept.
 ///
 /// # Errors
 /// See [`BrokerError`].
 pub fn start(
     config: &config::Broker,
     cluster: &config::Cluster,
+    frame_size: usize,
 ) -> Result<BrokerHandle, BrokerError> {
-    let started = start_with(config, cluster, Limits::default(), engines(config));
+    let started = start_with(config, cluster, Limits::default(), engines(config, frame_size));
     if let Err(BrokerError::Data(failure)) = &started
         && !config.data.is_empty()
         && let Some(cause) = data::missing_permission(config.data.as_ref(), &failure.to_string())
@@ -97,7 +102,7 @@ pub fn start(
     started
 }
 
-fn engines(config: &config::Broker) -> Engines<Engine> {
+fn engines(config: &config::Broker, frame_size: usize) -> Engines<Engine> {
     let partitions = config.partitions;
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
@@ -116,6 +121,7 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
         let config = EngineConfig {
             max_variable_bytes,
             max_expression_steps,
+            max_response_bytes: frame_size.saturating_sub(ENVELOPE_BYTES),
             keep_details,
             secrets: secrets.clone(),
             ..EngineConfig::new(id, partitions)
@@ -196,7 +202,7 @@ pub async fn start_here(
     cluster: &config::Cluster,
 ) -> Result<BrokerHandle, BrokerError> {
     check(config)?;
-    let engines = engines(config);
+    let engines = engines(config, Limits::default().frame_bytes);
     let sockets = server::Sockets::bind(config).await?;
     let limits = Limits::default();
     let data = open_data(config)?;

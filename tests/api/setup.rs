@@ -64,7 +64,7 @@ pub fn with_unused_ports(config: &Config) -> Config {
 }
 
 pub fn start_broker(config: &Config) -> BrokerHandle {
-    broker::start(&config.broker, &config.cluster).expect("a broker")
+    broker::start(&config.broker, &config.cluster, config.limits.frame_size).expect("a broker")
 }
 
 fn fatal() -> Fatal {

@@ -134,7 +134,10 @@ impl Broker {
     pub fn start() -> Arc<Self> {
         let mut config = Config::defaults();
         (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
-        Arc::new(Self(Some(broker::start(&config.broker, &config.cluster).expect("a broker"))))
+        Arc::new(Self(Some(
+            broker::start(&config.broker, &config.cluster, config.limits.frame_size)
+                .expect("a broker"),
+        )))
     }
 
     fn contact(&self) -> String {

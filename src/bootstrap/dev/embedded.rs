@@ -60,7 +60,7 @@ impl Development {
             return Ok(Self { broker: None, seed: None, dev: None, member });
         }
         let dev = dev.map(|dev| Dev::new(dev, config)).transpose()?;
-        let broker = broker::start(&config.broker, &config.cluster)?;
+        let broker = broker::start(&config.broker, &config.cluster, config.limits.frame_size)?;
         if let Some(reads) = broker.reads() {
             config.use_embedded_broker(reads);
         }

@@ -5,6 +5,7 @@ use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 
 use super::progress::Exported;
+use super::values::line;
 
 /// The output file. It holds only complete lines, even after a crash or a full disk.
 #[derive(Debug)]
@@ -27,8 +28,7 @@ impl Lines {
 
     /// Writes all records.
     pub fn export(&mut self, records: &[Exported]) -> io::Result<usize> {
-        let lines: String =
-            records.iter().map(|exported| format!("{}\n", exported.record)).collect();
+        let lines: String = records.iter().map(|exported| line(&exported.record)).collect();
         let before = self.file.metadata()?.len();
         let mut written = self.file.write_all(lines.as_bytes());
         if self.is_regular_file {

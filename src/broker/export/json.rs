@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::deployed::{self, Content};
-use super::values::{in_instance, in_process, json_string, object, of_record, with_owner};
+use super::values::{in_instance, in_process, json_string, of_record, variables_text, with_owner};
 use beegate_bpmn::Element;
 use beegate_engine::{
     Change, ConditionWait, Delivery, Detail, ElementRef, Incident, Job, JobStep, Name, Owner,
@@ -13,7 +13,7 @@ use beegate_model::{Key, Millis, PartitionId, Release, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, Record as _};
 
 /// Converts a record, without positions. Some changes produce no record, and variables produce
-/// several.
+/// several. Only [`line`](super::values::line) gives them their final form.
 pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
     let operation = record.operation_reference.as_deref();
     let (client, batch) = operation.map_or((None, None), |named| (named.client, named.batch));
@@ -138,8 +138,8 @@ fn variable(
     ("VARIABLE", intent, derived_key(scope.key, &name.0), in_instance(value, scope))
 }
 
-fn optional_object(variables: Option<&Document>) -> Value {
-    variables.map_or_else(|| json!({}), |variables| object(variables.as_msgpack()))
+fn optional_variables(variables: Option<&Document>) -> Value {
+    variables.map_or_else(|| json!({}), |variables| variables_text(variables.as_msgpack()))
 }
 
 fn with_path(mut value: Value, element_ref: &ElementRef) -> Value {
@@ -172,7 +172,7 @@ fn detail_records(detail: &Detail) -> Vec<Content<'_>> {
             VariableSource::Unknown,
         ),
         Detail::Signal { key, tenant, name, variables } => {
-            let variables = object(variables.as_msgpack());
+            let variables = variables_text(variables.as_msgpack());
             let value = json!({"signalName": name, "variables": variables, "tenantId": tenant});
             ("SIGNAL", "BROADCASTED", *key, value)
         }
@@ -208,7 +208,7 @@ fn detail_records(detail: &Detail) -> Vec<Content<'_>> {
                 "correlationKey": wait.correlation_key,
                 "interrupting": wait.interrupting,
                 "messageKey": delivery.as_ref().map_or(-1, |delivery| delivery.message.0),
-                "variables": optional_object(delivery.as_ref().map(|delivery| &delivery.variables)),
+                "variables": optional_variables(delivery.as_ref().map(|delivery| &delivery.variables)),
             });
             let value = in_instance(value, owner);
             let key = derived_key(owner.key, &format!("message {}", wait.id.name));
@@ -284,7 +284,7 @@ fn job_record(
     let process = &job.definition.process;
     let element = process.find(&job.element_id).map(|index| process.element(index));
     let mut value = with_owner(of_record(&it.to_bytes()), owner);
-    value["variables"] = optional_object(variables);
+    value["variables"] = optional_variables(variables);
     value["priority"] = job.priority.into();
     value["jobLeaseToken"] = json!(job.lease);
     value["elementType"] = element.map_or("UNSPECIFIED", Element::bpmn_element_type).into();
@@ -356,7 +356,7 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content<'static> {
                 "businessId": message.business_id,
                 "timeToLive": deadline.saturating_sub(at.0).max(0),
                 "deadline": deadline,
-                "variables": object(message.variables.as_msgpack()),
+                "variables": variables_text(message.variables.as_msgpack()),
                 "tenantId": &*message.address.tenant,
             });
             ("MESSAGE", intent, message.key, value)
@@ -371,7 +371,7 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content<'static> {
             value["correlationKey"] = (&*message.address.correlation_key).into();
             value["businessId"] = json!(message.business_id);
             value["messageKey"] = message.key.0.into();
-            value["variables"] = object(message.variables.as_msgpack());
+            value["variables"] = variables_text(message.variables.as_msgpack());
             (value_type, intent, key, value)
         }
     }
@@ -423,7 +423,7 @@ fn subscription_record(
         "messageKey": delivery.map_or(-1, |delivery| delivery.message.0),
         "interrupting": it.interrupting,
         "businessId": it.business_id.as_deref().unwrap_or_default(),
-        "variables": optional_object(delivery.map(|delivery| &delivery.variables)),
+        "variables": optional_variables(delivery.map(|delivery| &delivery.variables)),
         "tenantId": &*it.address.tenant,
     });
     ("MESSAGE_SUBSCRIPTION", state, it.key, value)

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::progress::Exported;
+use super::values::line;
 use beegate_model::{Millis, UtcTime};
 
 /// Longer strings are stored but not indexed: an indexed term has at most 32,766 bytes.
@@ -73,7 +74,7 @@ pub fn lines(exported: &Exported) -> String {
         document.remove("authorizations");
         document.insert("sequence".to_owned(), ((partition << COUNT_BITS) + count).into());
     }
-    format!("{action}\n{document}\n")
+    format!("{action}\n{}", line(&document))
 }
 
 #[derive(Deserialize)]

@@ -9,6 +9,7 @@ use http_body_util::Full;
 
 use super::opensearch;
 use super::progress::Exported;
+use super::values::line;
 use beegate_config::{HttpUrl, SecretUrl, UrlError};
 use beegate_model::event;
 use beegate_tls::{Egress, HttpClient};
@@ -100,11 +101,8 @@ impl Server {
         let mut body = String::new();
         let mut count = 0;
         for exported in records.iter().take(BATCH) {
-            let lines = if self.bulk {
-                opensearch::lines(exported)
-            } else {
-                format!("{}\n", exported.record)
-            };
+            let lines =
+                if self.bulk { opensearch::lines(exported) } else { line(&exported.record) };
             if count > 0 && body.len() + lines.len() > self.batch_bytes {
                 break;
             }

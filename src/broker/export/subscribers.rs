@@ -8,6 +8,7 @@ use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::json::records;
 use super::progress::first_position;
+use super::values::line;
 use crate::backlog;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
@@ -52,7 +53,7 @@ impl Subscribers {
         for mut record in events.flat_map(|record| records(partition, record)) {
             record["position"] = self.next_position.fetch_add(1, Relaxed).into();
             // An error means that the last subscriber has left.
-            self.lines.send(format!("{record}\n").into()).ok();
+            self.lines.send(line(&record).into()).ok();
         }
     }
 

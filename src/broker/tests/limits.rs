@@ -1,10 +1,14 @@
 //! The limits that the configuration sets.
 
-use super::process::{deploy, try_at};
+use super::process::{deploy, document, try_at};
 use super::siblings::create;
 use super::*;
 use beegate_model::CommandKind;
-use beegate_wire::record::{ExpressionRecord, Record as _};
+use beegate_wire::record::{
+    Binary, DeploymentRecord, DeploymentResource, ExpressionRecord, ProcessInstanceCreationRecord,
+    Record as _,
+};
+use harness::models::{flows, process, script_task, start as event};
 
 #[tokio::test]
 async fn a_full_partition_is_a_problem_but_no_outage() {
@@ -42,4 +46,43 @@ async fn the_steps_of_an_expression_are_a_setting() {
         assert!(is_enough || reason.ends_with("after 10000 steps"), "{reason}");
         broker.stop();
     }
+}
+
+#[tokio::test]
+async fn a_response_that_exceeds_a_frame_is_rejected() {
+    let (config, cluster) = broker_config();
+    let broker = crate::start(&config, &cluster, 8 << 10).unwrap();
+    let model = process("p", &(event("s") + &flows("s>a") + &script_task("a", "v + v", "w")));
+    let resource =
+        DeploymentResource { resource_name: "p.bpmn".to_owned(), resource: Binary(model.into()) };
+    let deployment = DeploymentRecord { resources: vec![resource], ..Default::default() };
+    let deployed = try_at(&broker, 1, CommandKind::Deploy, -1, deployment.to_bytes()).await;
+    assert_eq!(deployed.rejection_reason, "");
+    let result = async |length: usize, fetch: &[&str]| {
+        let creation = ProcessInstanceCreationRecord {
+            bpmn_process_id: "p".to_owned(),
+            variables: document("v", &"x".repeat(length)),
+            fetch_variables: fetch.iter().map(|name| (*name).to_owned()).collect(),
+            ..Default::default()
+        };
+        let kind = CommandKind::CreateProcessInstanceWithResult;
+        try_at(&broker, 1, kind, -1, creation.to_bytes()).await.rejection_reason
+    };
+    assert_eq!(result(2_000, &[]).await, "");
+    assert_eq!(result(3_000, &["v"]).await, "");
+    let reason = result(3_000, &[]).await;
+    assert!(reason.starts_with("Expected to return the result of process instance '"), "{reason}");
+    let end = " bytes, and the limit is 7168. The instance has completed. Select fewer variables \
+               with 'fetchVariables'";
+    assert!(reason.ends_with(end), "{reason}");
+
+    let expression = "=for i in 1..5000 return i".to_owned();
+    let record = ExpressionRecord { expression, ..ExpressionRecord::default() };
+    let response = try_at(&broker, 1, CommandKind::EvaluateExpression, -1, record.to_bytes()).await;
+    let reason = response.rejection_reason;
+    assert!(
+        reason.starts_with("Expected to return the result of the executed command"),
+        "{reason}"
+    );
+    broker.stop();
 }

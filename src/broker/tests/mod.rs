@@ -59,6 +59,14 @@ pub fn broker_config() -> (config::Broker, config::Cluster) {
     (config.broker, config.cluster)
 }
 
+/// Starts a broker for gateways with the default frame size.
+pub fn start(
+    config: &config::Broker,
+    cluster: &config::Cluster,
+) -> Result<BrokerHandle, BrokerError> {
+    crate::start(config, cluster, Limits::default().frame_bytes)
+}
+
 pub fn scripted(limits: Limits) -> BrokerHandle {
     let (broker, cluster) = broker_config();
     start_with(&broker, &cluster, limits, Arc::new(Script::new)).unwrap()

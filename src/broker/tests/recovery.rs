@@ -37,7 +37,7 @@ pub fn broker_with(dir: &Path, limits: Limits, export_to: &[String]) -> BrokerHa
     let (mut config, cluster) = broker_config();
     config.data = dir.display().to_string();
     config.export_to = export_to.iter().map(Into::into).collect();
-    start_with(&config, &cluster, limits, engines(&config)).unwrap()
+    start_with(&config, &cluster, limits, engines(&config, limits.frame_bytes)).unwrap()
 }
 
 /// The position of the snapshot in a partition's file, after its broker has stopped.

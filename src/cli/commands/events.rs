@@ -85,13 +85,29 @@ pub(super) fn invalid(error: impl std::fmt::Display) -> CallError {
     CallError::Failed(format!("an invalid event: {error}"))
 }
 
+/// Reads a line of the stream. A field whose variables nest too deeply for a [`Value`] is null.
+pub(super) fn parse(line: &[u8]) -> serde_json::Result<Value> {
+    if let Ok(record) = serde_json::from_slice(line) {
+        return Ok(record);
+    }
+    let readable = |object: Object| -> Value {
+        let members = object.0.into_iter();
+        members.map(|(name, json)| (name, json.read::<Value>().unwrap_or_default())).collect()
+    };
+    let members: Object = serde_json::from_slice(line)?;
+    let fields = members.member("value").unwrap_or_default();
+    let mut record = readable(members);
+    record["value"] = readable(fields);
+    Ok(record)
+}
+
 /// The output for a line of the stream, if any.
 fn render(
     arguments: &EventsArguments,
     json: bool,
     line: &[u8],
 ) -> serde_json::Result<Option<String>> {
-    let record: Value = serde_json::from_slice(line)?;
+    let record = parse(line)?;
     Ok(if is_distributed_copy(&record) || !matches_filters(arguments, &record) {
         None
     } else if json {
@@ -267,6 +283,15 @@ mod tests {
             "key": 7, "timestamp": 1_000, "valueType": kind, "intent": intent, "value": value,
         });
         render(&EventsArguments::default(), false, record.to_string().as_bytes()).expect("a record")
+    }
+
+    #[test]
+    fn a_record_with_deep_variables_is_read_without_them() {
+        let deep = "[".repeat(10_000) + &"]".repeat(10_000);
+        let line = format!(r#"{{"key":7,"value":{{"name":"m","variables":{{"a":{deep}}}}}}}"#);
+        let expected = json!({"key": 7, "value": {"name": "m", "variables": null}});
+        assert_eq!(parse(line.as_bytes()).expect("a record"), expected);
+        assert!(parse(&line.as_bytes()[..100]).is_err());
     }
 
     #[test]

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use futures::TryStreamExt as _;
 use serde::Serialize;
-use serde_json::Value;
 
 use super::event_stream::Events;
-use super::events::{describe, invalid, string, subject};
+use super::events::{describe, invalid, parse, string, subject};
 use crate::error::CallError;
 use crate::output::{print, printable};
 use beegate_rest_model::items::State;
@@ -41,7 +40,7 @@ impl Followed {
             && !self.has_incident
             && let Some(line) = events.try_next().await?
         {
-            let record: Value = serde_json::from_slice(&line).map_err(invalid)?;
+            let record = parse(&line).map_err(invalid)?;
             if let Some(count) = record.get("lost") {
                 return Err(CallError::Failed(format!("{count} events came too fast to be read")));
             }

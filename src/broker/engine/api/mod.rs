@@ -31,6 +31,8 @@ pub struct EngineConfig {
     pub partitions: u16,
     /// Largest command value and largest reply value, in bytes (`maxMessageSize`, 4 MiB).
     pub max_record_bytes: usize,
+    /// Maximum size of a response that nothing else bounds, such as an awaited result, in bytes.
+    pub max_response_bytes: usize,
     /// Maximum size of a command's variables document, in bytes. A JVM broker rejects a document
     /// that does not fit twice into one log batch (command-api §5.2).
     pub max_document_bytes: usize,
@@ -88,6 +90,7 @@ impl EngineConfig {
             partition,
             partitions,
             max_record_bytes: 4 << 20,
+            max_response_bytes: usize::MAX,
             max_document_bytes: 2 << 20,
             max_steps: 4096,
             max_queued_steps: 1 << 16,

@@ -15,7 +15,7 @@ use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use crate::variables::Caches;
 use beegate_feel::{Budget, FeelError, Value};
-use beegate_model::{CommandKind, Key, Millis, PartitionId};
+use beegate_model::{CommandKind, Key, Millis, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
@@ -158,7 +158,9 @@ impl<'a> Transaction<'a> {
     /// Emits an event that sets variables, and names the element instance `by` and the current
     /// command as their origin.
     pub fn emit_variables(&mut self, by: Key, event: Event) {
-        let first = self.records.len();
+        // For exporters, the record is moved before the activation of its process instance.
+        let last = self.records.last().map(|record| &record.change);
+        let first = self.records.len() - usize::from(matches!(last, Some(Change::ElementBegan(_))));
         self.emit(event);
         for record in &mut self.records[first..] {
             if let Change::VariablesSet { origin, .. } = &mut record.change {
@@ -237,6 +239,7 @@ impl<'a> Transaction<'a> {
 
     /// Responds to a request.
     pub fn reply(&mut self, request: RequestId, response: Response) {
+        let response = within_limit(response, self.config.max_response_bytes);
         self.out.push(Output::Reply { request, response });
     }
 
@@ -301,6 +304,28 @@ impl<'a> Transaction<'a> {
         records.extend(explained.into_inner().into_iter().map(record));
         out.extend(available.into_iter().map(|job_type| Output::JobsAvailable { job_type }));
         EventBatch { at: now, operation_reference: None, events }
+    }
+}
+
+/// Replaces a response that is too large with a rejection. The gateway would close the connection,
+/// on which others wait too. It knows by the start of the reason that the command was executed.
+fn within_limit(response: Response, limit: usize) -> Response {
+    match response {
+        Response::Event { key, value_type, intent, value } if value.len() > limit => {
+            let size = format!("it has {} bytes, and the limit is {limit}", value.len());
+            let reason = if value_type == ValueType::ProcessInstanceResult {
+                format!(
+                    "Expected to return the result of process instance '{key}', but {size}. The \
+                     instance has completed. Select fewer variables with 'fetchVariables'"
+                )
+            } else {
+                format!("Expected to return the result of the executed command, but {size}")
+            };
+            let rejection = RejectionType::InvalidState;
+            let value = Document::empty().as_msgpack().clone();
+            Response::Rejection { rejection, reason, value, key, value_type, intent }
+        }
+        other => other,
     }
 }
 

@@ -8,9 +8,11 @@ use super::models::{
     on_message, on_signal, process, process_with, repeated, signal, start, sub_process, task,
     throw,
 };
-use super::records::{exported, intents};
+use super::records::{as_exported, exported, intents};
 use super::rules::{complete, started};
 use super::world::{TENANT, World};
+use crate::export::json::records;
+use crate::export::values::line;
 use beegate_engine::Input;
 use beegate_model::{CommandKind, Key, Millis, PartitionId, Release};
 
@@ -111,6 +113,38 @@ fn newer_releases_export_creations_and_completions_without_variables() {
 }
 
 #[test]
+fn variables_are_exported_at_any_depth_and_a_header_of_that_name_stays_text() {
+    let header =
+        r#"<zeebe:taskHeaders><zeebe:header key="variables" value="{}"/></zeebe:taskHeaders>"#;
+    let (mut world, _) = started(&super::models::mapped_task("a", "work", header), &[]);
+    let headers = of_type(&exported(&mut world), "JOB", "customHeaders");
+    assert_eq!(headers, json!([["CREATED", {"variables": "{}"}]]));
+
+    let variables = json!({"tree": (0..200).fold(json!(1), |inner, _| json!([inner]))});
+    let message = json!({
+        "name": "m", "correlationKey": "k", "timeToLive": 1000, "tenantId": TENANT,
+        "variables": variables,
+    });
+    world.call(CommandKind::PublishMessage, Key::NONE, message).unwrap();
+    world.check();
+    let published = records(PartitionId(1), &world.take_records()[0]);
+    let line = line(&published[0]);
+    assert!(line.contains(&format!("\"variables\":{variables}")), "{line}");
+}
+
+#[test]
+fn the_first_variables_of_an_instance_keep_their_origin_for_an_exporter() {
+    let called = process("q", &(start("t") + &task("b", "work") + &flows("t>b")));
+    let call = element("callActivity", "a", r#"<zeebe:calledElement processId="q"/>"#);
+    let (mut world, _) = started(&call, &[("q.bpmn", &called)]);
+    world.check();
+    for origin in ["setByCommand = 'CreateProcessInstance'", "setByElementId = 'a'"] {
+        let found = world.index.items("variables", &format!("name = 'key' AND {origin}"));
+        assert_eq!(found.len(), 1, "{origin}");
+    }
+}
+
+#[test]
 fn a_buffered_message_expires_without_its_body() {
     let mut world = World::new();
     for time_to_live in [0, 1000] {
@@ -200,8 +234,7 @@ fn sources_claims_and_batch_references_are_exported_and_replayed() {
 
     let replayed = world.replay();
     assert!(replayed.is_sorted_by_key(|record| record.position));
-    let convert = |record| crate::export::json::records(PartitionId(1), record);
-    assert!(Vec::from_iter(replayed.iter().flat_map(convert)).ends_with(&records));
+    assert!(as_exported(&replayed).ends_with(&records));
 }
 
 #[test]

@@ -9,12 +9,19 @@ use super::models::{
 };
 use super::world::{TENANT, World};
 use crate::export::json::records;
+use crate::export::values::line;
 use beegate_model::{CommandKind, Key, PartitionId};
 
 /// The exported records since the last call.
 pub fn exported(world: &mut World) -> Vec<Json> {
     world.check();
-    world.take_records().iter().flat_map(|record| records(PartitionId(1), record)).collect()
+    as_exported(&world.take_records())
+}
+
+/// The lines of these records, as a consumer reads them.
+pub fn as_exported(all: &[beegate_engine::Record]) -> Vec<Json> {
+    let records = all.iter().flat_map(|record| records(PartitionId(1), record));
+    records.map(|record| serde_json::from_str(&line(&record)).unwrap()).collect()
 }
 
 /// The value type and intent of each exported record since the last call.
