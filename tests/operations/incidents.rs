@@ -1,5 +1,6 @@
 //! `incidents` and `resolve` with the searches of a cluster, which lag, stop counting and refuse.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use harness::mock::{self, Request, Response};
@@ -213,6 +214,64 @@ fn a_repair_repeats_reads_in_an_outage_unless_it_names_the_job() {
     // A command for an unknown partition gets UNAVAILABLE, which leaves its outcome open.
     let errors = dev.fails(&format!("resolve {}", 99_i64 << 51), 2);
     assert!(!errors.contains("continuing more slowly"), "{errors}");
+}
+
+/// Searches that find all `incidents`, and no job. Also returns the number of requests so far.
+fn counted_searches(incidents: Value, has_operators: bool) -> (String, Arc<AtomicUsize>) {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let count = Arc::clone(&requests);
+    let incidents = incidents.as_array().expect("a list").clone();
+    let rest = mock::serve(move |request| {
+        count.fetch_add(1, Relaxed);
+        let body = String::from_utf8_lossy(&request.body);
+        match request.url.path() {
+            "/v2/jobs/search" => search(request, &[]),
+            _ if !has_operators && body.contains("$in") => Response::new(400),
+            _ if body.contains("elementInstanceKey") => search(request, &[]),
+            _ if body.contains("$in") => {
+                Response::new(200).set_body_json(json!({"items": incidents}))
+            }
+            _ => search(request, &incidents),
+        }
+    });
+    (rest, requests)
+}
+
+#[test]
+fn many_incidents_share_their_searches_where_a_release_allows_that() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    for _ in 0..6 {
+        dev.instance("a", "{}");
+    }
+    // A filter takes two searches, the jobs one, and the check one. 8.8 adds a check of each incident.
+    for (selection, has_operators, expected) in [
+        ("--process a --yes", true, 4),
+        ("--process a --yes", false, 10),
+        ("KEYS", true, 3),
+        ("KEYS --group", true, 5),
+    ] {
+        dev.ok("jobs a --max 6 --fail no");
+        let incidents = dev.json("incidents");
+        let keys = (0..6).map(|at| incidents[at]["incidentKey"].as_str().expect("a key"));
+        let resolve =
+            format!("resolve {selection}").replace("KEYS", &Vec::from_iter(keys).join(" "));
+        let (rest, requests) = counted_searches(incidents, has_operators);
+        let (code, out, err) = with_searches(&dev, &rest, &resolve);
+        assert_has(&(out + &err), "6 resolved, 0 recurred, 0 failed");
+        assert_eq!((code, requests.load(Relaxed)), (0, expected), "{selection}");
+    }
+}
+
+#[test]
+fn only_the_jobs_without_retries_get_one_when_many_are_resolved() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let first = dev.instance("a", "{}");
+    let second = dev.instance("a", "{}");
+    dev.ok(&format!("jobs --instance {first} --throw UNCAUGHT"));
+    dev.ok(&format!("jobs --instance {second} --fail no"));
+    assert_eq!(dev.ok("resolve --process a --yes"), "2 resolved, 0 recurred, 0 failed\n");
+    let retries = |key| dev.json(&format!("jobs --instance {key}"))[0]["retries"].take();
+    assert_eq!([first, second].map(retries), [3, 1]);
 }
 
 #[test]

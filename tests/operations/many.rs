@@ -1,6 +1,9 @@
 //! Commands that act on many things: they do the rest after a failure, and name what failed.
 
+use std::sync::Mutex;
+
 use harness::eventually;
+use harness::mock::{self, Response};
 use harness::models::{call_activity, for_each, io, mapped_task, repeated, task};
 use serde_json::{Value, json};
 
@@ -125,4 +128,40 @@ fn a_response_passes_over_the_jobs_with_an_open_incident() {
     assert_has(&answered, &resolved);
     assert_has(&answered, &new);
     assert_has(&dev.fails(&respond, 2), "it is in state 'FAILED'");
+}
+
+#[test]
+fn migrations_share_their_search_their_target_and_their_models() {
+    static REQUESTS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    let instance = |key: usize| {
+        json!({
+            "processInstanceKey": key.to_string(), "processDefinitionKey": "1", "state": "ACTIVE",
+            "processDefinitionId": "p", "processDefinitionVersion": 1, "tenantId": "<default>",
+        })
+    };
+    let target = json!({
+        "processDefinitionKey": "2", "processDefinitionId": "p", "version": 2, "tenantId": "<default>",
+    });
+    let rest = mock::serve(move |request| {
+        let path = request.url.path();
+        REQUESTS.lock().expect("no panic").push(path.to_owned());
+        let ok = Response::new(200);
+        match path {
+            // The searches lag: only a lookup finds the last instance.
+            "/v2/process-instances/search" => {
+                ok.set_body_json(json!({"items": Vec::from_iter((10..29).map(instance))}))
+            }
+            "/v2/process-instances/29" => ok.set_body_json(instance(29)),
+            "/v2/process-definitions/search" => ok.set_body_json(json!({"items": [target]})),
+            _ if path.ends_with("/xml") => ok.set_body_string(service("p")),
+            _ => Response::new(204),
+        }
+    });
+    let keys = (10..30).chain([10]).map(|key| key.to_string());
+    let arguments = ["instances", "migrate", "--process-version", "2", "--rest-address", &rest];
+    let (code, out, errors) = run(crate::process::beegate().args(arguments).args(keys));
+    assert_eq!((code, out.lines().count()), (0, 20), "{out}{errors}");
+    let requests = REQUESTS.lock().expect("no panic");
+    let migrations = requests.iter().filter(|path| path.ends_with("/migration")).count();
+    assert_eq!((migrations, requests.len()), (20, 25), "{requests:?}");
 }

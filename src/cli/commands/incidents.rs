@@ -136,7 +136,9 @@ struct Group {
 }
 
 /// What the incidents of a group have in common.
-fn cause(incident: &Incident) -> [String; 5] {
+type Cause = [String; 5];
+
+fn cause(incident: &Incident) -> Cause {
     let Incident { tenant_id, process_definition_id: process, element_id, .. } = incident;
     let message = without_ids(&incident.error_message).collect();
     [tenant_id.clone(), process.clone(), element_id.clone(), incident.error_type.clone(), message]
@@ -173,14 +175,58 @@ fn print_groups(client: &Client, newest_first: Vec<Whole<Incident>>, limit: usiz
     })
 }
 
-/// The open incidents of this one's group.
-pub(crate) async fn group_of(client: &Client, like: &Incident) -> Result<Vec<Incident>, CallError> {
-    let filter =
-        json!({"processDefinitionId": like.process_definition_id, "elementId": like.element_id});
-    let wanted = cause(like);
-    let mut group = all_open(client, filter).await?;
-    group.retain(|incident| cause(incident) == wanted);
-    Ok(group)
+/// Selects groups by their incidents, and reads the open incidents of each element once.
+#[derive(Default)]
+pub(crate) struct Groups {
+    /// The ids of the processes and elements that have been read.
+    read: BTreeSet<[String; 2]>,
+    open: BTreeMap<Cause, Vec<Incident>>,
+    /// The messages of the incidents by which each group was selected.
+    selected: BTreeMap<Cause, BTreeSet<String>>,
+}
+
+impl Groups {
+    /// Selects the group of this incident.
+    pub(crate) async fn select(
+        &mut self,
+        like: Incident,
+        client: &Client,
+    ) -> Result<(), CallError> {
+        let place = [like.process_definition_id.clone(), like.element_id.clone()];
+        if !self.read.contains(&place) {
+            let filter = json!({"processDefinitionId": place[0], "elementId": place[1]});
+            for incident in all_open(client, filter).await? {
+                self.open.entry(cause(&incident)).or_default().push(incident);
+            }
+            self.read.insert(place);
+        }
+        let cause = cause(&like);
+        if !self.open.contains_key(&cause) {
+            let key = like.incident_key;
+            return Err(CallError::Failed(format!("no open incident is like {key}")));
+        }
+        self.selected.entry(cause).or_default().insert(like.error_message);
+        Ok(())
+    }
+
+    /// The open incidents of the selected groups: those with a message by which their group was
+    /// selected, and the others.
+    pub(crate) fn into_selected(mut self) -> (Vec<Incident>, Vec<Incident>) {
+        let mut same = Vec::new();
+        let mut similar = Vec::new();
+        for (cause, messages) in &self.selected {
+            for incident in self.open.remove(cause).unwrap_or_default() {
+                if messages.contains(&incident.error_message) {
+                    same.push(incident);
+                } else {
+                    similar.push(incident);
+                }
+            }
+        }
+        same.sort_by_key(|incident| incident.incident_key);
+        similar.sort_by_key(|incident| incident.incident_key);
+        (same, similar)
+    }
 }
 
 /// All open incidents that match a filter. It fails rather than return a part of them.

@@ -19,7 +19,7 @@ use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
 use crate::output::hints::duration_option;
 use crate::output::{cell, counted, json_line, print, printable, warn};
-use beegate_model::{DEFAULT_TENANT, UtcTime};
+use beegate_model::{DEFAULT_TENANT, Millis, UtcTime};
 use beegate_operations::job_wait::may_be_locked;
 use beegate_operations::{Rest as _, if_served, stand_in};
 use beegate_proto::gateway::activated_job::JobKind;
@@ -293,6 +293,10 @@ async fn work_on_selected(
     // An agent has a job while its tools have theirs, and one answer is not meant for both.
     let is_meant = |job: &Whole<Job>| job.is_agent() != arguments.tool.is_empty();
     let is_any_meant = found.items.iter().any(is_meant);
+    let mut now = wall();
+    if is_by_type && let Some(job) = found.items.iter().find(|job| job.deadline.is_some()) {
+        now = time_of_locks(job, client).await;
+    }
     for job in &found.items {
         if is_any_meant && !is_meant(job) {
             warn(format!(
@@ -300,7 +304,7 @@ async fn work_on_selected(
                 job.job_key,
                 cell(&job.element_id)
             ));
-        } else if is_by_type && is_locked(job, client).await {
+        } else if is_by_type && may_be_locked(job, now) {
             warn(format!("a worker has job {0}; --key {0} selects it anyway", job.job_key));
             code = ExitCode::FAILURE;
         } else if let Err(error) = act(job).await {
@@ -313,15 +317,13 @@ async fn work_on_selected(
     Ok(code)
 }
 
-/// Whether a worker may have a job. Its lock ends by the brokers' clock, which may have been moved.
-async fn is_locked(job: &Job, client: &Client) -> bool {
-    if job.deadline.is_none() {
-        return false;
-    }
+/// The time by which the locks of a job's tenant end: that of the brokers, whose clock may have been
+/// moved.
+async fn time_of_locks(job: &Job, client: &Client) -> Millis {
     let tenant = Some(job.tenant_id.as_str()).filter(|tenant| *tenant != DEFAULT_TENANT);
     let now = if_served(client.brokers_time(tenant).await);
     let now = optional(now, "cannot read the brokers' clock").flatten();
-    may_be_locked(job, now.map_or_else(wall, UtcTime::millis))
+    now.map_or_else(wall, UtcTime::millis)
 }
 
 /// Activates jobs of a type. Without an action, it prints each as a line of JSON.
@@ -407,9 +409,13 @@ async fn why_none(
         None if oldest.retries == 0 || oldest.state == "ERROR_THROWN" => {
             format!("job {key} has an incident; see `beegate incidents --instance {instance}`")
         }
-        None if is_locked(oldest, client).await => format!(
-            "job {key} is locked by the worker '{worker}' until {deadline}; --key {key} selects it anyway"
-        ),
+        None if oldest.deadline.is_some()
+            && may_be_locked(oldest, time_of_locks(oldest, client).await) =>
+        {
+            format!(
+                "job {key} is locked by the worker '{worker}' until {deadline}; --key {key} selects it anyway"
+            )
+        }
         None => format!("see `beegate instances describe {instance}` for job {key}"),
     };
     Ok(format!(

@@ -13,13 +13,13 @@ use futures::{Stream, StreamExt as _, stream};
 use serde::Serialize;
 
 use super::definitions::PROCESSES;
-use super::incidents::{IncidentFilter, all_open, group_of};
+use super::incidents::{Groups, IncidentFilter, all_open};
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::{CallError, optional};
 use crate::output::{cell, confirm, counted, print, print_json, warn};
 use beegate_model::DEFAULT_TENANT;
 use beegate_operations::Rest as _;
-use beegate_operations::incidents::{self, CONCURRENCY, Check};
+use beegate_operations::incidents::{self, BATCH, Check};
 use beegate_rest_model::Key;
 use beegate_rest_model::items::Incident;
 
@@ -166,21 +166,26 @@ fn described(incidents: &[Incident]) -> String {
     format!("{total} ({})", Vec::from_iter(tenants).join(", "))
 }
 
-/// An incident's message, and the open incidents of its group.
-async fn group(key: Key, client: &Client) -> Result<(String, Vec<Incident>), CallError> {
-    let like: Incident = client.get(&format!("incidents/{key}")).await?;
-    let group = group_of(client, &like).await?;
-    if group.is_empty() {
-        return Err(CallError::Failed(format!("no open incident is like {key}")));
+/// Finds as many of these incidents as a few searches can. The others need a lookup.
+async fn search_keys(keys: &[Key], client: &Client) -> BTreeMap<Key, Incident> {
+    let mut found = BTreeMap::new();
+    for batch in keys.chunks(BATCH) {
+        let items = incidents::search_together(client, "incidentKey", batch.to_vec()).await;
+        found.extend(items.into_iter().flatten().map(|item: Incident| (item.incident_key, item)));
     }
-    Ok((like.error_message, group))
+    found
 }
 
 impl Outcome {
     /// The incidents with these keys. Those that the searches lack are resolved at once.
     async fn look_up(&mut self, keys: &[Key], client: &Client) -> Vec<Incident> {
         let mut incidents = Vec::new();
+        let mut found = search_keys(keys, client).await;
         for &key in BTreeSet::from_iter(keys) {
+            if let Some(incident) = found.remove(&key) {
+                incidents.push(incident);
+                continue;
+            }
             let lookup = client.get(&format!("incidents/{key}")).await;
             match optional(lookup, &format!("cannot look up incident {key}")) {
                 Some(incident) => incidents.push(incident),
@@ -200,25 +205,20 @@ impl Outcome {
         arguments: &ResolveArguments,
         client: &Client,
     ) -> Result<Vec<Incident>, CallError> {
-        // Several keys can name the same group.
-        let mut members = BTreeMap::new();
-        let mut same_message = BTreeSet::new();
+        let mut found = search_keys(&arguments.keys, client).await;
+        let mut groups = Groups::default();
         for &key in BTreeSet::from_iter(&arguments.keys) {
-            match group(key, client).await {
-                Ok((message, group)) => {
-                    for incident in group {
-                        if incident.error_message == message {
-                            same_message.insert(incident.incident_key);
-                        }
-                        members.insert(incident.incident_key, incident);
-                    }
-                }
+            let like = match found.remove(&key) {
+                Some(incident) => Ok(incident),
+                None => client.get(&format!("incidents/{key}")).await,
+            };
+            match async { groups.select(like?, client).await }.await {
+                Ok(()) => {}
                 Err(error) if arguments.keys.len() == 1 => return Err(error),
                 Err(error) => self.add_failure(key, &error),
             }
         }
-        let (mut chosen, similar): (Vec<_>, Vec<_>) =
-            members.into_values().partition(|it| same_message.contains(&it.incident_key));
+        let (mut chosen, similar) = groups.into_selected();
         let Some(example) = similar.first() else { return Ok(chosen) };
         warn(format!(
             "the group also has {} with other ids in the message, such as: {}",
@@ -270,10 +270,10 @@ impl Outcome {
             }
         }
         let began = Instant::now();
-        let checks = stream::iter(&resolved)
-            .map(async |incident| (incident.incident_key, check(incident, began, client).await));
-        let mut checks =
-            pin!(with_progress("checking", resolved.len(), checks.buffered(CONCURRENCY)));
+        let checks = stream::iter(resolved.chunks(BATCH))
+            .then(|batch| check(batch, began, client))
+            .flat_map(stream::iter);
+        let mut checks = pin!(with_progress("checking", resolved.len(), checks));
         while let Some((key, check)) = checks.next().await {
             match check {
                 Ok(Check::Gone) => self.add_checked(key, None),
@@ -341,12 +341,20 @@ fn with_progress<S: Stream>(step: &str, total: usize, items: S) -> impl Stream<I
     })
 }
 
-/// Waits until the searches show what became of an incident, up to the timeout after `began`.
-async fn check(incident: &Incident, began: Instant, client: &Client) -> Result<Check, CallError> {
+/// Waits until the searches show what became of incidents, up to the timeout after `began`.
+async fn check(
+    resolved: &[&Incident],
+    began: Instant,
+    client: &Client,
+) -> BTreeMap<Key, Result<Check, CallError>> {
+    let mut checks = BTreeMap::new();
+    let mut unknown = resolved.to_vec();
     loop {
-        let check = incidents::check(client, incident).await?;
-        if !matches!(check, Check::NotYetKnown) || began.elapsed() >= client.timeout {
-            return Ok(check);
+        let results = incidents::check_all(client, &unknown).await;
+        checks.extend(unknown.iter().map(|incident| incident.incident_key).zip(results));
+        unknown.retain(|incident| matches!(checks[&incident.incident_key], Ok(Check::NotYetKnown)));
+        if unknown.is_empty() || began.elapsed() >= client.timeout {
+            return checks;
         }
         tokio::time::sleep(INTERVAL).await;
     }

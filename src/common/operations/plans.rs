@@ -1,6 +1,7 @@
 //! What follows a change of a model: migrating an instance, or running it again. Planning only reads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde_json::json;
 
@@ -17,7 +18,7 @@ async fn definition<R: Rest>(
     rest: &R,
     instance: &Instance,
     version: Option<i32>,
-) -> Result<Definition, R::Error> {
+) -> Result<Option<Definition>, R::Error> {
     let process = &instance.process_definition_id;
     let filter = json!({
         "processDefinitionId": process,
@@ -31,10 +32,13 @@ async fn definition<R: Rest>(
         let filter = json!({"processDefinitionId": process, "tenantId": tenant, "state": "ACTIVE"});
         found = rest.search(filter, "-version", 1).await?.items.pop().or(found);
     }
-    let found = found.filter(|found| found.state.as_deref() != Some("DELETED"));
+    Ok(found.filter(|found| found.state.as_deref() != Some("DELETED")))
+}
+
+fn not_deployed<E: Failure>(instance: &Instance, version: Option<i32>) -> E {
+    let process = &instance.process_definition_id;
     let version = version.map(|number| format!("version {number} of ")).unwrap_or_default();
-    let missing = format!("{version}{process} is not deployed, or you may not read it");
-    found.ok_or_else(|| Failure::not_exported(missing))
+    E::not_exported(format!("{version}{process} is not deployed, or you may not read it"))
 }
 
 /// Plans the migration of an instance to another version of its process.
@@ -44,27 +48,103 @@ pub async fn migration<R: Rest>(
     options: &MigrationOptions,
 ) -> Result<MigrationPlan, R::Error> {
     let instance = rest.instance(key).await?;
-    let target = definition(rest, &instance, options.version).await?;
-    let Definition { id, version, .. } = &target;
-    if instance.end_date.is_some() {
-        return Err(Failure::refused(format!("instance {key} has ended; rerun it instead")));
-    } else if instance.process_definition_key == target.key {
-        return Err(Failure::not_exported(format!(
-            "instance {key} already runs version {version}"
-        )));
-    } else if options.version.is_none() && instance.process_definition_version > Some(*version) {
-        return Err(Failure::not_exported(format!(
-            "instance {key} runs a newer version than {version}; --process-version moves it back"
-        )));
+    let mut planner = MigrationPlanner::new(rest, options);
+    let target = planner.target(&instance).await?;
+    planner.plan(&instance, &target).await
+}
+
+/// Plans migrations, and reads each target and each model once.
+pub struct MigrationPlanner<'a, R> {
+    rest: &'a R,
+    options: &'a MigrationOptions,
+    /// By tenant and process id.
+    targets: HashMap<[String; 2], Option<Definition>>,
+    models: HashMap<Key, Process>,
+}
+
+impl<'a, R: Rest> MigrationPlanner<'a, R> {
+    /// Nothing has been read yet.
+    pub fn new(rest: &'a R, options: &'a MigrationOptions) -> Self {
+        Self { rest, options, targets: HashMap::new(), models: HashMap::new() }
     }
-    let unreadable = || R::Error::unreadable(format!("cannot read the model of {id}"));
-    let old = rest.process(instance.process_definition_key, id).await?.ok_or_else(unreadable)?;
-    let new = rest.process(target.key, id).await?.ok_or_else(unreadable)?;
-    let path = format!("process-instances/{key}/statistics/element-instances");
+
+    /// The version to which an instance is to be migrated.
+    pub async fn target(&mut self, instance: &Instance) -> Result<Definition, R::Error> {
+        let wanted = self.options.version;
+        let process = [instance.tenant_id.clone(), instance.process_definition_id.clone()];
+        let target = match self.targets.entry(process) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => place.insert(definition(self.rest, instance, wanted).await?),
+        };
+        let Some(target) = target.clone() else { return Err(not_deployed(instance, wanted)) };
+        let key = instance.process_instance_key;
+        let version = target.version;
+        if instance.end_date.is_some() {
+            return Err(Failure::refused(format!("instance {key} has ended; rerun it instead")));
+        } else if instance.process_definition_key == target.key {
+            return Err(Failure::not_exported(format!(
+                "instance {key} already runs version {version}"
+            )));
+        } else if wanted.is_none() && instance.process_definition_version > Some(version) {
+            return Err(Failure::not_exported(format!(
+                "instance {key} runs a newer version than {version}; --process-version moves it back"
+            )));
+        }
+        Ok(target)
+    }
+
+    /// The whole plan, which depends on the instance's active elements.
+    pub async fn plan(
+        &mut self,
+        instance: &Instance,
+        target: &Definition,
+    ) -> Result<MigrationPlan, R::Error> {
+        let Self { rest, options, .. } = *self;
+        let models = self.models(instance, target).await?;
+        let active = active_elements(rest, instance.process_instance_key).await?;
+        Ok(map_elements(models, &active, &options.renamed, target))
+    }
+
+    /// Only the request of [`Self::plan`]. That depends on the active elements only if one element
+    /// is renamed to the id of another.
+    pub async fn request(
+        &mut self,
+        instance: &Instance,
+        target: &Definition,
+    ) -> Result<Migration, R::Error> {
+        let Self { rest, options, .. } = *self;
+        let renamed = &options.renamed;
+        let [old, new] = self.models(instance, target).await?;
+        let mut active = BTreeSet::new();
+        if renamed.values().any(|id| old.element(id).is_some() && !renamed.contains_key(id)) {
+            active = active_elements(rest, instance.process_instance_key).await?;
+        }
+        Ok(map_elements([old, new], &active, renamed, target).request)
+    }
+
+    /// The models of an instance and of its target.
+    async fn models(
+        &mut self,
+        instance: &Instance,
+        target: &Definition,
+    ) -> Result<[&Process; 2], R::Error> {
+        let id = &target.id;
+        let unreadable = || R::Error::unreadable(format!("cannot read the model of {id}"));
+        let keys = [instance.process_definition_key, target.key];
+        for key in keys {
+            if let Entry::Vacant(place) = self.models.entry(key) {
+                place.insert(self.rest.process(key, id).await?.ok_or_else(unreadable)?);
+            }
+        }
+        Ok(keys.map(|key| &self.models[&key]))
+    }
+}
+
+async fn active_elements<R: Rest>(rest: &R, instance: Key) -> Result<BTreeSet<String>, R::Error> {
+    let path = format!("process-instances/{instance}/statistics/element-instances");
     let counts = rest.get::<Items<ElementCounts>>(&path).await?.items.into_iter();
     let active = counts.filter(|counts| counts.active > 0 || counts.incidents > 0);
-    let active = active.map(|counts| counts.element_id).collect();
-    Ok(map_elements([&old, &new], &active, &options.renamed, &target))
+    Ok(active.map(|counts| counts.element_id).collect())
 }
 
 /// Maps the renamed elements, and those that kept their id and kind. A broker refuses a mapping that
@@ -79,11 +159,12 @@ fn map_elements(
         let host = old.host.as_ref().map(|host| renamed.get(host).unwrap_or(host));
         old.kind == new.kind && old.event == new.event && host == new.host.as_ref()
     };
+    let new_names = BTreeSet::from_iter(renamed.values());
     let mut mappings = renamed.clone();
     let mut unmapped = BTreeMap::new();
     for element in old.elements.iter().filter(|element| !renamed.contains_key(&element.id)) {
         let id = &element.id;
-        let is_replaced = !active.contains(id) && renamed.values().any(|target| target == id);
+        let is_replaced = !active.contains(id) && new_names.contains(id);
         if !is_replaced && new.element(id).is_some_and(|namesake| is_alike(element, namesake)) {
             mappings.insert(id.clone(), id.clone());
         } else if active.contains(id) {
@@ -113,7 +194,9 @@ pub async fn rerun<R: Rest>(
     if let Some(parent) = instance.parent_process_instance_key.filter(Key::is_set) {
         return Err(Failure::refused(format!("instance {key} was called by {parent}; rerun that")));
     }
-    let newest = definition(rest, instance, None).await?;
+    let Some(newest) = definition(rest, instance, None).await? else {
+        return Err(not_deployed(instance, None));
+    };
     let mut variables = rest.variables(key).await?;
     let changes = if_served(rest.all(json!({"scopeKey": key, "revision": {"$lte": 2}})).await)?;
     if let Some(changes) = &changes {

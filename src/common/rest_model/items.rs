@@ -165,7 +165,7 @@ impl fmt::Display for State {
 }
 
 /// A version of a process or of a decision.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 pub struct Definition {
     #[serde(rename = "processDefinitionKey", alias = "decisionDefinitionKey")]
     pub key: Key,
@@ -315,7 +315,7 @@ pub struct UserTask {
     pub follow_up_date: Option<String>,
 }
 
-#[derive(Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Incident {
     pub incident_key: Key,

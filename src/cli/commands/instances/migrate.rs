@@ -1,5 +1,6 @@
 //! `beegate instances migrate`: moves instances to another version of their process.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
 use clap::Args;
@@ -7,11 +8,13 @@ use http::Method;
 use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
-use crate::error::CallError;
+use crate::error::{CallError, optional};
 use crate::output::{print, print_json, warn};
-use beegate_operations::{Rest as _, plans};
+use beegate_operations::Rest as _;
+use beegate_operations::plans::MigrationPlanner;
 use beegate_rest_model::Key;
-use beegate_rest_model::plans::{MigrationOptions, MigrationPlan};
+use beegate_rest_model::items::{Definition, Instance};
+use beegate_rest_model::plans::MigrationOptions;
 
 /// Arguments of `beegate instances migrate`.
 #[derive(Args, Debug)]
@@ -32,6 +35,9 @@ pub struct MigrateArguments {
     pub(crate) gateway: GatewayOptions,
 }
 
+/// An instance with its target, or why it cannot be migrated.
+type Candidate = Result<(Instance, Definition), CallError>;
+
 fn mapping(given: &str) -> Result<(String, String), &'static str> {
     let (old, new) = given.split_once('=').ok_or("is not OLD=NEW")?;
     Ok((old.to_owned(), new.to_owned()))
@@ -43,16 +49,31 @@ pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCo
     if arguments.version.is_none() && client.searches_lag().await {
         warn("waiting for the searches to show the newest version; --process-version skips that");
     }
+    let renamed = arguments.map.iter().cloned().collect();
+    let options = MigrationOptions { version: arguments.version, renamed };
+    let mut keys = arguments.keys.clone();
+    let mut seen = BTreeSet::new();
+    keys.retain(|key| seen.insert(*key));
+    // The target may just have been deployed, and then the previous version passes for the newest.
+    let may_be_outdated = |candidate: &Candidate| match candidate {
+        Ok(_) => arguments.version.is_none(),
+        Err(error) => matches!(error, CallError::NotExported(_)),
+    };
+    let find = async || candidates(&keys, &options, client).await;
+    let found = client.after_export(find, |found| found.iter().any(may_be_outdated)).await;
+    let mut planner = MigrationPlanner::new(client, &options);
     let mut code = ExitCode::SUCCESS;
     let mut migrated = Vec::new();
-    for key in &arguments.keys {
-        match migrate(arguments, *key, client).await {
-            Ok(plan) if client.json => migrated.push(json!({
+    for (key, candidate) in keys.iter().zip(found) {
+        match migrate(candidate, &mut planner, client).await {
+            Ok(target) if client.json => migrated.push(json!({
                 "processInstanceKey": key,
-                "processDefinitionKey": plan.request.target_process_definition_key,
-                "processDefinitionVersion": plan.version,
+                "processDefinitionKey": target.key,
+                "processDefinitionVersion": target.version,
             })),
-            Ok(plan) => print(format!("instance {key} is migrated to version {}", plan.version)),
+            Ok(target) => {
+                print(format!("instance {key} is migrated to version {}", target.version))
+            }
             Err(error) => code = error.report_about("instance", *key),
         }
     }
@@ -62,27 +83,45 @@ pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCo
     code
 }
 
+/// The candidate of each key.
+async fn candidates(keys: &[Key], options: &MigrationOptions, client: &Client) -> Vec<Candidate> {
+    // What the search does not find is looked up, which gives each key its own error.
+    let search = client.all::<Instance>(json!({"processInstanceKey": {"$in": keys}})).await;
+    let mut found = BTreeMap::new();
+    for instance in search.unwrap_or_default() {
+        found.insert(instance.process_instance_key, instance);
+    }
+    let mut planner = MigrationPlanner::new(client, options);
+    let mut candidates = Vec::new();
+    for key in keys {
+        let candidate = async {
+            let instance = match found.remove(key) {
+                Some(instance) => instance,
+                None => client.find_instance(*key).await?.known,
+            };
+            let target = planner.target(&instance).await?;
+            Ok((instance, target))
+        };
+        candidates.push(candidate.await);
+    }
+    candidates
+}
+
+/// Migrates an instance, and returns its target.
 async fn migrate(
-    arguments: &MigrateArguments,
-    key: Key,
+    candidate: Candidate,
+    planner: &mut MigrationPlanner<'_, Client>,
     client: &Client,
-) -> Result<MigrationPlan, CallError> {
-    let renamed = arguments.map.iter().cloned().collect();
-    let options = MigrationOptions { version: arguments.version, renamed };
-    client.find_instance(key).await?;
-    // The target may just have been deployed, and then the previous version passes for the newest.
-    let plan = async || plans::migration(client, key, &options).await;
-    let may_be_outdated = |plan: &Result<_, _>| match plan {
-        Ok(_) => arguments.version.is_none(),
-        Err(error) => matches!(error, CallError::NotExported(_)),
-    };
-    let plan = client.after_export(plan, may_be_outdated).await?;
+) -> Result<Definition, CallError> {
+    let (instance, target) = candidate?;
+    let request = planner.request(&instance, &target).await?;
     // The broker decides about unmapped elements, because a cluster's searches lag.
-    let path = format!("process-instances/{key}/migration");
-    let Err(error) = client.send(Method::POST, &path, &plan.request).await else { return Ok(plan) };
-    let Some(reason) = error.rejection().filter(|_| !plan.unmapped.is_empty()) else {
-        return Err(error);
-    };
+    let path = format!("process-instances/{}/migration", instance.process_instance_key);
+    let Err(error) = client.send(Method::POST, &path, &request).await else { return Ok(target) };
+    let Some(reason) = error.rejection() else { return Err(error) };
+    let plan = planner.plan(&instance, &target).await;
+    let plan = optional(plan, "cannot determine which elements need --map");
+    let Some(plan) = plan.filter(|plan| !plan.unmapped.is_empty()) else { return Err(error) };
     let added = if plan.new_ids.is_empty() { "none".to_owned() } else { plan.new_ids.join(", ") };
     Err(CallError::Failed(format!("{reason}\npass --map OLD=NEW; the new ids are: {added}")))
 }

@@ -29,7 +29,7 @@ COMMANDS = {
     "instances migrate {claim} --process-version 1": (7, 0),
     "instances move {claim} --from step --to step": (3, 0),
     "tasks complete {task}": (2, 0),
-    "resolve --element step --yes": (5, 2),
+    "resolve --element step --yes": (7, 1),
 }
 VIEWS = {
     "processes": (13, 2),
