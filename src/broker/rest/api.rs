@@ -1,5 +1,7 @@
 //! The path of a request: its route, the caller's permissions, and the handler.
 
+use std::sync::Arc;
+
 use rusqlite::Connection;
 use serde_json::json;
 
@@ -10,6 +12,7 @@ use super::request::{ApiError, ApiRequest, ApiResponse, ApiResult};
 use super::route::{self, Handler, Plan};
 use super::table::ROUTES;
 use crate::search::Search;
+use crate::search::page_memory::{self, Reservation};
 use crate::search::readers::Readers;
 use crate::search::visibility::Visible;
 
@@ -17,13 +20,24 @@ use crate::search::visibility::Visible;
 const CACHED_BYTES: usize = 8 << 10;
 
 /// Executes a request, which sees every command that was acknowledged before. Dropping the future
-/// interrupts it.
-pub async fn respond(backend: Backend<'_>, request: ApiRequest) -> ApiResponse {
+/// interrupts it. A response with a large page comes with the memory for it.
+pub async fn respond(
+    backend: Backend<'_>,
+    request: ApiRequest,
+) -> (ApiResponse, Option<Reservation>) {
     let path = request.path.clone();
-    execute(backend, request).await.unwrap_or_else(|error| error.into_response(&path))
+    let mut memory = None;
+    match execute(backend, request, &mut memory).await {
+        Ok(response) => (response, memory),
+        Err(error) => (error.into_response(&path), None),
+    }
 }
 
-async fn execute(backend: Backend<'_>, request: ApiRequest) -> ApiResult {
+async fn execute(
+    backend: Backend<'_>,
+    request: ApiRequest,
+    memory: &mut Option<Reservation>,
+) -> ApiResult {
     let (route, call) = route::resolve(ROUTES, request)?;
     let rule = route.permission;
     rule.check(&call)?;
@@ -31,52 +45,69 @@ async fn execute(backend: Backend<'_>, request: ApiRequest) -> ApiResult {
     match route.handler {
         Handler::Search(table) => {
             let handler = move |database: &_, call: &_| searches::table(database, call, table);
-            read(search, &search.searches, rule, call, handler).await
+            read(search, &search.searches, rule, call, handler, memory).await
         }
         Handler::Lookup(table) => {
             let handler = move |database: &_, call: &_| searches::lookup(database, call, table);
-            read(search, &search.lookups, rule, call, handler).await
+            read(search, &search.lookups, rule, call, handler, memory).await
         }
-        Handler::Query(handler) => read(search, &search.searches, rule, call, handler).await,
+        Handler::Query(handler) => {
+            read(search, &search.searches, rule, call, handler, memory).await
+        }
         Handler::Change(handler) => {
-            let plan = read(search, &search.searches, rule, call, handler).await?;
+            let plan = read(search, &search.searches, rule, call, handler, memory).await?;
             apply(search, plan).await
         }
         Handler::Direct(handler) => handler(backend, call).await,
     }
 }
 
-/// Runs a handler on a connection of `readers`.
+/// Runs a handler on a connection of `readers`, with only the rows visible that `rule` lets the
+/// caller see. If its page turns out large, it runs again once there is `memory` for that.
 async fn read<T: Send + 'static>(
     search: &Search,
     readers: &Readers,
     rule: Rule,
     call: Call,
-    handler: impl FnOnce(&Connection, &Call) -> ApiResult<T> + Send + 'static,
+    handler: impl Fn(&Connection, &Call) -> ApiResult<T> + Copy + Send + 'static,
+    memory: &mut Option<Reservation>,
 ) -> ApiResult<T> {
-    let query = move |database: &_| restricted(database, rule, &call, handler);
-    match search.read(readers, query).await? {
-        Err(ApiError::Database(error)) => {
-            Err(search.notice_damage(&error).map_or(ApiError::Database(error), ApiError::from))
+    let call = Arc::new(call);
+    loop {
+        let visible = Visible::new(&call.request.access, rule.rows);
+        let is_reserved = memory.is_some();
+        let call = Arc::clone(&call);
+        let query = move |database: &_| {
+            page_memory::allow_large_pages(is_reserved);
+            run_handler(database, rule, &call, handler)
+        };
+        match search.read(readers, visible, query).await? {
+            Err(ApiError::LargePage) => {
+                let reserved = search.page_memory.reserve().await;
+                *memory = Some(reserved.ok_or(ApiError::LargePage)?);
+            }
+            Err(ApiError::Database(error)) => {
+                let damage = search.notice_damage(&error);
+                return Err(damage.map_or(ApiError::Database(error), ApiError::from));
+            }
+            result => return result,
         }
-        result => result,
     }
 }
 
-/// Runs a handler with only the rows visible that `rule` lets the caller see.
-pub fn restricted<T>(
+/// Checks the entity in the path of a call, and runs its handler.
+pub fn run_handler<T>(
     database: &Connection,
     rule: Rule,
     call: &Call,
     handler: impl FnOnce(&Connection, &Call) -> ApiResult<T>,
 ) -> ApiResult<T> {
     rule.check_entity(database, call)?;
-    let visible = Visible::new(&call.request.access, rule.rows);
-    let result = visible.within(database, || handler(database, call));
+    let result = handler(database, call);
     if call.request.body.len() > CACHED_BYTES {
         database.flush_prepared_statement_cache();
     }
-    result?
+    result
 }
 
 async fn apply(search: &Search, plan: Plan) -> ApiResult {

@@ -84,6 +84,8 @@ pub enum ApiError {
     AlreadyExists(String),
     /// A query failed.
     Database(rusqlite::Error),
+    /// Its page is large, and no memory is reserved for that.
+    LargePage,
     /// It cannot be served at the moment.
     Unavailable(String),
 }
@@ -113,6 +115,7 @@ impl ApiError {
                 let detail = format!("The search database cannot be read: {}", describe(&error));
                 (500, "INTERNAL", detail)
             }
+            Self::LargePage => (503, "UNAVAILABLE", "There is no memory for the page".to_owned()),
             Self::Unavailable(detail) => (503, "UNAVAILABLE", detail),
         };
         ApiResponse::Problem(status, title, detail)
@@ -136,6 +139,7 @@ impl From<Failure> for ApiError {
         match failure {
             Failure::Invalid(invalid) => Self::Invalid(invalid),
             Failure::Database(error) => Self::Database(error),
+            Failure::LargePage => Self::LargePage,
         }
     }
 }

@@ -58,8 +58,9 @@ pub async fn serve(search: Arc<Search>, context: Arc<Context>) -> io::Result<Str
             };
             let server = Arc::clone(&server);
             task::spawn(async move {
-                let handler =
-                    |request| async { Ok::<_, Infallible>(server.respond(request).await) };
+                let handler = |request| async {
+                    Ok::<_, Infallible>(server.respond(request).await.map(Full::new))
+                };
                 // An error only means that the gateway closed the connection.
                 http1::Builder::new().serve_connection(stream, service_fn(handler)).await.ok();
             });
@@ -69,7 +70,7 @@ pub async fn serve(search: Arc<Search>, context: Arc<Context>) -> io::Result<Str
 }
 
 impl Server {
-    async fn respond(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    async fn respond(&self, request: Request<Incoming>) -> Response<Bytes> {
         let Some(path) = request.uri().path().strip_prefix(&self.prefix).map(str::to_owned) else {
             return problem_at("/", 404, "NOT_FOUND", "There is no such path");
         };
@@ -81,20 +82,16 @@ impl Server {
             authority: &self.context.authority,
             context: Some(&self.context),
         };
-        let outcome = match self.read(path.clone(), request).await {
+        let (outcome, memory) = match self.read(path.clone(), request).await {
             Ok(request) => api::respond(backend, request).await,
-            Err(error) => error.into_response(&path),
+            Err(error) => (error.into_response(&path), None),
         };
-        match outcome {
-            ApiResponse::JsonText(json) => response(200, "application/json", json),
-            ApiResponse::Json(json) => json_response(200, &path, &json),
-            ApiResponse::Created(json) => json_response(201, &path, &json),
-            ApiResponse::Xml(xml) => response(200, "text/xml", xml),
-            ApiResponse::Nothing => no_content(),
-            ApiResponse::Problem(status, title, detail) => {
-                problem_at(&format!("/v2/{path}"), status, title, &detail)
-            }
-        }
+        let Some(memory) = memory else { return encode(&path, outcome) };
+        // The engines run on this thread.
+        let instance = format!("/v2/{path}");
+        let encode = move || encode(&path, outcome).map(|body| memory.attach_to(body));
+        let encoded = tokio::task::spawn_blocking(encode).await;
+        encoded.unwrap_or_else(|error| problem_at(&instance, 500, "INTERNAL", &error.to_string()))
     }
 
     async fn read(&self, path: String, request: Request<Incoming>) -> ApiResult<ApiRequest> {
@@ -134,12 +131,25 @@ impl Server {
     }
 }
 
+fn encode(path: &str, outcome: ApiResponse) -> Response<Bytes> {
+    match outcome {
+        ApiResponse::JsonText(json) => response(200, "application/json", json),
+        ApiResponse::Json(json) => json_response(200, path, &json),
+        ApiResponse::Created(json) => json_response(201, path, &json),
+        ApiResponse::Xml(xml) => response(200, "text/xml", xml),
+        ApiResponse::Nothing => no_content(),
+        ApiResponse::Problem(status, title, detail) => {
+            problem_at(&format!("/v2/{path}"), status, title, &detail)
+        }
+    }
+}
+
 /// Decodes a query parameter, in which `+` is a space.
 fn decode_parameter(value: &str) -> String {
     percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
-fn problem_at(path: &str, status: u16, title: &str, detail: &str) -> Response<Full<Bytes>> {
+fn problem_at(path: &str, status: u16, title: &str, detail: &str) -> Response<Bytes> {
     let body = serde_json::json!({
         "type": "about:blank",
         "title": title,
@@ -150,7 +160,7 @@ fn problem_at(path: &str, status: u16, title: &str, detail: &str) -> Response<Fu
     response(status, "application/problem+json", body.to_string())
 }
 
-fn json_response(status: u16, path: &str, json: &serde_json::Value) -> Response<Full<Bytes>> {
+fn json_response(status: u16, path: &str, json: &serde_json::Value) -> Response<Bytes> {
     match serde_json::to_string(&TypeFirst(json)) {
         Ok(text) => response(status, "application/json", text),
         Err(error) => problem_at(&format!("/v2/{path}"), 500, "INTERNAL", &error.to_string()),
@@ -158,14 +168,14 @@ fn json_response(status: u16, path: &str, json: &serde_json::Value) -> Response<
 }
 
 /// A 204. It has no media type, because clients would parse the empty body as that type.
-fn no_content() -> Response<Full<Bytes>> {
+fn no_content() -> Response<Bytes> {
     let mut response = Response::default();
     *response.status_mut() = http::StatusCode::NO_CONTENT;
     response
 }
 
-fn response(status: u16, kind: &'static str, body: String) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(Bytes::from(body)));
+fn response(status: u16, kind: &'static str, body: String) -> Response<Bytes> {
+    let mut response = Response::new(Bytes::from(body));
     *response.status_mut() = http::StatusCode::from_u16(status).unwrap_or_default();
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response
@@ -181,11 +191,11 @@ fn random_secret() -> String {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn the_member_that_names_a_type_comes_first() {
+    #[test]
+    fn the_member_that_names_a_type_comes_first() {
         let text = r#"{"a":[{"contentType":"TEXT","b":1.5}],"c":{"waitStateType":"JOB","d":null}}"#;
         let response = json_response(200, "", &serde_json::from_str(text).unwrap());
-        assert_eq!(response.collect().await.unwrap().to_bytes(), text);
+        assert_eq!(response.into_body(), text);
     }
 
     #[test]

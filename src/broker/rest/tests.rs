@@ -14,6 +14,7 @@ use super::request::{ApiRequest, ApiResponse};
 use super::route::{self, Handler};
 use super::table::ROUTES;
 use crate::access::Authority;
+use crate::search::visibility::Visible;
 use crate::search::{Retention, Search};
 use beegate_config::{Broker, Config};
 use beegate_engine::Access;
@@ -39,14 +40,21 @@ pub fn request(path: &str, body: &Json) -> ApiRequest {
 pub async fn send(search: &Search, request: ApiRequest) -> ApiResponse {
     static CONFIG: LazyLock<Broker> = LazyLock::new(|| Config::defaults().broker);
     let authority = Authority::new(&CONFIG, Arc::clone(search.metadata())).unwrap();
-    api::respond(Backend { search, authority: &authority, context: None }, request).await
+    api::respond(Backend { search, authority: &authority, context: None }, request).await.0
+}
+
+/// The rows that a request sees.
+pub fn visible(request: &ApiRequest) -> Visible {
+    let (route, _) = route::resolve(ROUTES, request.clone()).expect("a route");
+    Visible::new(&request.access, route.permission.rows)
 }
 
 /// Executes the queries of a request on this connection, and makes no change.
 pub fn query(database: &Connection, request: &ApiRequest) -> ApiResponse {
     let (route, call) = route::resolve(ROUTES, request.clone()).expect("a route");
+    visible(request).apply(database).unwrap();
     let result =
-        api::restricted(database, route.permission, &call, |database, call| match route.handler {
+        api::run_handler(database, route.permission, &call, |database, call| match route.handler {
             Handler::Search(table) => searches::table(database, call, table),
             Handler::Lookup(table) => searches::lookup(database, call, table),
             Handler::Query(handler) => handler(database, call),

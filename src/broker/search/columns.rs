@@ -200,6 +200,12 @@ impl Table {
         columns.find(|column| column.name.eq_ignore_ascii_case(field))
     }
 
+    /// Whether the database has it. Otherwise it is [`derived`].
+    #[must_use]
+    pub const fn is_stored(&self) -> bool {
+        !self.name.is_empty()
+    }
+
     /// The columns that the table has.
     pub fn stored_columns(&self) -> impl Iterator<Item = &Column> {
         self.columns.iter().filter(|column| column.is_stored)

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::handle::{DRAINING, Search};
+use super::visibility::Visible;
 use super::writer::describe;
 use crate::partition::entry::{Entry, Fields};
 use crate::unavailable::Unavailable;
@@ -19,8 +20,9 @@ impl Search {
     pub async fn is_draining(&self, key: Key) -> Result<bool, Unavailable> {
         let sql = "SELECT 1 FROM \"process-definitions\" WHERE processDefinitionKey = ? AND \
             state = 'DRAINING'";
-        let found =
-            self.read(&self.lookups, move |database| database.prepare(sql)?.exists([key.0]));
+        let found = self.read(&self.lookups, Visible::ALL, move |database| {
+            database.prepare(sql)?.exists([key.0])
+        });
         found.await?.map_err(|error| Unavailable::Search(describe(&error)))
     }
 

@@ -5,14 +5,13 @@
 use rusqlite::Connection;
 
 use super::batches::{self, NewBatch, StartedBatch};
-use super::handle::Search;
+use super::handle::{Search, unreadable};
 use super::progress::{self, ActionError, BatchAction, Item, Outcome};
-use super::visibility;
-use super::writer::describe;
+use super::visibility::{self, Visible};
 use crate::partition::entry::Entry;
 use crate::unavailable::Unavailable;
 use beegate_engine::Access;
-use beegate_model::{Key, Millis, event};
+use beegate_model::{Key, Millis};
 
 impl Search {
     /// Stores a batch operation, which then runs.
@@ -81,7 +80,7 @@ impl Search {
     ) -> Result<Option<StartedBatch>, Unavailable> {
         let select =
             move |database: &Connection| batches::delete_history(database, now, resource, &caller);
-        match self.read(&self.searches, select).await?.map_err(unreadable)? {
+        match self.read(&self.searches, Visible::ALL, select).await?.map_err(unreadable)? {
             Some(batch) => self.start_batch(batch).await.map(Some),
             None => Ok(None),
         }
@@ -118,13 +117,9 @@ impl Search {
         decide: impl FnOnce(&Connection) -> rusqlite::Result<(T, Vec<Entry>)> + Send + 'static,
     ) -> Result<T, Unavailable> {
         let transaction = self.metadata().begin().await?;
-        let (result, entries) = self.read(&self.lookups, decide).await?.map_err(unreadable)?;
+        let (result, entries) =
+            self.read(&self.lookups, Visible::ALL, decide).await?.map_err(unreadable)?;
         transaction.commit(entries).await?;
         Ok(result)
     }
-}
-
-fn unreadable(error: rusqlite::Error) -> Unavailable {
-    event!(Error, "search_failed", cause = quoted(error));
-    Unavailable::Search(format!("the search database cannot be read: {}", describe(&error)))
 }

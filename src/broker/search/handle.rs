@@ -8,8 +8,10 @@ use rusqlite::Connection;
 use tokio::sync::{Notify, oneshot, watch};
 
 use super::database::Database;
+use super::page_memory::PageMemory;
 use super::readers::{FOR_LOOKUPS, Readers};
-use super::writer::{DAMAGED, ENOUGH, Retention, Shared, Task, Write, Writer};
+use super::visibility::Visible;
+use super::writer::{DAMAGED, ENOUGH, Retention, Shared, Task, Write, Writer, describe};
 use super::{deployments, mirror, schema};
 use crate::backlog::Backlog;
 use crate::metadata::{Directory, Metadata};
@@ -33,6 +35,8 @@ pub struct Search {
     pub lookups: Readers,
     /// The connections for all other queries.
     pub searches: Readers,
+    /// The memory for large pages.
+    pub page_memory: PageMemory,
     metadata: Arc<Metadata>,
     pub(super) retention: Retention,
     /// Signals that batch operations may have work.
@@ -79,6 +83,7 @@ impl Search {
             shared,
             searches,
             lookups,
+            page_memory: PageMemory::default(),
             metadata,
             retention,
             batches: Notify::new(),
@@ -148,20 +153,28 @@ impl Search {
         self.draining.send_modify(BTreeSet::clear);
     }
 
-    /// Runs a query that sees everything that was published before this call.
+    /// Runs a query in one transaction. It sees the `visible` rows of everything that was published
+    /// before this call.
     ///
     /// # Errors
     /// The reason why the database is not available.
     pub async fn read<T: Send + 'static>(
         &self,
         readers: &Readers,
+        visible: Visible,
         query: impl FnOnce(&Connection) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         let (done, committed) = oneshot::channel();
         self.send(Task::Commit(done));
         committed.await.map_err(|_| Unavailable::ShuttingDown)?.map_err(Unavailable::Search)?;
         let reader = readers.acquire().await.ok_or(Unavailable::ShuttingDown)?;
-        reader.run(|database| query(database)).await.map_err(Unavailable::Search)
+        let result = reader.run(move |database| {
+            visible.apply(database)?;
+            database.execute_batch("BEGIN")?;
+            Ok(query(database))
+        });
+        let result = result.await.map_err(Unavailable::Search)?;
+        result.map_err(|error| self.notice_damage(&error).unwrap_or_else(|| unreadable(error)))
     }
 
     fn write(&self, write: Write) {
@@ -185,6 +198,12 @@ impl Search {
     fn wake_writer(&self) {
         self.thread.iter().for_each(|writer| writer.thread().unpark());
     }
+}
+
+/// Logs the error of a query, and returns the reason for the client.
+pub(super) fn unreadable(error: rusqlite::Error) -> Unavailable {
+    event!(Error, "search_failed", cause = quoted(error));
+    Unavailable::Search(format!("the search database cannot be read: {}", describe(&error)))
 }
 
 /// The change that mirrors the entries of a log, and the current metadata.

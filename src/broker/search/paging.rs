@@ -5,18 +5,19 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Kind, Table, Visibility};
+use super::counts::count;
 use super::filter::{LATEST, condition, version_id};
-use super::limits;
 use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
-use super::value_index;
+use super::{limits, page_memory, value_index};
 use beegate_model::{Millis, UtcTime};
 
 /// Maximum number of characters of a variable's value in search results.
 const VALUE_CHARS_MAX: usize = 8191;
 
-/// Maximum size of the text in a page.
-const PAGE_BYTES: usize = 128 << 20;
+/// If at least one row in this many matches, later pages skip the other rows in the index of their
+/// order. That costs less than sorting all matches for each page.
+const ROWS_PER_MATCH: i64 = 10;
 
 /// How much of each item a page has.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -85,13 +86,18 @@ pub fn search(
     let order = request.order(table)?;
     // Only without a WHERE clause does SQLite count rows without reading them.
     let clause = if is_filtered { format!("WHERE {}", requested.sql) } else { String::new() };
-    let sql = format!("SELECT count(*) FROM {} t {clause}", from.sql);
-    let mut count = database.prepare_cached(&sql)?;
-    let values = from.values.iter().chain(&requested.values);
-    let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;
+    let values = from.values.iter().chain(&requested.values).cloned();
+    let matches = Condition::new(format!("{} t {clause}", from.sql), values);
+    let all = Condition::new(format!("main.\"{}\"", table.name), []);
+    let must_seek =
+        order.can_seek() && count(database, &matches)? * ROWS_PER_MATCH >= count(database, &all)?;
     let detail =
         if has_whole_values(table) && !full_values { Detail::Shortened } else { Detail::Whole };
-    let rows = page(database, &Rows { table, from, within: requested }, &order, detail)?;
+    let rows = page(database, &Rows { table, from, within: requested }, &order, must_seek, detail)?;
+    let mut total = rows.len() as i64;
+    if !order.is_complete(total) {
+        total = count(database, &matches)?;
+    }
     let end = |row: Option<&Item>| row.map(|(_, by)| cursor(by));
     Ok(json!({
         "page": {
@@ -123,7 +129,7 @@ pub fn empty() -> Json {
 pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Option<Json>> {
     let own = Condition::new(format!("t.\"{}\" = ?", table.key), [key]);
     let order = SearchRequest::default().order(table)?;
-    let mut found = page(database, &Rows::of(table, own), &order, Detail::Lookup)?;
+    let mut found = page(database, &Rows::of(table, own), &order, false, Detail::Lookup)?;
     Ok(found.pop().map(|(item, _)| item.into()))
 }
 
@@ -133,7 +139,7 @@ pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Opti
 /// A database error.
 pub fn items(database: &Connection, table: &Table, within: Condition) -> QueryResult<Vec<Json>> {
     let order = SearchRequest::default().order(table)?.unlimited();
-    let found = page(database, &Rows::of(table, within), &order, Detail::Whole)?;
+    let found = page(database, &Rows::of(table, within), &order, false, Detail::Whole)?;
     Ok(found.into_iter().map(|(item, _)| item.into()).collect())
 }
 
@@ -157,11 +163,12 @@ fn shorten(item: &mut Map<String, Json>) {
     }
 }
 
-/// The items of a page, each with its sort values.
+/// The items of a page, each with its sort values. `must_seek` is that of [`Order::ranges`].
 fn page(
     database: &Connection,
     rows: &Rows<'_>,
     order: &Order,
+    must_seek: bool,
     detail: Detail,
 ) -> QueryResult<Vec<Item>> {
     let Rows { table, from, within } = rows;
@@ -173,48 +180,53 @@ fn page(
         table.columns.iter().filter(|column| is_visible(column.visibility)).collect();
     let names = columns.iter().map(|column| column.sql());
     let selected = names.chain(order.by().map(str::to_owned)).collect::<Vec<_>>().join(", ");
-    let Condition { sql, values } = Condition::and([within.clone(), order.beyond_cursor()?]);
-    let sql = format!(
-        "SELECT {selected} FROM {} t WHERE {sql} ORDER BY {} LIMIT ? OFFSET ?",
-        from.sql,
-        order.sql()
-    );
     let (limit, skipped) = order.window();
-    let window = [Value::Integer(limit), Value::Integer(skipped)];
-    let mut select = database.prepare_cached(&sql)?;
-    let width = select.column_count();
-    let mut rows =
-        select.query(params_from_iter(from.values.iter().chain(&values).chain(&window)))?;
     let mut found = Vec::new();
     let mut bytes = 0;
-    while let Some(row) = rows.next()? {
-        let mut item = Map::new();
-        for (at, column) in columns.iter().enumerate() {
-            item.insert(column.name.to_owned(), to_json(column.kind, row.get(at)?));
+    for range in order.ranges(must_seek)? {
+        let Condition { sql, values } = Condition::and([within.clone(), range]);
+        let sql = format!(
+            "SELECT {selected} FROM {} t WHERE {sql} ORDER BY {} LIMIT ? OFFSET ?",
+            from.sql,
+            order.sql()
+        );
+        let window = [Value::Integer(limit - found.len() as i64), Value::Integer(skipped)];
+        let mut select = database.prepare_cached(&sql)?;
+        let width = select.column_count();
+        let mut rows =
+            select.query(params_from_iter(from.values.iter().chain(&values).chain(&window)))?;
+        while let Some(row) = rows.next()? {
+            let mut item = Map::new();
+            for (at, column) in columns.iter().enumerate() {
+                let value: Value = row.get(at)?;
+                if column.kind == Kind::Json {
+                    bytes += text_bytes(&value);
+                }
+                item.insert(column.name.to_owned(), to_json(column.kind, value));
+            }
+            let by = (columns.len()..width).map(|at| row.get(at)).collect::<Result<Vec<_>, _>>()?;
+            if detail == Detail::Shortened {
+                shorten(&mut item)
+            } else if has_whole_values(table) {
+                mark_whole(&mut item)
+            }
+            bytes += item.values().filter_map(Json::as_str).map(str::len).sum::<usize>();
+            bytes += by.iter().map(text_bytes).sum::<usize>();
+            page_memory::check(bytes, found.len())?;
+            found.push((item, by));
         }
-        let by = (columns.len()..width).map(|at| row.get(at)).collect::<Result<Vec<_>, _>>()?;
-        if detail == Detail::Shortened {
-            shorten(&mut item)
-        } else if has_whole_values(table) {
-            mark_whole(&mut item)
+        if found.len() as i64 == limit {
+            break;
         }
-        let sorted_by = by.iter().map(|it| if let Value::Text(text) = it { text.len() } else { 0 });
-        bytes +=
-            item.values().filter_map(Json::as_str).map(str::len).chain(sorted_by).sum::<usize>();
-        if bytes > PAGE_BYTES {
-            let limit = PAGE_BYTES >> 20;
-            let fitting = found.len();
-            return Err(format!(
-                "the page exceeds {limit} MiB; set `page.limit` to at most {fitting}"
-            )
-            .into());
-        }
-        found.push((item, by));
     }
     if order.is_backwards() {
         found.reverse();
     }
     Ok(found)
+}
+
+fn text_bytes(value: &Value) -> usize {
+    if let Value::Text(text) = value { text.len() } else { 0 }
 }
 
 fn to_json(kind: Kind, value: Value) -> Json {

@@ -24,6 +24,8 @@ pub enum Failure {
     Invalid(Invalid),
     /// A database error.
     Database(rusqlite::Error),
+    /// A page is too large to be made without a reservation of memory.
+    LargePage,
 }
 
 impl From<Invalid> for Failure {
@@ -104,6 +106,12 @@ impl Condition {
     #[must_use]
     pub fn and(conditions: impl IntoIterator<Item = Self>) -> Self {
         Self::all(conditions, " AND ", "1")
+    }
+
+    /// The same condition, for which SQLite uses no index.
+    #[must_use]
+    pub fn unindexed(self) -> Self {
+        Self::new(format!("+({})", self.sql), self.values)
     }
 
     /// The disjunction of conditions.
@@ -199,6 +207,8 @@ fn operator(sql: &str, kind: Kind, name: &str, requested: &Json) -> Result<Condi
 pub struct Order {
     /// The SQL of each sort column, and whether it is descending.
     columns: Vec<(String, bool)>,
+    /// Whether an index has the rows in the order of the first.
+    is_indexed: bool,
     page: Page,
 }
 
@@ -234,6 +244,9 @@ impl SearchRequest {
                 .extend([("t.afterNonGlobal".to_owned(), false), ("t.priority".to_owned(), true)]);
         }
         columns.push((format!("t.\"{}\"", table.key), false));
+        let is_first = |name: &&str| columns[0].0 == format!("t.\"{name}\"");
+        let is_indexed =
+            table.is_stored() && table.indices.iter().chain([&table.key]).any(is_first);
         let mut page = self.page.take().unwrap_or_default();
         // Clients in Go send an empty string for a cursor that they do not have.
         page.after.take_if(|cursor| cursor.is_empty());
@@ -248,7 +261,7 @@ impl SearchRequest {
         if page.from.is_some_and(|from| from < 0) {
             return Err("`page.from` must be at least 0".to_owned());
         }
-        Ok(Order { columns, page })
+        Ok(Order { columns, is_indexed, page })
     }
 }
 
@@ -290,21 +303,59 @@ impl Order {
         self.columns.iter().enumerate().map(one).collect::<Vec<_>>().join(", ")
     }
 
-    /// The condition that an item comes after the cursor.
+    fn cursor(&self) -> Option<&String> {
+        self.page.after.as_ref().or(self.page.before.as_ref())
+    }
+
+    /// Whether a page with this many items has all matches.
+    #[must_use]
+    pub fn is_complete(&self, items: i64) -> bool {
+        let (limit, skipped) = self.window();
+        self.cursor().is_none() && skipped == 0 && items < limit
+    }
+
+    /// Whether the page begins at a cursor that an index can find.
+    #[must_use]
+    pub fn can_seek(&self) -> bool {
+        self.is_indexed && self.cursor().is_some()
+    }
+
+    /// The conditions for the items after the cursor. Those of the first come first. With
+    /// `must_seek`, SQLite prefers the index of the order to those of the filter.
     ///
     /// # Errors
     /// The cursor belongs to another search.
-    pub fn beyond_cursor(&self) -> Result<Condition, Invalid> {
-        let Some(cursor) = self.page.after.as_ref().or(self.page.before.as_ref()) else {
-            return Ok(Condition::new("1", []));
-        };
+    pub fn ranges(&self, must_seek: bool) -> Result<Vec<Condition>, Invalid> {
+        let Some(cursor) = self.cursor() else { return Ok(vec![Condition::and([])]) };
         let invalid = || "the cursor belongs to another search".to_owned();
         let values = read_cursor(cursor).filter(|it| it.len() == self.columns.len());
         let values = values.ok_or_else(invalid)?;
+        let beyond = self.beyond(&values);
+        if !self.is_indexed || values[0] == Value::Null {
+            return Ok(vec![beyond]);
+        }
+        // An index needs a plain comparison, so the missing values get a range of their own.
+        let (first, descending) = &self.columns[0];
+        let sign = if descending ^ self.is_backwards() { "<=" } else { ">=" };
+        let mut start = format!("{first} {sign} ?");
+        if must_seek {
+            start = format!("likelihood({start}, 0.000001)");
+        }
+        let start = Condition::new(start, [values[0].clone()]);
+        let mut ranges = vec![Condition::and([start, beyond.unindexed()])];
+        let is_key = self.columns.last().is_some_and(|(key, _)| key == first);
+        if !self.is_backwards() && !is_key {
+            ranges.push(Condition::new(format!("{first} IS NULL"), []));
+        }
+        Ok(ranges)
+    }
+
+    /// The condition that an item comes after the one with these sort values.
+    fn beyond(&self, values: &[Value]) -> Condition {
         // (a, b) comes after (x, y) if a comes after x, or if a equals x and b comes after y.
         let mut alternatives = Vec::new();
-        for (last, ((sql, descending), value)) in self.columns.iter().zip(&values).enumerate() {
-            let same = self.columns[..last].iter().zip(&values);
+        for (last, ((sql, descending), value)) in self.columns.iter().zip(values).enumerate() {
+            let same = self.columns[..last].iter().zip(values);
             let mut parts: Vec<_> = same
                 .map(|((sql, _), value)| Condition::new(format!("{sql} IS ?"), [value.clone()]))
                 .collect();
@@ -318,7 +369,7 @@ impl Order {
             });
             alternatives.push(Condition::and(parts));
         }
-        Ok(Condition::or(alternatives))
+        Condition::or(alternatives)
     }
 }
 

@@ -11,6 +11,7 @@ use rusqlite::Connection;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, RwLock, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
+use super::counts::Counts;
 use beegate_model::event;
 
 /// The connections that are reserved for lookups, so that costly searches cannot delay those.
@@ -30,10 +31,21 @@ pub fn is_abandoned() -> bool {
     ABANDONED.with_borrow(CancellationToken::is_cancelled)
 }
 
+/// A connection, and what its queries have counted.
+#[derive(Debug)]
+struct Pooled {
+    database: Connection,
+    counts: Counts,
+}
+
+fn pooled(connections: Vec<Connection>) -> Vec<Pooled> {
+    connections.into_iter().map(|database| Pooled { database, counts: Counts::default() }).collect()
+}
+
 /// A pool of connections.
 #[derive(Debug)]
 pub struct Readers {
-    idle: Arc<Mutex<Vec<Connection>>>,
+    idle: Arc<Mutex<Vec<Pooled>>>,
     size: u32,
     permits: Arc<Semaphore>,
     turns: Option<Arc<RwLock<()>>>,
@@ -41,8 +53,8 @@ pub struct Readers {
 
 /// A connection that returns to its pool when it is dropped.
 pub struct Reader {
-    database: Option<Connection>,
-    idle: Arc<Mutex<Vec<Connection>>>,
+    connection: Option<Pooled>,
+    idle: Arc<Mutex<Vec<Pooled>>>,
     _permit: OwnedSemaphorePermit,
     _turn: Option<OwnedRwLockReadGuard<()>>,
 }
@@ -52,7 +64,7 @@ impl Readers {
     pub fn new(connections: Vec<Connection>, turns: Option<Arc<RwLock<()>>>) -> Self {
         let permits = Arc::new(Semaphore::new(connections.len()));
         let size = connections.len() as u32;
-        Self { idle: Arc::new(Mutex::new(connections)), size, permits, turns }
+        Self { idle: Arc::new(Mutex::new(pooled(connections))), size, permits, turns }
     }
 
     /// Waits for a connection; `None` once the pool is closed.
@@ -62,8 +74,8 @@ impl Readers {
             Some(turns) => Some(Arc::clone(turns).read_owned().await),
             None => None,
         };
-        let database = Some(self.idle.lock().pop()?);
-        Some(Reader { database, idle: Arc::clone(&self.idle), _permit: permit, _turn: turn })
+        let connection = Some(self.idle.lock().pop()?);
+        Some(Reader { connection, idle: Arc::clone(&self.idle), _permit: permit, _turn: turn })
     }
 
     /// Waits for the running queries, and closes all connections. New queries wait until the permit
@@ -76,7 +88,7 @@ impl Readers {
 
     /// Replaces the connections that [`Self::drain`] closed.
     pub fn refill(&self, connections: Vec<Connection>) {
-        *self.idle.lock() = connections;
+        *self.idle.lock() = pooled(connections);
     }
 
     /// Closes the idle connections.
@@ -87,10 +99,10 @@ impl Readers {
 }
 
 impl Reader {
-    /// Runs `query` on another thread, in one transaction.
+    /// Runs `query` on another thread.
     ///
     /// # Errors
-    /// The transaction failed, or the query panicked.
+    /// It cannot be made interruptible, or it panicked.
     pub async fn run<T: Send + 'static>(
         mut self,
         query: impl FnOnce(&mut Connection) -> T + Send + 'static,
@@ -108,27 +120,24 @@ impl Reader {
         abandoned: CancellationToken,
         query: impl FnOnce(&mut Connection) -> T,
     ) -> Option<rusqlite::Result<T>> {
-        let database = self.database.as_mut()?;
+        let Pooled { database, counts } = self.connection.as_mut()?;
         ABANDONED.set(abandoned);
-        let run = || {
-            database.execute_batch("BEGIN")?;
-            database.progress_handler(CHECK_AFTER, Some(is_abandoned))?;
-            Ok(query(database))
-        };
-        Some(run())
+        let interruptible = database.progress_handler(CHECK_AFTER, Some(is_abandoned));
+        Some(interruptible.map(|()| counts.lend_to(|| query(database))))
     }
 }
 
 impl Drop for Reader {
-    /// The rollback also removes whatever temporary views a query has left.
+    /// Ends the transaction that a query has left open.
     fn drop(&mut self) {
-        let Some(mut database) = self.database.take() else { return };
+        let Some(mut connection) = self.connection.take() else { return };
+        let database = &mut connection.database;
         let reset = database.progress_handler(0, None::<fn() -> bool>).and_then(|()| {
             if database.is_autocommit() { Ok(()) } else { database.execute_batch("ROLLBACK") }
         });
         if let Err(error) = reset {
             event!(Error, "search_not_rolled_back", cause = quoted(error));
         }
-        self.idle.lock().push(database);
+        self.idle.lock().push(connection);
     }
 }

@@ -10,13 +10,14 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
 use super::explain::variables;
-use super::{columns, failures, like, phrases, records, tables, value_index, values};
+use super::{columns, failures, incidents, like, phrases, records, tables, value_index, values};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
 /// The format version of the tables. Since 2, the row of a variable may have only a preview.
-/// Since 3, a job may have several failures with the same date.
-pub const FORMAT: u32 = 3;
+/// Since 3, a job may have several failures with the same date. Since 4, the scopes that an
+/// incident blocks are stored.
+pub const FORMAT: u32 = 4;
 
 /// The bookkeeping tables, and the indices that queries across rows rely on. `told` has the position
 /// up to which each partition is indexed.
@@ -25,6 +26,14 @@ const EXTRA: &str = r#"
     CREATE INDEX "process versions" ON "process-definitions" (processDefinitionId, tenantId, version);
     CREATE INDEX "decision versions" ON "decision-definitions" (decisionDefinitionId, tenantId, version);
     CREATE INDEX "open jobs" ON jobs (type) WHERE endTime IS NULL;
+    CREATE INDEX "completed jobs" ON jobs (type, endTime) WHERE state = 'COMPLETED';
+    CREATE INDEX "called instances" ON "process-instances" (parentElementInstanceKey)
+        WHERE parentElementInstanceKey IS NOT NULL;
+    CREATE INDEX "business ids" ON "process-instances" (businessId) WHERE businessId IS NOT NULL;
+    CREATE INDEX "missed messages by key" ON "published-messages" (correlationKey)
+        WHERE reachedInstanceKey IS NULL AND isDelivered IS NOT 1;
+    CREATE INDEX "missed messages by name" ON "published-messages" (messageName, publishDate)
+        WHERE reachedInstanceKey IS NULL AND isDelivered IS NOT 1;
     CREATE INDEX "finished instances" ON "process-instances" (endOrder, endDate) WHERE endDate IS NOT NULL;
     CREATE TABLE partitions (partition INTEGER PRIMARY KEY) STRICT;
     CREATE TABLE told (partition INTEGER PRIMARY KEY, position INTEGER) STRICT;
@@ -73,7 +82,13 @@ pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<Partit
         if !columns.is_empty() && !columns.iter().any(|column| column == "position") {
             failures::rekey(&change)?;
         }
+        // It follows from the other tables, so it is not left to `fill`.
+        change.execute_batch(incidents::BLOCKED_SCOPES.1)?;
         upgrade(&change)?;
+        if format < 4 {
+            change.execute_batch("DROP INDEX IF EXISTS \"incidents by root\"")?;
+            incidents::add_scopes(&change, 0, i64::MAX)?;
+        }
     }
     if format != FORMAT {
         change.pragma_update(None, "user_version", FORMAT)?;

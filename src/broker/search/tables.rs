@@ -121,6 +121,7 @@ pub static PROCESS_INSTANCES: Table = Table {
     indices: &[
         "processDefinitionKey, state, startDate",
         "processDefinitionId, tenantId, state",
+        "startDate",
         "endDate",
         "parentProcessInstanceKey",
     ],
@@ -224,7 +225,7 @@ pub static JOBS: Table = Table {
         ),
         text("tenantId"),
     ],
-    indices: &["processInstanceKey"],
+    indices: &["processInstanceKey", "creationTime"],
 };
 
 /// Incidents.
@@ -247,7 +248,7 @@ pub static INCIDENTS: Table = Table {
         text("tenantId"),
         key("root").visibility(Visibility::Never),
     ],
-    indices: &["processInstanceKey", "elementInstanceKey", "root"],
+    indices: &["processInstanceKey", "elementInstanceKey", "jobKey", "creationTime"],
 };
 
 /// User tasks.
@@ -283,7 +284,7 @@ pub static USER_TASKS: Table = Table {
         // For usage metrics: each assignee so far, with the time of the last assignment.
         json("assignments").visibility(Visibility::Private),
     ],
-    indices: &["processInstanceKey"],
+    indices: &["processInstanceKey", "creationDate"],
 };
 
 /// Message subscriptions.
@@ -350,7 +351,7 @@ pub static CORRELATED_MESSAGES: Table = Table {
         business_id!("elementInstanceKey"),
         text("tenantId"),
     ],
-    indices: &["processInstanceKey"],
+    indices: &["processInstanceKey", "messageKey", "messageName, correlationKey"],
 };
 
 /// DMN resources.
@@ -415,7 +416,7 @@ pub static DECISION_INSTANCES: Table = Table {
         json("matchedRules").visibility(Visibility::Lookup),
         json("trace").visibility(Visibility::Private),
     ],
-    indices: &["processInstanceKey"],
+    indices: &["processInstanceKey", "decisionEvaluationKey", "evaluationDate"],
 };
 
 /// Forms.
@@ -566,11 +567,12 @@ pub static ALL: [&Table; 32] = [
 
 /// The auxiliary tables with their schemas. `awaited` has the waits for timers, signals and
 /// conditions, and `waits` those for messages.
-pub const AUXILIARY: [(&str, &str); 6] = [
+pub const AUXILIARY: [(&str, &str); 7] = [
     NULL_RESULTS,
     EARLIER_VALUES,
     EARLY_TIMERS,
     failures::TABLE,
+    incidents::BLOCKED_SCOPES,
     (
         "awaited",
         "CREATE TABLE IF NOT EXISTS awaited (elementInstanceKey INTEGER PRIMARY KEY, processInstanceKey INTEGER,

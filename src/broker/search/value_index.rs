@@ -5,6 +5,7 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
 use super::columns::Table;
+use super::filter::exact_values;
 use super::query::Condition;
 use super::tables::VARIABLES;
 
@@ -43,8 +44,8 @@ pub fn narrow(
     let keys = Value::Text(json!(keys).to_string());
     Ok(Condition::and([
         Condition::new("t.processInstanceKey IN (SELECT value FROM json_each(?))", [keys]),
-        // The `+` keeps SQLite from preferring another index, such as that of the process id.
-        Condition::new(format!("+({})", matching.sql), matching.values),
+        // SQLite would prefer another index, such as that of the process id.
+        matching.unindexed(),
     ]))
 }
 
@@ -88,11 +89,7 @@ fn instances_with(database: &Connection, variable: &Json) -> rusqlite::Result<Op
 
 /// The condition that a variable may have one of the requested values, if those are exact.
 fn lookup(requested: &Json) -> Option<Condition> {
-    let wanted = match (requested.get("$eq").unwrap_or(requested), &requested["$in"]) {
-        (Json::String(one), _) => json!([one]),
-        (_, Json::Array(several)) if !several.is_empty() => json!(several),
-        _ => return None,
-    };
+    let wanted = exact_values(requested)?;
     let sql = format!("{INDEXED} IN (SELECT {INDEXED} FROM json_each(?))");
     Some(Condition::new(sql, [Value::Text(wanted.to_string())]))
 }

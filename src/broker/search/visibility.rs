@@ -1,7 +1,9 @@
 //! The rows that a caller may see.
 //!
 //! Temporary views shadow the tables with the rows that the caller may see, so no query needs a
-//! condition of its own, and none can omit one.
+//! condition of its own, and none can omit one. They stay on a connection until a query needs others.
+
+use std::collections::BTreeMap;
 
 use rusqlite::{Connection, OptionalExtension as _};
 use serde_json::json;
@@ -46,8 +48,9 @@ pub enum Hidden {
 pub fn shows_batch(database: &Connection, access: &Access, key: Key) -> rusqlite::Result<bool> {
     let visible = Visible::new(access, RowFilter::Everything);
     let Some(condition) = visible.by_tenant(&BATCH_OPERATIONS) else { return Ok(true) };
-    let sql =
-        format!("SELECT 1 FROM \"batch-operations\" WHERE batchOperationKey = ? AND {condition}");
+    let sql = format!(
+        "SELECT 1 FROM \"batch-operations\" own WHERE batchOperationKey = ? AND {condition}"
+    );
     database.prepare(&sql)?.exists([key.0])
 }
 
@@ -60,48 +63,55 @@ fn has(table: &Table, column: &str) -> bool {
     table.stored_columns().any(|stored| stored.name == column)
 }
 
-/// The condition for rows whose process instance meets a condition.
+/// The condition that the process instance of the row `own` meets a condition. With `IN`, each query
+/// would list all such instances.
 fn of_instances(condition: &str) -> String {
     format!(
-        "processInstanceKey IN (SELECT processInstanceKey FROM main.\"process-instances\" WHERE {condition})"
+        "(SELECT {condition} FROM main.\"process-instances\" WHERE processInstanceKey = own.processInstanceKey)"
     )
 }
 
-/// The rows that a caller sees on one route. Each condition is `None` if it sees all.
+/// The rows that a caller sees on one route. Each condition is about the row `own`, and is `None` if
+/// the caller sees all.
 #[derive(Debug)]
-pub struct Visible<'a> {
-    access: &'a Access,
+pub struct Visible {
+    access: Access,
     filter: RowFilter,
 }
 
-impl<'a> Visible<'a> {
+impl Visible {
+    /// All rows.
+    pub const ALL: Self = Self { access: Access::UNRESTRICTED, filter: RowFilter::Everything };
+
     /// The rows that `filter` and the tenants of a caller let through.
     #[must_use]
-    pub const fn new(access: &'a Access, filter: RowFilter) -> Self {
-        Self { access, filter }
+    pub fn new(access: &Access, filter: RowFilter) -> Self {
+        Self { access: access.clone(), filter }
     }
 
-    /// Runs `query` with only these rows in the tables.
+    /// Makes the tables of a connection show exactly these rows, whatever they showed before.
     ///
     /// # Errors
-    /// The views cannot be created or dropped.
-    pub fn within<T>(
-        &self,
-        database: &Connection,
-        query: impl FnOnce() -> T,
-    ) -> rusqlite::Result<T> {
-        if self.access.is_unrestricted() {
-            return Ok(query());
+    /// The views cannot be created or dropped. No query may follow then.
+    pub fn apply(&self, database: &Connection) -> rusqlite::Result<()> {
+        let mut present: BTreeMap<String, String> = database
+            .prepare_cached("SELECT name, sql FROM sqlite_temp_schema WHERE type = 'view'")?
+            .query_map([], |row| row.try_into())?
+            .collect::<rusqlite::Result<_>>()?;
+        let mut changes = String::new();
+        for (name, rows) in self.views() {
+            let view = format!("VIEW \"{name}\" AS SELECT * FROM main.\"{name}\" own WHERE {rows}");
+            if present.remove(name) != Some(format!("CREATE {view}")) {
+                changes += &format!("DROP VIEW IF EXISTS temp.\"{name}\"; CREATE TEMP {view};");
+            }
         }
-        let views: Vec<_> = self.views().collect();
-        let create = |(name, rows): &(&str, String)| {
-            format!("CREATE TEMP VIEW \"{name}\" AS SELECT * FROM main.\"{name}\" WHERE {rows};")
-        };
-        let remove = |(name, _): &(&str, String)| format!("DROP VIEW IF EXISTS temp.\"{name}\";");
-        let created = database.execute_batch(&views.iter().map(create).collect::<String>());
-        let result = created.map(|()| query());
-        database.execute_batch(&views.iter().map(remove).collect::<String>())?;
-        result
+        for name in present.keys() {
+            changes += &format!("DROP VIEW temp.\"{name}\";");
+        }
+        if changes.is_empty() {
+            return Ok(());
+        }
+        database.execute_batch(&format!("BEGIN; {changes} COMMIT"))
     }
 
     /// Why the row with `id` in `column` is hidden; `None` if it is visible or does not exist.
@@ -123,7 +133,7 @@ impl<'a> Visible<'a> {
         let [permitted, in_tenant] = [self.by_permission(table), self.by_tenant(table)]
             .map(|condition| condition.unwrap_or_else(|| "1".to_owned()));
         let sql = format!(
-            "SELECT ({permitted}) IS TRUE, ({in_tenant}) IS TRUE FROM main.\"{}\" WHERE \"{column}\" = ?",
+            "SELECT ({permitted}) IS TRUE, ({in_tenant}) IS TRUE FROM main.\"{}\" own WHERE \"{column}\" = ?",
             table.name
         );
         let row =
@@ -179,9 +189,9 @@ impl<'a> Visible<'a> {
     /// A batch operation needs all its tenants. One that has none recorded is its creator's.
     fn batches(&self, tenants: &str) -> String {
         format!(
-            "batchOperationKey IN (SELECT o.batchOperationKey FROM main.\"batch-operations\" o WHERE \
-             iif(o.tenantIds IS NULL, o.actorId IN {}, NOT EXISTS (SELECT 1 FROM \
-             json_each(o.tenantIds) e WHERE e.value NOT IN {tenants})))",
+            "(SELECT iif(o.tenantIds IS NULL, o.actorId IN {}, NOT EXISTS (SELECT 1 FROM \
+             json_each(o.tenantIds) e WHERE e.value NOT IN {tenants})) \
+             FROM main.\"batch-operations\" o WHERE o.batchOperationKey = own.batchOperationKey)",
             one_of(self.access.name.as_deref().as_slice())
         )
     }
@@ -219,7 +229,7 @@ impl<'a> Visible<'a> {
 
     /// A task is visible by its process, by its key, or by a property that names the caller.
     pub fn user_tasks(&self) -> Option<String> {
-        let access = self.access;
+        let access = &self.access;
         let read = Permission::new("USER_TASK", "READ");
         let mut any = vec![
             format!("processDefinitionId IN {}", one_of(access.ids(READ_TASKS)?)),

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{items, reads, text};
-use crate::search::paging;
 use crate::search::query::QueryResult;
 use crate::search::row::Row;
 use crate::search::tables::DECISION_INSTANCES;
+use crate::search::{lookups, paging};
 use beegate_engine::DecisionTrace;
 use beegate_model::Key;
 use beegate_operations::outline::{self, Outline};
@@ -68,18 +68,22 @@ pub fn of_evaluation(database: &Connection, key: i64) -> QueryResult<Vec<Explain
         WHERE id > ?1 || '-' AND id < ?1 || '.' ORDER BY length(id), id";
     let mut select = database.prepare_cached(sql)?;
     let ids = select.query_map([key], |row| row.get(0))?.collect::<rusqlite::Result<_>>()?;
-    explained(database, ids)
+    explained(database, ids, &mut Models::default())
 }
 
 /// The decision instances with these ids: all fields of their lookups, and their traces.
 ///
 /// # Errors
 /// A database error.
-pub fn explained(database: &Connection, ids: Vec<String>) -> QueryResult<Vec<ExplainedDecision>> {
+pub fn explained(
+    database: &Connection,
+    ids: Vec<String>,
+    models: &mut Models,
+) -> QueryResult<Vec<ExplainedDecision>> {
     let mut stored = database.prepare_cached(
         "SELECT trace FROM \"decision-instances\" WHERE decisionEvaluationInstanceKey = ?",
     )?;
-    let mut models = HashMap::new();
+    let unknown = outline::Decision::default();
     let mut items = Vec::new();
     for id in ids {
         let trace: Option<String> = stored.query_row([&id], |row| row.get(0))?;
@@ -89,10 +93,9 @@ pub fn explained(database: &Connection, ids: Vec<String>) -> QueryResult<Vec<Exp
             continue;
         };
         let decision: Whole<Decision> = items::typed(row)?;
-        let logic = match models.entry(decision.decision_definition_key) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(place) => place.insert(logic(database, &decision)?),
-        };
+        let key = decision.decision_definition_key.map(|key| key.0);
+        let logic =
+            models.logic(database, key, &decision.decision_definition_id)?.unwrap_or(&unknown);
         let failed_cells = cells.iter().map(|cell| failed_cell(*cell, &decision, logic)).collect();
         let expression = logic.expression.clone();
         items.push(ExplainedDecision { failed_cells, expression, reads, decision });
@@ -114,14 +117,51 @@ fn failed_cell(cell: (usize, usize), decision: &Decision, logic: &outline::Decis
     }
 }
 
-/// The texts of a decision in its model. They are empty if the model is gone.
-fn logic(database: &Connection, decision: &Decision) -> rusqlite::Result<outline::Decision> {
-    let sql = "SELECT r.xml FROM \"decision-definitions\" d \
-            JOIN \"decision-requirements\" r USING (decisionRequirementsKey) \
-            WHERE d.decisionDefinitionKey = ?";
-    let key = decision.decision_definition_key.map(|key| key.0);
-    let xml: Option<String> =
-        database.prepare_cached(sql)?.query_row([key], |row| row.get(0)).optional()?;
-    let mut all = Outline::parse(&xml.unwrap_or_default()).decisions.into_iter();
-    Ok(all.find(|logic| logic.id == decision.decision_definition_id).unwrap_or_default())
+/// The decisions of the DMN files that a request has parsed: by the key of the file, then by id.
+#[derive(Default)]
+pub struct Models(HashMap<i64, HashMap<String, outline::Decision>>);
+
+impl Models {
+    /// The texts of a decision in its model; `None` if the model is gone.
+    fn logic(
+        &mut self,
+        database: &Connection,
+        key: Option<i64>,
+        id: &str,
+    ) -> QueryResult<Option<&outline::Decision>> {
+        let sql = "SELECT decisionRequirementsKey FROM \"decision-definitions\" \
+            WHERE decisionDefinitionKey = ?";
+        let file = database.prepare_cached(sql)?.query_row([key], |row| row.get(0)).optional()?;
+        let Some(file) = file else { return Ok(None) };
+        if let Entry::Vacant(place) = self.0.entry(file) {
+            let xml = lookups::requirements_xml(database, file)?.unwrap_or_default();
+            let all = Outline::parse(&xml).decisions.into_iter();
+            place.insert(all.map(|logic| (logic.id.clone(), logic)).collect());
+        }
+        Ok(self.0[&file].get(id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::schema::prepare;
+
+    #[test]
+    fn a_file_is_read_once_for_all_its_decisions() {
+        let database = Connection::open_in_memory().unwrap();
+        prepare(&database).unwrap().unwrap();
+        let rows = r#"
+            INSERT INTO "decision-definitions" (decisionDefinitionKey, decisionRequirementsKey)
+                VALUES (1, 9), (2, 9);
+            INSERT INTO "decision-requirements" (decisionRequirementsKey, xml) VALUES (9,
+                '<definitions><decision id="a" name="A"/><decision id="b" name="B"/></definitions>');"#;
+        database.execute_batch(rows).unwrap();
+        let mut models = Models::default();
+        for (key, id, name) in [(1, "a", "A"), (2, "b", "B")] {
+            let logic = models.logic(&database, Some(key), id).unwrap().unwrap();
+            assert_eq!(logic.name.as_deref(), Some(name));
+            database.execute_batch("DELETE FROM \"decision-requirements\"").unwrap();
+        }
+    }
 }

@@ -4,9 +4,10 @@ use rusqlite::Connection;
 use rusqlite::types::Value;
 use serde_json::{Value as Json, json};
 
+use super::decisions::{self, Models};
 use super::items::typed;
 use super::tables::{GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
-use super::{decisions, reasons, variables};
+use super::{reasons, variables};
 use crate::search::paging::{self, Rows};
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
@@ -22,11 +23,19 @@ const CALLED_MAX: usize = 20;
 
 /// A message that reached nobody, and that shares its name or its correlation key with a
 /// subscription of the instance. With only the name in common, it must not predate the instance.
-const MISSED: &str = "t.reachedInstanceKey IS NULL AND t.isDelivered IS NOT 1 AND EXISTS (\
-    SELECT 1 FROM \"message-subscriptions\" s JOIN \"process-instances\" p USING (processInstanceKey) \
-    WHERE s.processInstanceKey = ? AND s.tenantId = t.tenantId AND (s.correlationKey = t.correlationKey \
-      OR s.messageName = t.messageName AND s.messageSubscriptionState <> 'CORRELATED' \
-        AND t.publishDate BETWEEN p.startDate AND coalesce(p.endDate, t.publishDate)))";
+/// Both parameters are the instance's key.
+const MISSED: &str = "t.messageKey IN (\
+    SELECT m.messageKey FROM \"process-instances\" p CROSS JOIN \"published-messages\" m \
+    WHERE p.processInstanceKey = ? AND m.tenantId = p.tenantId \
+      AND m.reachedInstanceKey IS NULL AND m.isDelivered IS NOT 1 \
+      AND m.correlationKey IN (SELECT s.correlationKey FROM \"message-subscriptions\" s \
+        WHERE s.processInstanceKey = p.processInstanceKey) \
+    UNION ALL SELECT m.messageKey FROM \"process-instances\" p CROSS JOIN \"published-messages\" m \
+    WHERE p.processInstanceKey = ? AND m.tenantId = p.tenantId \
+      AND m.reachedInstanceKey IS NULL AND m.isDelivered IS NOT 1 \
+      AND m.messageName IN (SELECT s.messageName FROM \"message-subscriptions\" s \
+        WHERE s.processInstanceKey = p.processInstanceKey AND s.messageSubscriptionState <> 'CORRELATED') \
+      AND m.publishDate >= p.startDate AND (m.publishDate > p.endDate) IS NOT TRUE)";
 
 /// Searches published messages; with `process_instance`, those that it may have missed.
 ///
@@ -38,7 +47,7 @@ pub fn messages(
     process_instance: Option<i64>,
 ) -> QueryResult<Json> {
     let within = match process_instance {
-        Some(key) => Condition::new(MISSED, [Value::Integer(key)]),
+        Some(key) => Condition::new(MISSED, vec![Value::Integer(key); 2]),
         None => Condition::new("1", []),
     };
     let rows = Rows::of(&MESSAGES, within);
@@ -57,13 +66,19 @@ pub fn explanation(database: &Connection, key: i64, tree: Tree) -> QueryResult<E
     let mut called =
         Vec::from_iter(tree.items.iter().skip(1).filter(|node| node.r#type == "PROCESS"));
     called.sort_by_key(|node| (!node.has_incident, node.end_date.is_some()));
-    let called = called.iter().take(CALLED_MAX).map(|node| facts(database, node.key.0));
+    let mut models = Models::default();
+    let called =
+        called.iter().take(CALLED_MAX).map(|node| facts(database, node.key.0, &mut models));
     let called_instances = called.collect::<QueryResult<_>>()?;
-    Ok(Explanation { facts: facts(database, key)?, called_instances, tree: Some(tree) })
+    Ok(Explanation {
+        facts: facts(database, key, &mut models)?,
+        called_instances,
+        tree: Some(tree),
+    })
 }
 
 /// What was recorded about one process instance, oldest first.
-fn facts(database: &Connection, key: i64) -> QueryResult<Facts> {
+fn facts(database: &Connection, key: i64, models: &mut Models) -> QueryResult<Facts> {
     let newest = |fields: &[&str]| {
         let sort = fields.iter().map(|field| json!({"field": field, "order": "DESC"}));
         json!({"sort": Json::from_iter(sort), "page": {"limit": ITEMS_MAX}}).to_string()
@@ -84,7 +99,7 @@ fn facts(database: &Connection, key: i64) -> QueryResult<Facts> {
         process_instance_key: Key(key),
         gateways: oldest_first(own(all(&GATEWAY_EVALUATIONS), &["elementInstanceKey"]))?,
         decisions: Found {
-            items: decisions::explained(database, ids.collect())?,
+            items: decisions::explained(database, ids.collect(), models)?,
             total_items,
             is_capped,
         },

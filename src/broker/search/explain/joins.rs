@@ -29,17 +29,20 @@ pub fn of(database: &Connection, node: &Node, process: &Process) -> rusqlite::Re
     let runs = |element: &Element| runs.get(&element.id).copied().unwrap_or(0);
     let sql = "SELECT 1 FROM \"sequence-flows\" WHERE processInstanceKey = ? AND elementId = ?";
     let mut taken = database.prepare_cached(sql)?;
-    let flows: Vec<_> = process.flows().filter(|[.., target]| is_join(target)).collect();
+    let mut by_target = HashMap::<&str, Vec<[&Element; 2]>>::new();
+    for [flow, source, target] in process.flows().filter(|[.., target]| is_join(target)) {
+        by_target.entry(&target.id).or_default().push([flow, source]);
+    }
     let mut waits = Vec::new();
     for gateway in gateways {
-        let incoming = flows.iter().filter(|[.., target]| target.id == gateway.id);
+        let incoming = by_target.remove(gateway.id.as_str()).unwrap_or_default();
         let mut missing = Vec::new();
-        for [flow, source, _] in incoming.clone() {
+        for [flow, source] in &incoming {
             if runs(source) <= runs(gateway) || !taken.exists(params![instance, flow.id])? {
                 missing.push(format!("'{}'", source.label));
             }
         }
-        if missing.is_empty() || missing.len() == incoming.count() {
+        if missing.is_empty() || missing.len() == incoming.len() {
             continue;
         }
         let is_parallel = gateway.kind == "parallelGateway";

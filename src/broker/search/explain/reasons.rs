@@ -4,7 +4,8 @@
 //! A message and the subscriptions with its correlation key get their keys from one partition, so
 //! the keys order them in time.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
 use serde_json::{Value as Json, json};
@@ -15,7 +16,7 @@ use beegate_operations::outline::Outline;
 /// Maximum number of other correlation keys that a reason lists, the most similar first.
 const KEYS_MAX: usize = 5;
 /// Maximum number of keys from which they are chosen.
-const COMPARED_MAX: i64 = 200;
+const COMPARED_MAX: usize = 200;
 
 /// A message that reached nobody.
 struct Missed {
@@ -37,10 +38,21 @@ type Reason = (&'static str, String);
 /// # Errors
 /// A database error.
 pub fn add(database: &Connection, items: &mut [Json]) -> rusqlite::Result<()> {
-    let mut models = Models { database, names: HashMap::new() };
-    for item in items {
+    let mut messages = Vec::new();
+    for item in &*items {
         let key = item["messageKey"].as_str().and_then(|key| key.parse::<i64>().ok());
-        let reason = missed(database, key)?.map(|it| reason(&mut models, &it)).transpose()?;
+        messages.push(missed(database, key)?);
+    }
+    let dates = messages.iter().flatten().map(|message| message.published);
+    let mut known = Known {
+        database,
+        earliest: dates.clone().min().unwrap_or_default(),
+        latest: dates.max().unwrap_or_default(),
+        keys: HashMap::new(),
+        names: HashMap::new(),
+    };
+    for (item, message) in items.iter_mut().zip(messages) {
+        let reason = message.map(|message| reason(&mut known, &message)).transpose()?;
         let (code, sentence) = reason.unzip();
         (item["reason"], item["explanation"]) = (json!(code), json!(sentence));
     }
@@ -65,26 +77,12 @@ fn missed(database: &Connection, key: Option<i64>) -> rusqlite::Result<Option<Mi
     database.prepare_cached(sql)?.query_row(params![key], read).optional()
 }
 
-fn reason(models: &mut Models<'_>, it: &Missed) -> rusqlite::Result<Reason> {
-    let database = models.database;
-    if let Some(reason) = by_same_key(database, it)? {
+fn reason(known: &mut Known<'_>, it: &Missed) -> rusqlite::Result<Reason> {
+    if let Some(reason) = by_same_key(known.database, it)? {
         return Ok(reason);
     }
     let Missed { name, correlation_key, tenant, .. } = it;
-    // A subscription that was closed without a message keeps the date on which it was opened, so
-    // the end of its element shows whether it was still open.
-    let others = "SELECT DISTINCT correlationKey FROM \"message-subscriptions\" s \
-        WHERE messageName = ?1 AND tenantId = ?2 AND correlationKey <> ?3 \
-        AND processInstanceKey IS NOT NULL AND (messageSubscriptionState = 'CREATED' OR ?4 <= max( \
-          lastUpdatedDate, coalesce( \
-            (SELECT endDate FROM \"element-instances\" WHERE elementInstanceKey = s.elementInstanceKey), \
-            (SELECT endDate FROM \"process-instances\" WHERE processInstanceKey = s.elementInstanceKey), \
-            0))) LIMIT ?5";
-    let mut keys = texts(
-        database,
-        others,
-        params![name, tenant, correlation_key, it.published, COMPARED_MAX],
-    )?;
+    let mut keys = known.other_keys(it)?;
     keys.sort_by_cached_key(|key| text::distance(correlation_key, key));
     keys.truncate(KEYS_MAX);
     if !keys.is_empty() {
@@ -95,7 +93,7 @@ fn reason(models: &mut Models<'_>, it: &Missed) -> rusqlite::Result<Reason> {
         );
         return Ok(("OTHER_KEY", sentence));
     }
-    let names = models.message_names(tenant)?;
+    let names = known.message_names(tenant)?;
     if !names.contains(name) {
         let similar = text::similar(name, names.iter().map(String::as_str));
         let hint = similar.map(|other| format!(" Did you mean '{other}'?")).unwrap_or_default();
@@ -135,7 +133,7 @@ fn by_same_key(database: &Connection, it: &Missed) -> rusqlite::Result<Option<Re
     };
     let started = "SELECT c.processInstanceKey FROM \"correlated-message-subscriptions\" c \
         JOIN \"process-instances\" p ON p.processInstanceKey = c.processInstanceKey \
-        WHERE c.messageName = ?1 AND c.correlationKey = ?2 AND c.correlationKey <> '' AND c.tenantId = ?3 \
+        WHERE c.messageName = ?1 AND c.correlationKey = ?2 AND ?2 <> '' AND c.tenantId = ?3 \
         AND c.elementInstanceKey IS NULL AND c.messageKey < ?4 AND coalesce(p.endDate, ?5) >= ?5";
     if let Some(running) = instance(started)? {
         let sentence = format!(
@@ -171,22 +169,79 @@ fn by_same_key(database: &Connection, it: &Missed) -> rusqlite::Result<Option<Re
     }))
 }
 
+/// The correlation keys that were awaited under a message's name at `earliest` or later, each with
+/// the end of that. It stops when it has enough of them for a message from `latest`.
+fn awaited_keys(
+    database: &Connection,
+    message: &Missed,
+    earliest: i64,
+    latest: i64,
+) -> rusqlite::Result<BTreeMap<String, i64>> {
+    // A subscription that was closed without a message keeps the date on which it was opened, so
+    // the end of its element shows whether it was still open.
+    let sql = "SELECT correlationKey, iif(messageSubscriptionState = 'CREATED', ?4, max( \
+          lastUpdatedDate, coalesce( \
+            (SELECT endDate FROM \"element-instances\" WHERE elementInstanceKey = s.elementInstanceKey), \
+            (SELECT endDate FROM \"process-instances\" WHERE processInstanceKey = s.elementInstanceKey), \
+            0))) AS openUntil \
+        FROM \"message-subscriptions\" s WHERE messageName = ?1 AND tenantId = ?2 \
+        AND processInstanceKey IS NOT NULL AND openUntil >= ?3";
+    let mut select = database.prepare_cached(sql)?;
+    let mut rows = select.query(params![message.name, message.tenant, earliest, latest])?;
+    let mut keys = BTreeMap::<String, i64>::new();
+    let mut awaited_at_latest = 0;
+    while awaited_at_latest <= COMPARED_MAX
+        && let Some(row) = rows.next()?
+    {
+        let until: i64 = row.get(1)?;
+        let known = keys.entry(row.get(0)?).or_insert(i64::MIN);
+        awaited_at_latest += usize::from(*known < latest && until >= latest);
+        *known = until.max(*known);
+    }
+    Ok(keys)
+}
+
 fn texts(database: &Connection, sql: &str, values: impl Params) -> rusqlite::Result<Vec<String>> {
     database.prepare_cached(sql)?.query_map(values, |row| row.get(0))?.collect()
 }
 
-/// The message names of each tenant, read at most once per request.
-struct Models<'a> {
+/// What the messages of one request share, each read at most once.
+struct Known<'a> {
     database: &'a Connection,
+    /// When the first of them was published.
+    earliest: i64,
+    /// When the last was.
+    latest: i64,
+    /// By tenant and message name, the correlation keys and the date until which each was awaited.
+    keys: HashMap<[String; 2], BTreeMap<String, i64>>,
+    /// The message names of each tenant.
     names: HashMap<String, BTreeSet<String>>,
 }
 
-impl Models<'_> {
+impl Known<'_> {
+    /// Other keys with which instances have waited for a message's name since it was published.
+    fn other_keys(&mut self, message: &Missed) -> rusqlite::Result<Vec<&str>> {
+        let keys = match self.keys.entry([message.tenant.clone(), message.name.clone()]) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => {
+                place.insert(awaited_keys(self.database, message, self.earliest, self.latest)?)
+            }
+        };
+        let others = keys.iter().filter(|(key, until)| {
+            **until >= message.published && **key != message.correlation_key
+        });
+        Ok(others.take(COMPARED_MAX).map(|(key, _)| key.as_str()).collect())
+    }
+
     /// The names in deployed processes, and those that expressions have produced.
     fn message_names(&mut self, tenant: &str) -> rusqlite::Result<&BTreeSet<String>> {
         if !self.names.contains_key(tenant) {
-            let subscribed =
-                "SELECT DISTINCT messageName FROM \"message-subscriptions\" WHERE tenantId = ?";
+            // It jumps from name to name in the index. `DISTINCT` would read all subscriptions.
+            let subscribed = "WITH RECURSIVE names (name) AS (SELECT '' UNION ALL \
+                  SELECT (SELECT messageName FROM \"message-subscriptions\" \
+                    WHERE messageName > name AND tenantId = ? ORDER BY messageName LIMIT 1) \
+                  FROM names WHERE name IS NOT NULL) \
+                SELECT name FROM names WHERE name <> ''";
             let mut names = BTreeSet::from_iter(texts(self.database, subscribed, [tenant])?);
             // Older versions matter only while they have instances.
             let models = "SELECT xml FROM \"process-definitions\" d WHERE tenantId = ?1 \

@@ -36,7 +36,7 @@ pub static TIMERS: Table = Table {
         number("repetitions"),
         text("tenantId"),
     ],
-    indices: &["processInstanceKey"],
+    indices: &["processInstanceKey", "dueDate"],
 };
 
 /// Buffered and recent messages.
@@ -58,7 +58,7 @@ pub static MESSAGES: Table = Table {
         flag("isDelivered").visibility(Visibility::Never),
         number("endOrder").visibility(Visibility::Never),
     ],
-    indices: &["endOrder"],
+    indices: &["endOrder", "publishDate"],
 };
 
 /// The values that variables had before their current one.

@@ -11,6 +11,7 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 use super::items::{self, LIST};
 use super::tables::TIMERS;
 use super::{joins, nulls};
+use crate::search::incidents::{OF_ELEMENT, OF_PROCESS};
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{
     ELEMENT_INSTANCES, INCIDENTS, JOBS, MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, USER_TASKS,
@@ -69,11 +70,10 @@ pub fn tree(
     access: &Access,
     now: Millis,
 ) -> QueryResult<Option<Tree>> {
-    let Some(instance) = paging::one(database, &PROCESS_INSTANCES, Value::Integer(key))? else {
+    if paging::one(database, &PROCESS_INSTANCES, Value::Integer(key))?.is_none() {
         return Ok(None);
-    };
-    let root = items::typed::<Instance>(instance)?.root_process_instance_key.unwrap_or(Key(key));
-    let kept = select(database, key, &blocked(database, root.0, key)?)?;
+    }
+    let kept = select(database, key)?;
     let (mut rows, mut work, mut timers) = read(database, &kept, access)?;
     let bodies = rows.values().filter(|node| node.r#type == "MULTI_INSTANCE_BODY");
     let bodies: HashSet<Key> = bodies.map(|node| node.key).collect();
@@ -122,19 +122,8 @@ pub fn tree(
     Ok(Some(arrange(nodes)))
 }
 
-/// The element and process instances that have an active incident or contain one.
-fn blocked(database: &Connection, root: i64, instance: i64) -> rusqlite::Result<HashSet<i64>> {
-    let sql = "WITH RECURSIVE blocked (scope) AS (SELECT elementInstanceKey FROM incidents \
-          WHERE state = 'ACTIVE' AND (root = ? OR processInstanceKey = ?) \
-        UNION SELECT coalesce( \
-          (SELECT elementInstanceScopeKey FROM \"element-instances\" WHERE elementInstanceKey = scope), \
-          (SELECT parentElementInstanceKey FROM \"process-instances\" WHERE processInstanceKey = scope)) \
-        FROM blocked WHERE scope IS NOT NULL) SELECT scope FROM blocked WHERE scope IS NOT NULL";
-    database.prepare_cached(sql)?.query_map([root, instance], |row| row.get(0))?.collect()
-}
-
 /// Grows the tree from its root, always by the best node whose parent it already has.
-fn select(database: &Connection, key: i64, blocked: &HashSet<i64>) -> rusqlite::Result<Vec<Kept>> {
+fn select(database: &Connection, key: i64) -> rusqlite::Result<Vec<Kept>> {
     let root = Place { rank: Rank::Running(key), key, parent: None, is_process: true };
     let mut candidates = BinaryHeap::from([Reverse(root)]);
     let mut by_parent = HashMap::<Option<i64>, Vec<Place>>::new();
@@ -143,7 +132,7 @@ fn select(database: &Connection, key: i64, blocked: &HashSet<i64>) -> rusqlite::
         && let Some(Reverse(place)) = candidates.pop()
     {
         if place.is_process {
-            for inner in contents(database, place.key, blocked)? {
+            for inner in contents(database, place.key)? {
                 by_parent.entry(inner.parent).or_default().push(inner);
             }
         }
@@ -156,25 +145,23 @@ fn select(database: &Connection, key: i64, blocked: &HashSet<i64>) -> rusqlite::
 }
 
 /// The elements of a process instance and the instances that they called.
-fn contents(
-    database: &Connection,
-    instance: i64,
-    blocked: &HashSet<i64>,
-) -> rusqlite::Result<Vec<Place>> {
-    let sql = "SELECT elementInstanceKey, elementInstanceScopeKey, endDate IS NULL, 0 \
-          FROM \"element-instances\" WHERE processInstanceKey = ?1 \
-        UNION ALL SELECT processInstanceKey, parentElementInstanceKey, endDate IS NULL, 1 \
-          FROM \"process-instances\" WHERE parentProcessInstanceKey = ?1";
+fn contents(database: &Connection, instance: i64) -> rusqlite::Result<Vec<Place>> {
+    let sql = format!(
+        "SELECT elementInstanceKey, elementInstanceScopeKey, endDate IS NULL, 0, {OF_ELEMENT} \
+           FROM \"element-instances\" t WHERE processInstanceKey = ?1 \
+         UNION ALL SELECT processInstanceKey, parentElementInstanceKey, endDate IS NULL, 1, {OF_PROCESS} \
+           FROM \"process-instances\" t WHERE parentProcessInstanceKey = ?1"
+    );
     let place = |row: &rusqlite::Row<'_>| {
         let key = row.get(0)?;
         let rank = match row.get(2)? {
-            true if blocked.contains(&key) => Rank::Blocked(key),
+            true if row.get::<_, bool>(4)? => Rank::Blocked(key),
             true => Rank::Running(key),
             false => Rank::Ended(Reverse(key)),
         };
         Ok(Place { rank, key, parent: row.get(1)?, is_process: row.get(3)? })
     };
-    database.prepare_cached(sql)?.query_map([instance], place)?.collect()
+    database.prepare_cached(&sql)?.query_map([instance], place)?.collect()
 }
 
 /// The nodes, and what belongs to them.

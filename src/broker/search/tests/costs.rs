@@ -31,7 +31,7 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
                 let error = database.query_row(ENDLESS, [], |_| Ok(())).unwrap_err();
                 report.send(error.sqlite_error_code()).unwrap();
             };
-            search.read(&search.searches, query).await
+            search.read(&search.searches, Visible::ALL, query).await
         })
     });
     let endless: Vec<_> = endless.collect();
@@ -259,27 +259,43 @@ fn queries() -> Vec<(String, Json)> {
         ("jobs/statistics/by-types", window),
     ];
     all.extend(filters.map(|(path, filter)| (path.to_owned(), json!({"filter": filter}))));
+    // Matches are counted only if they fill the page, which must not differ between the sizes.
+    for (path, body) in &mut all {
+        if path.ends_with("search") || path.contains("statistics") {
+            body["page"] = json!({"limit": 1});
+        }
+    }
     all
 }
 
-/// The tens of SQLite instructions that a request takes, which no other load affects.
-async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
-    let request = fixture.request(path, body);
+/// The tens of SQLite instructions that `work` takes, which no other load affects.
+pub fn steps(database: &mut Connection, work: impl FnOnce(&Connection)) -> u64 {
+    let steps = Arc::new(AtomicU64::new(1));
+    let counter = Arc::clone(&steps);
+    database.flush_prepared_statement_cache();
+    database
+        .progress_handler(10, Some(move || counter.fetch_add(1, Ordering::Relaxed) == 0))
+        .unwrap();
+    work(database);
+    steps.load(Ordering::Relaxed)
+}
+
+/// The [`steps`] of a request.
+pub async fn steps_of(search: &Search, request: ApiRequest) -> u64 {
+    // A read waits for the pending writes. It also creates the views, which then cost no steps.
+    let visible = rest::visible(&request);
+    search.read(&search.searches, visible, |_| ()).await.unwrap();
     let count = move |database: &mut Connection| {
-        let steps = Arc::new(AtomicU64::new(1));
-        let counter = Arc::clone(&steps);
-        database.flush_prepared_statement_cache();
-        database
-            .progress_handler(10, Some(move || counter.fetch_add(1, Ordering::Relaxed) == 0))
-            .unwrap();
-        let response = rest::query(database, &request);
-        assert!(!matches!(response, ApiResponse::Problem(..)), "{request:?}: {response:?}");
-        steps.load(Ordering::Relaxed)
+        steps(database, |database| {
+            let response = rest::query(database, &request);
+            assert!(!matches!(response, ApiResponse::Problem(..)), "{request:?}: {response:?}");
+        })
     };
-    let readers = &fixture.search.searches;
-    // A read waits for the pending writes.
-    fixture.search.read(readers, |_| ()).await.unwrap();
-    readers.acquire().await.unwrap().run(count).await.unwrap()
+    search.searches.acquire().await.unwrap().run(count).await.unwrap()
+}
+
+async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
+    steps_of(&fixture.search, fixture.request(path, body)).await
 }
 
 #[tokio::test]

@@ -60,6 +60,10 @@ async fn filled(dir: &tempfile::TempDir) -> Fixture {
     let waits = "INSERT INTO waits SELECT elementInstanceKey, messageName, startEventId, \
         startDefinitionKey, processInstanceKey FROM \"message-subscriptions\" WHERE messageName > ''";
     database.execute(waits, []).unwrap();
+    let nested = "UPDATE \"element-instances\" SET elementInstanceScopeKey = 1, processInstanceKey = 1 \
+        WHERE elementInstanceKey = 4";
+    database.execute(nested, []).unwrap();
+    incidents::add_scopes(&database, 0, i64::MAX).unwrap();
     fixture
 }
 
@@ -129,7 +133,7 @@ fn example(property: &str) -> (Json, usize) {
         "tags" | "resourceIds" | "resourcePropertyNames" => (json!(["v1"]), 1),
         "batchOperationId" | "batchOperationKey" => (json!("1"), 1),
         "decisionRequirementsKey" | "deploymentKey" => (json!("1"), 1),
-        "elementInstanceScopeKey" => (json!("101"), 1),
+        "elementInstanceScopeKey" => (json!("1"), 1),
         "elementInstanceState" => (json!("ACTIVE"), 1),
         "hasElementInstanceIncident" => (json!(true), 1),
         "errorMessage" => (json!("v0"), 1),

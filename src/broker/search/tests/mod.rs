@@ -8,11 +8,13 @@ mod history;
 pub mod index;
 mod indexing;
 mod meanings;
+mod pages;
 mod permissions;
 mod rebuilds;
 mod requests;
 mod statistics;
 mod tenants;
+mod unrelated;
 mod values;
 mod waits;
 
@@ -20,6 +22,7 @@ use rusqlite::Connection;
 use serde_json::{Value as Json, json};
 
 use super::schema::prepare;
+use super::visibility::Visible;
 use super::*;
 use crate::rest::tests as rest;
 use crate::rest::{ApiRequest, ApiResponse};

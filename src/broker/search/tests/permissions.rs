@@ -19,8 +19,8 @@ fn waiting() -> Fixture {
     fixture
 }
 
-/// The response to a caller with these permissions, each a resource type, a permission and an id.
-async fn seen(fixture: &Fixture, path: &str, body: Json, permissions: &[[&str; 3]]) -> Json {
+/// A caller with these permissions, each a resource type, a permission and an id.
+pub fn permitted(permissions: &[[&str; 3]]) -> Access {
     let grant = |[resource, action, id]: &[&str; 3]| {
         Arc::new(Grant {
             key: String::new(),
@@ -30,7 +30,12 @@ async fn seen(fixture: &Fixture, path: &str, body: Json, permissions: &[[&str; 3
         })
     };
     let grants = Grants { entries: permissions.iter().map(grant).collect(), ..Grants::default() };
-    let access = Access { grants: Some(Arc::new(grants)), ..Access::UNRESTRICTED };
+    Access { grants: Some(Arc::new(grants)), ..Access::UNRESTRICTED }
+}
+
+/// The response to a caller with these permissions.
+async fn seen(fixture: &Fixture, path: &str, body: Json, permissions: &[[&str; 3]]) -> Json {
+    let access = permitted(permissions);
     match rest::send(&fixture.search, ApiRequest { access, ..fixture.request(path, &body) }).await {
         ApiResponse::Json(json) => json,
         other => panic!("{other:?}"),

@@ -12,7 +12,7 @@ impl Fixture {
     async fn full_values(&self) -> i64 {
         let sql = "SELECT count(*) FROM \"full-values\"";
         let count = |database: &Connection| database.query_row(sql, [], |row| row.get(0));
-        self.search.read(&self.search.searches, count).await.unwrap().unwrap()
+        self.search.read(&self.search.searches, Visible::ALL, count).await.unwrap().unwrap()
     }
 
     fn update(&mut self, instance: &Json, value: &str) -> Vec<beegate_engine::Record> {
