@@ -5,14 +5,12 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderName, HeaderValue, Request};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Deserialize;
+use http::header::AUTHORIZATION;
+use http::{HeaderName, HeaderValue};
 use tokio::sync::Mutex;
 
 use super::request::{client, post};
-use beegate_auth::caller_header;
+use beegate_auth::{AccessToken, ClientCredentials, caller_header, token_request};
 use beegate_config::Config;
 use beegate_model::{BrokerCaller, Subject, Tenants};
 use beegate_runtime::clock::instant;
@@ -35,14 +33,6 @@ pub(super) struct OAuthClient {
     ca_file: String,
     /// The current token, and when to replace it.
     token: Mutex<Option<(String, Instant)>>,
-}
-
-#[derive(Deserialize)]
-struct Grant {
-    access_token: String,
-    /// Seconds. Some providers send a string.
-    #[serde(default)]
-    expires_in: serde_json::Value,
 }
 
 impl fmt::Debug for Credentials {
@@ -95,21 +85,15 @@ impl Credentials {
 impl OAuthClient {
     fn new(config: &Config) -> Self {
         let settings = &config.workers.backlog;
-        let mut form = "grant_type=client_credentials".to_owned();
-        for (name, value) in [
-            ("client_id", &settings.client_id),
-            ("client_secret", &settings.client_secret),
-            ("audience", &settings.audience),
-            ("scope", &settings.scope),
-        ] {
-            if !value.is_empty() {
-                form.extend(["&", name, "="]);
-                form.extend(utf8_percent_encode(value, NON_ALPHANUMERIC));
-            }
-        }
+        let credentials = ClientCredentials {
+            id: &settings.client_id,
+            secret: &settings.client_secret,
+            audience: &settings.audience,
+            scope: &settings.scope,
+        };
         let url = settings.token_url.clone();
         let ca_file = config.authentication.ca_file.clone();
-        Self { url, form, ca_file, token: Mutex::default() }
+        Self { url, form: credentials.form(), ca_file, token: Mutex::default() }
     }
 
     async fn token(&self) -> Result<String, String> {
@@ -117,16 +101,12 @@ impl OAuthClient {
         if let Some((token, _)) = cached.as_ref().filter(|(_, until)| instant() < *until) {
             return Ok(token.clone());
         }
-        let request =
-            Request::post(&self.url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let client = client("authentication.ca_file", &self.ca_file, Egress::Environment)?;
-        let (status, body) = post(&client, request, self.form.clone()).await?;
-        let Grant { access_token, expires_in } = serde_json::from_slice(&body)
-            .map_err(|_| format!("status {} without a token", status.as_u16()))?;
-        let seconds = expires_in.as_u64().or_else(|| expires_in.as_str()?.parse().ok());
-        let lifetime = seconds.map_or(LIFETIME_DEFAULT, Duration::from_secs).min(LIFETIME_MAX);
+        let (status, body) = post(&client, token_request(&self.url), self.form.clone()).await?;
+        let token = AccessToken::read(status, &body)?;
+        let lifetime = token.lifetime.unwrap_or(LIFETIME_DEFAULT).min(LIFETIME_MAX);
         // The other half is for the survey that begins with this token.
-        *cached = Some((access_token.clone(), instant() + lifetime / 2));
-        Ok(access_token)
+        *cached = Some((token.value.clone(), instant() + lifetime / 2));
+        Ok(token.value)
     }
 }

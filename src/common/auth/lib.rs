@@ -9,6 +9,7 @@
 //! | `passwords` | checks passwords against configured hashes, on dedicated threads |
 //! | `cluster` | has the cluster's REST API check credentials |
 //! | `grant` | ends open calls whose rights a reload or the identity provider has reduced |
+//! | `oauth` | the request for a token of beegate's own |
 //!
 //! Invariants: tokens and passwords are never logged. The number of concurrent password checks and
 //! of requests to other servers is bounded, whatever calls arrive. Cached keys and tenants remain
@@ -24,6 +25,7 @@ mod expiry;
 mod fingerprint;
 mod grant;
 mod identity;
+mod oauth;
 mod passwords;
 mod provider;
 mod subject;
@@ -38,6 +40,7 @@ pub use core::{Refusal, caller_header};
 pub use fingerprint::fingerprint;
 pub use grant::Grant;
 pub use identity::{Identity, StartError};
+pub use oauth::{AccessToken, ClientCredentials, token_request};
 pub use passwords::{Passwords, hash_password, hashed};
 pub use subject::SharedSubject;
 pub use tokens::LastToken;
