@@ -1,4 +1,4 @@
-//! Decoding of configuration files: UTF-8 and UTF-16, with a helpful error for other encodings.
+//! Turns the files that users write into text.
 
 use std::io;
 use std::path::Path;
@@ -11,56 +11,66 @@ pub(crate) fn read(path: &Path) -> io::Result<String> {
     decode(&std::fs::read(path)?).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
 }
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark.
+/// Decodes UTF-8, or UTF-16 with a byte order mark.
 ///
 /// # Errors
-/// A message that names the likely encoding.
+/// A message with the first line that is neither.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
-    let units = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks::<2>();
-        let text = String::from_utf16(&pairs.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
-        let complete = text.ok().filter(|_| rest.is_empty());
-        complete.ok_or_else(|| "looks like UTF-16 but is invalid: save it as UTF-8".to_owned())
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => return units(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => return units(rest, u16::from_be_bytes),
-        // Configuration files start with an ASCII character, which reveals the byte order.
-        [first, 0, ..] if *first != 0 => return units(bytes, u16::from_le_bytes),
-        [0, second, ..] if *second != 0 => return units(bytes, u16::from_be_bytes),
-        _ => {}
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    // No text has NUL, and the parser of YAML would take it for the end of the file.
+    if is_malformed || text.contains('\0') {
+        let valid = text.split(['\0', char::REPLACEMENT_CHARACTER]).next().unwrap_or_default();
+        let line = valid.matches('\n').count() + 1;
+        return Err(format!("line {line} is not UTF-8: save it as UTF-8"));
     }
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-    String::from_utf8(bytes.to_vec()).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let line = bytes.iter().take(valid).filter(|byte| **byte == b'\n').count() + 1;
-        format!("line {line} is not UTF-8 and may be windows-1252 (ANSI): save it as UTF-8")
-    })
+    Ok(text.into_owned())
+}
+
+/// The text without the bytes that [`decode`] refuses, for callers that look only for ASCII: the
+/// blocks of PEM, or the words that tell whether a broken file is meant for beegate.
+#[must_use]
+pub fn legible(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).replace(['\0', '\u{feff}', char::REPLACEMENT_CHARACTER], "")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const TEXT: &str = "# ü\n[grpc]\nport = 1\n";
+
+    fn utf16(text: &str, order: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(order).collect()
+    }
+
     #[test]
     fn files_are_read_as_editors_save_them() {
-        const TEXT: &str = "# ü\n[grpc]\nport = 1\n";
-        let units = |order: fn(u16) -> [u8; 2]| TEXT.encode_utf16().flat_map(order).collect();
-        let little: Vec<u8> = units(u16::to_le_bytes);
-        let big: Vec<u8> = units(u16::to_be_bytes);
+        let marked = format!("\u{feff}{TEXT}");
         for bytes in [
-            TEXT.as_bytes().to_vec(),
-            [b"\xef\xbb\xbf", TEXT.as_bytes()].concat(),
-            little.clone(),
-            [b"\xff\xfe".to_vec(), little.clone()].concat(),
-            [b"\xfe\xff".to_vec(), big.clone()].concat(),
-            big,
+            TEXT.as_bytes(),
+            marked.as_bytes(),
+            &utf16(&marked, u16::to_le_bytes),
+            &utf16(&marked, u16::to_be_bytes),
         ] {
-            assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:x?}");
+            assert_eq!(decode(bytes).as_deref(), Ok(TEXT), "{bytes:x?}");
         }
-        assert_eq!(decode(b"").as_deref(), Ok(""));
-        let ansi = decode(b"a = 1\nb = \"\xfc\"\n").expect_err("no UTF-8");
-        assert!(ansi.starts_with("line 2") && ansi.contains("windows-1252"), "{ansi}");
-        assert!(decode(&[0xff, 0xfe, 0x41]).is_err(), "half a character");
+        for text in ["", "a = '\u{fffd}'"] {
+            assert_eq!(decode(text.as_bytes()).as_deref(), Ok(text));
+        }
+    }
+
+    #[test]
+    fn other_encodings_are_refused_with_the_line_and_stay_legible() {
+        let appended = [b"a = 1\n", &utf16("port = 1", u16::to_le_bytes)[..]].concat();
+        for (bytes, line) in [
+            (b"a = 1\nport = \"\xfc\"\n".to_vec(), 2),
+            (appended, 2),
+            (utf16("port = 1", u16::to_le_bytes), 1),
+            (utf16("port = 1", u16::to_be_bytes), 1),
+            (b"\xff\xfep\0o\0r\0t".to_vec(), 1),
+        ] {
+            assert_eq!(decode(&bytes), Err(format!("line {line} is not UTF-8: save it as UTF-8")));
+            assert!(legible(&bytes).contains("port"), "{bytes:x?}");
+        }
     }
 }

@@ -30,7 +30,7 @@ pub use beegate_model::CamundaVersion;
 pub use claim_path::ClaimPath;
 pub use config::{Config, DEFAULTS};
 pub use convert::{Converted, convert};
-pub use encoding::decode;
+pub use encoding::{decode, legible};
 pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
 pub use jvm::yaml::YamlError;

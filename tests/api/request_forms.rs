@@ -19,9 +19,11 @@ async fn commands_and_searches_accept_the_same_encodings() {
         ("/v2/process-instances/search", r#"{"filter": {"processDefinitionId": "ä"}}"#),
     ] {
         let latin = Vec::from_iter(text.chars().map(|it| u8::try_from(it).expect("Latin-1")));
+        let utf16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
         for (media_type, body) in [
             ("application/json", [MARK, text.as_bytes()].concat()),
-            ("application/json", text.encode_utf16().flat_map(u16::to_le_bytes).collect()),
+            ("application/json", [b"\xff\xfe", &utf16[..]].concat()),
+            ("application/json; charset=UTF-16LE", utf16),
             ("application/json; charset=ISO-8859-1", latin),
         ] {
             let response =

@@ -65,6 +65,9 @@ fn a_gateways_broken_file_does_not_start_the_embedded_broker() {
         std::fs::write(&path, [valid, mistake].concat()).expect("written");
         check(&folder, &[], 78, &["application.yaml", "correct it", WAY_OUT]);
     }
+    let unmarked_utf16 = Vec::from_iter(valid.iter().flat_map(|byte| [0, *byte]));
+    std::fs::write(&path, unmarked_utf16).expect("written");
+    check(&folder, &[], 78, &["application.yaml", "line 1 is not UTF-8", WAY_OUT]);
 }
 
 #[test]

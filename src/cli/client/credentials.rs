@@ -8,14 +8,13 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{HeaderValue, Request};
-use serde_json::Value;
+use http::HeaderValue;
 
 use super::environment::{self as variable, Environment};
 use super::http::HttpClient;
 use super::options::CredentialOptions;
 use crate::error::CallError;
+use beegate_auth::{AccessToken, ClientCredentials, token_request};
 use beegate_config::{HttpUrl, SecretUrl};
 
 /// The largest file with a secret, in bytes.
@@ -98,27 +97,20 @@ impl Credentials {
         let secret = self.secret(file, "--client-secret-file", variable::CLIENT_SECRET)?;
         let audience = options.audience.as_deref().or(self.environment.get(variable::AUDIENCE));
         let scope = options.scope.as_deref().or(self.environment.get(variable::SCOPE));
-        let form = form_urlencoded::Serializer::new(String::new())
-            .append_pair("grant_type", "client_credentials")
-            .append_pair("client_id", &id)
-            .append_pair("client_secret", &secret)
-            .extend_pairs(audience.map(|audience| ("audience", audience)))
-            .extend_pairs(scope.map(|scope| ("scope", scope)))
-            .finish();
-        let request = Request::post(&url)
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .header(ACCEPT, "application/json");
+        let credentials = ClientCredentials {
+            id: &id,
+            secret: &secret,
+            audience: audience.unwrap_or_default(),
+            scope: scope.unwrap_or_default(),
+        };
         let client = HttpClient::trusting(options.token_ca_file.as_deref(), timeout)?;
         // The advice for a gateway's errors would name the wrong options.
         let failed =
             |error| CallError::Failed(format!("the token endpoint (--token-url): {error}"));
-        let response = client.send(request, form).await.map_err(failed)?;
-        let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
-        body["access_token"].as_str().map(str::to_owned).ok_or_else(|| {
-            let reason = body["error_description"].as_str().or(body["error"].as_str());
-            let reason = reason.unwrap_or("no access token");
-            CallError::Failed(format!("{shown} returned {}: {reason}", response.status().as_u16()))
-        })
+        let response =
+            client.send(token_request(&url), credentials.form()).await.map_err(failed)?;
+        let token = AccessToken::read(response.status(), response.body());
+        Ok(token.map_err(|cause| CallError::Failed(format!("{shown} {cause}")))?.value)
     }
 
     /// The option's value, or else the variable's.
@@ -164,17 +156,14 @@ fn header_value(value: &str) -> Result<HeaderValue, CallError> {
 
 /// The first line of a file that is not empty.
 pub(super) fn first_line(file: &Path) -> Result<String, CallError> {
-    let mut content = String::new();
+    let mut content = Vec::new();
     let opened = std::fs::File::open(file);
-    match opened.and_then(|opened| opened.take(SECRET_MAX + 1).read_to_string(&mut content)) {
-        Ok(length) if length as u64 > SECRET_MAX => Err(CallError::file(file, "is too large")),
-        Ok(_) => {
-            // Programs on Windows may begin a file with a byte order mark.
-            let mut lines = content.trim_start_matches('\u{feff}').lines();
-            Ok(lines.find(|line| !line.is_empty()).unwrap_or_default().to_owned())
-        }
-        Err(error) => Err(CallError::file(file, error)),
+    let read = opened.and_then(|opened| opened.take(SECRET_MAX + 1).read_to_end(&mut content));
+    if read.map_err(|error| CallError::file(file, error))? as u64 > SECRET_MAX {
+        return Err(CallError::file(file, "is too large"));
     }
+    let text = beegate_config::decode(&content).map_err(|error| CallError::file(file, error))?;
+    Ok(text.lines().find(|line| !line.is_empty()).unwrap_or_default().to_owned())
 }
 
 #[cfg(test)]
@@ -207,8 +196,12 @@ mod tests {
     #[test]
     fn a_byte_order_mark_is_no_part_of_a_secret() {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, "\u{feff}opensesame\r\n").expect("written");
-        assert_eq!(first_line(file.path()).expect("readable"), "opensesame");
+        let text = "\u{feff}opensesame\r\n";
+        let utf16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+        for content in [text.as_bytes(), &utf16] {
+            std::fs::write(&file, content).expect("written");
+            assert_eq!(first_line(file.path()).expect("readable"), "opensesame");
+        }
     }
 
     #[tokio::test]

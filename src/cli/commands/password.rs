@@ -7,28 +7,18 @@ use crate::output::{print, warn};
 use beegate_auth::hash_password;
 
 /// The longest password, in bytes. A longer one would not fit in a header.
-const PASSWORD_MAX: u64 = 1024;
-/// Programs on Windows may begin their output with it. `--password-file` skips it too.
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+const PASSWORD_MAX: usize = 1024;
+/// The most that is read in search of the end of the line, in bytes.
+const INPUT_MAX: u64 = 64 * 1024;
 
 pub(crate) fn run() -> ExitCode {
-    let mut input = Vec::new();
-    let read = if io::stdin().is_terminal() {
-        rpassword::prompt_password("Password: ").map(|typed| input = typed.into_bytes())
-    } else {
-        let limit = BYTE_ORDER_MARK.len() as u64 + PASSWORD_MAX + 2;
-        io::stdin().lock().take(limit).read_until(b'\n', &mut input).map(drop)
-    };
-    let line = input.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    let line = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line);
-    let password = line.strip_suffix(b"\r").unwrap_or(line);
-    let hash = match read {
+    let hash = match read() {
         Err(error) => Err(format!("standard input: {error}")),
-        Ok(_) if password.is_empty() => Err("standard input has no password".to_owned()),
-        Ok(_) if password.len() as u64 > PASSWORD_MAX => {
+        Ok(password) if password.is_empty() => Err("standard input has no password".to_owned()),
+        Ok(password) if password.len() > PASSWORD_MAX => {
             Err(format!("the password is longer than {PASSWORD_MAX} bytes"))
         }
-        Ok(_) => hash_password(password).map_err(|error| error.to_string()),
+        Ok(password) => hash_password(password.as_bytes()).map_err(|error| error.to_string()),
     };
     match hash {
         Ok(hash) => print(hash),
@@ -38,4 +28,14 @@ pub(crate) fn run() -> ExitCode {
         }
     }
     ExitCode::SUCCESS
+}
+
+fn read() -> io::Result<String> {
+    if io::stdin().is_terminal() {
+        return rpassword::prompt_password("Password: ");
+    }
+    let mut input = Vec::new();
+    io::stdin().lock().take(INPUT_MAX).read_until(b'\n', &mut input)?;
+    let line = beegate_config::decode(&input).map_err(io::Error::other)?;
+    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }

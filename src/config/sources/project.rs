@@ -205,7 +205,7 @@ fn files_above(path: &Path) -> Vec<PathBuf> {
 fn may_be_foreign(path: &Path) -> bool {
     let Ok(bytes) = std::fs::read(path) else { return true };
     let Ok(table) = toml::from_slice::<toml::Table>(&bytes) else {
-        return !mentions(&String::from_utf8_lossy(&bytes), "broker");
+        return !mentions(&encoding::legible(&bytes), "broker");
     };
     // `[Broker]` and `[brokers]` are mistakes in our file.
     let is_broker = |name: &str| canonical(name).starts_with("broker");
@@ -225,7 +225,7 @@ pub(super) fn read(path: &Path) -> Result<Found, ConfigError> {
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
     let text = match encoding::decode(&bytes) {
         Ok(text) => text,
-        Err(_) if !mentions(&String::from_utf8_lossy(&bytes), NAME) => return Ok(Found::default()),
+        Err(_) if !mentions(&encoding::legible(&bytes), NAME) => return Ok(Found::default()),
         Err(cause) => return Err(unreadable(cause)),
     };
     let Ok(table) = DeTable::parse(&text) else {

@@ -87,7 +87,7 @@ impl CaseFile {
     /// `None` if it is some other JSON file.
     pub(super) fn parse(path: PathBuf, content: &[u8], is_named: bool) -> Option<Self> {
         let text = beegate_config::decode(content);
-        let legible = text.as_deref().map_or_else(|_| String::from_utf8_lossy(content), Into::into);
+        let legible = text.clone().unwrap_or_else(|_| beegate_config::legible(content));
         let is_case_file = looks_like_cases(&path, &legible, is_named);
         is_case_file.then(|| Self { path, cases: text.and_then(|text| parse_cases(&text)) })
     }
@@ -376,5 +376,16 @@ mod tests {
         assert_eq!(read("Order test scenarios.json", ""), Some(false));
         assert_eq!(read("tsconfig.test.json", "{}"), None);
         assert_eq!(read("tsconfig.json", "// a comment"), None);
+    }
+
+    #[test]
+    fn cases_in_an_unreadable_encoding_are_not_skipped() {
+        let parse = |text: &str| {
+            let utf16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+            CaseFile::parse("a.json".into(), &utf16, false).map(|file| file.cases.map(drop))
+        };
+        let refusal = Err("line 1 is not UTF-8: save it as UTF-8".to_owned());
+        assert_eq!(parse(r#"{"testCases": [{"instructions": []}]}"#), Some(refusal));
+        assert_eq!(parse(r#"{"name": "another program's"}"#), None);
     }
 }
