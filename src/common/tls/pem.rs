@@ -1,11 +1,7 @@
-//! Parses PEM certificates and private keys, and recognizes other formats for the error message.
-//!
-//! rustls silently skips blocks that it does not recognize, so it only decodes those found here.
+//! Reads certificates, revocation lists and private keys from PEM. Every block is read or is an error.
 
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{
-    CertificateDer, CertificateRevocationListDer, PrivateKeyDer, PrivatePkcs8KeyDer,
-};
+use pem::Pem;
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use x509_parser::asn1_rs::{Any, FromDer as _, Tag, oid};
 
 /// A problem with the content of a file.
@@ -14,43 +10,20 @@ pub enum PemError {
     /// It is empty.
     #[error("is empty")]
     Empty,
-    /// It is a Java key store.
-    #[error(
-        "is a JKS key store, not PEM; convert it: keytool -importkeystore -srckeystore FILE \
-         -destkeystore store.p12 -deststoretype PKCS12, then {PKCS12}"
-    )]
-    Jks,
-    /// It is a PKCS#12 key store.
-    #[error("is a PKCS#12 key store, not PEM; convert it: {PKCS12}")]
-    Pkcs12,
-    /// It is DER, probably a certificate or a key.
-    #[error(
-        "is DER, not PEM; convert it: openssl x509 -inform DER (pkey for a key, crl for a list)"
-    )]
-    Der,
-    /// Its format is unknown.
-    #[error("is not PEM: no line begins with -----BEGIN")]
+    /// It has another format.
+    #[error("is not PEM: no line begins with -----BEGIN; {CONVERSIONS}")]
     NotPem,
     /// It is PEM that cannot be read.
     #[error("is damaged PEM: {0}")]
-    Damaged(String),
+    Damaged(&'static str),
+    /// The block of the certificate at this position holds something else.
+    #[error("is damaged PEM: certificate {0} is not X.509; {CONVERSIONS}")]
+    NotX509(usize),
     /// It contains no certificate.
     #[error("holds no certificate (-----BEGIN CERTIFICATE-----)")]
     NoCertificate,
-    /// It contains certificates in a PKCS#7 bundle, which is how Windows exports a chain.
-    #[error(
-        "is a PKCS#7 bundle, not a list of certificates (-----BEGIN CERTIFICATE-----); convert it: \
-         openssl pkcs7 -print_certs -in FILE -out chain.pem"
-    )]
-    Pkcs7,
-    /// It is such a bundle in DER.
-    #[error(
-        "is a binary PKCS#7 bundle, not PEM; convert it: openssl pkcs7 -inform DER -print_certs -in \
-         FILE -out chain.pem"
-    )]
-    BinaryPkcs7,
     /// A block in it is of an unknown kind.
-    #[error("holds a block of an unknown kind (-----BEGIN {0}-----); remove or convert it")]
+    #[error("holds a block of an unknown kind (-----BEGIN {0}-----); remove it, or {CONVERSIONS}")]
     Label(String),
     /// It contains no revocation list.
     #[error("holds no revocation list (-----BEGIN X509 CRL-----)")]
@@ -58,6 +31,9 @@ pub enum PemError {
     /// It contains no private key.
     #[error("holds no private key (-----BEGIN PRIVATE KEY-----); {SUPPORTED_KEYS}")]
     NoKey,
+    /// The block of the key holds something else.
+    #[error("holds a private key of an unknown format; {SUPPORTED_KEYS}")]
+    UnknownKey,
     /// The key needs a password.
     #[error(
         "holds an encrypted private key, for which there is no password option; decrypt it: \
@@ -66,9 +42,11 @@ pub enum PemError {
     Encrypted,
 }
 
-/// How to get PEM files out of a PKCS#12 key store.
-pub const PKCS12: &str = "openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 \
-                          -in store.p12 -nocerts -nodes -out key.pem";
+const UNPAIRED: PemError = PemError::Damaged("its lines with -----BEGIN and -----END do not match");
+
+const CONVERSIONS: &str = "convert DER with `openssl x509 -inform DER` (`pkey` for a key, `crl` for \
+                           a list), PKCS#7 with `openssl pkcs7 -print_certs`, and a key store with \
+                           `openssl pkcs12 -nodes` (JKS first with `keytool -importkeystore`)";
 
 /// The keys with which the TLS library can sign.
 pub const SUPPORTED_KEYS: &str = "supported are RSA with 2048 to 8192 bits, ECDSA with the named \
@@ -109,18 +87,15 @@ fn certificates_where(
     is_wanted: impl Fn(&[u8]) -> bool,
 ) -> Result<Vec<CertificateDer<'static>>, PemError> {
     let mut blocks = blocks(text)?;
-    blocks.retain(|block| CERTIFICATES.contains(&block.label.as_str()));
+    blocks.retain(|block| CERTIFICATES.contains(&block.tag()));
     if blocks.is_empty() {
         return Err(PemError::NoCertificate);
     }
     let mut found = Vec::new();
     for (index, block) in blocks.iter().enumerate() {
-        let der: CertificateDer<'_> = block.decode("CERTIFICATE")?;
-        if is_pkcs7(&der) {
-            return Err(PemError::Pkcs7);
-        }
-        let unreadable = || damaged(&format!("certificate {} is not X.509", index + 1));
-        let (settings, _) = Any::from_der(&der).map_err(|_| unreadable())?;
+        let der = block.contents();
+        let unreadable = || PemError::NotX509(index + 1);
+        let (settings, _) = Any::from_der(der).map_err(|_| unreadable())?;
         let certificate = CertificateDer::from(der[..der.len() - settings.len()].to_vec());
         webpki::anchor_from_trusted_cert(&certificate).map_err(|_| unreadable())?;
         if is_wanted(settings) {
@@ -153,118 +128,63 @@ fn allows(settings: &[u8], role: Role) -> bool {
 pub fn revocation_lists(
     text: &[u8],
 ) -> Result<Vec<CertificateRevocationListDer<'static>>, PemError> {
-    blocks(text)?.iter().filter(|block| block.label == LIST).map(|it| it.decode(LIST)).collect()
+    let lists = blocks(text)?.into_iter().filter(|block| block.tag() == LIST);
+    Ok(lists.map(|list| list.into_contents().into()).collect())
 }
 
-/// The first private key of a file.
+/// The first private key of a file. Its content decides the format, because programs mix up the labels.
 ///
 /// # Errors
 /// [`PemError`].
 pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
     for block in blocks(text)? {
-        // PKCS#8 marks encryption in its label, the older formats in a header.
-        if block.label == "ENCRYPTED PRIVATE KEY" || block.body.contains("Proc-Type: 4,ENCRYPTED") {
+        if block.tag() == "ENCRYPTED PRIVATE KEY" {
             return Err(PemError::Encrypted);
         }
-        if PRIVATE_KEYS.contains(&block.label.as_str()) {
-            return block.decode(&block.label).map(without_public_ed25519_key);
+        if PRIVATE_KEYS.contains(&block.tag()) {
+            return PrivateKeyDer::try_from(block.into_contents())
+                .map_err(|_| PemError::UnknownKey);
         }
     }
     Err(PemError::NoKey)
 }
 
-/// Tools that use ring 0.16 append the public half of an Ed25519 key with a wrong tag, which AWS-LC
-/// refuses. Version 1 of PKCS#8 has only the private half.
-fn without_public_ed25519_key(key: PrivateKeyDer<'static>) -> PrivateKeyDer<'static> {
-    const MISTAGGED_HEADER: &[u8] = b"\x30\x53\x02\x01\x01";
-    const VERSION_1_HEADER: &[u8] = b"\x30\x2e\x02\x01\x00";
-    const ED25519: &[u8] = b"\x30\x05\x06\x03\x2b\x65\x70";
-    /// The length of the algorithm and the private half.
-    const PRIVATE_FIELDS: usize = 43;
-    if let Some(fields) = key.secret_der().strip_prefix(MISTAGGED_HEADER)
-        && fields.starts_with(ED25519)
-        && let Some(private) = fields.get(..PRIVATE_FIELDS)
-    {
-        return PrivatePkcs8KeyDer::from([VERSION_1_HEADER, private].concat()).into();
-    }
-    key
-}
-
-struct Block {
-    label: String,
-    body: String,
-}
-
-impl Block {
-    fn decode<T: PemObject>(&self, label: &str) -> Result<T, PemError> {
-        let text = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", self.body);
-        T::from_pem_slice(text.as_bytes()).map_err(|_| damaged("a section is not base64"))
-    }
-}
-
 /// Every block of a file that is not commented out with `#`.
-fn blocks(text: &[u8]) -> Result<Vec<Block>, PemError> {
-    let ascii = pem_text(text)?;
-    let lines = ascii.split(['\r', '\n']).map(str::trim).filter(|line| !line.starts_with('#'));
-    let text = Vec::from_iter(lines).join("\n");
-    for line in text.lines() {
+fn blocks(bytes: &[u8]) -> Result<Vec<Pem>, PemError> {
+    // Not `decode`: a chain that was joined from several files may have several encodings.
+    let legible = beegate_config::legible(bytes);
+    let mut text = String::new();
+    for line in legible.split(['\r', '\n']).map(str::trim) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
         // Other readers skip such a block, so somebody may have meant to disable it.
         if line.contains("-----BEGIN ") && !line.starts_with("-----") {
-            return Err(damaged("a line has text before -----BEGIN"));
+            return Err(PemError::Damaged("a line has text before -----BEGIN"));
         }
+        text.extend([line, "\n"]);
     }
-    let mut blocks = Vec::new();
-    for section in text.split("-----BEGIN ").skip(1) {
-        let no_end = || damaged("a section has no end");
-        let (label, rest) = section.split_once("-----").ok_or_else(no_end)?;
-        let (body, _) = rest.split_once(&format!("-----END {label}-----")).ok_or_else(no_end)?;
-        if label == "PKCS7" {
-            return Err(PemError::Pkcs7);
-        }
+    // The library's messages may quote a key.
+    let blocks = pem::parse_many(&text).map_err(|error| match error {
+        _ if text.contains("Proc-Type: 4,ENCRYPTED") => PemError::Encrypted,
+        pem::PemError::InvalidData(_) => PemError::Damaged("a section is not base64"),
+        _ => UNPAIRED,
+    })?;
+    // It skips a block that lacks one of its two lines.
+    if ["-----BEGIN ", "-----END "].iter().any(|line| text.matches(line).count() != blocks.len()) {
+        return Err(UNPAIRED);
+    }
+    if blocks.is_empty() {
+        return Err(if bytes.trim_ascii().is_empty() { PemError::Empty } else { PemError::NotPem });
+    }
+    for label in blocks.iter().map(Pem::tag) {
         if !CERTIFICATES.contains(&label) && !COMPANIONS.iter().any(|end| label.ends_with(end)) {
             return Err(PemError::Label(label.to_owned()));
         }
-        blocks.push(Block { label: label.to_owned(), body: body.to_owned() });
-    }
-    if text.matches("-----END ").count() > blocks.len() {
-        return Err(damaged("a section has no beginning"));
     }
     Ok(blocks)
 }
 
-/// The ASCII characters of a PEM file. That drops the byte order marks of Windows tools, also in the
-/// middle of a chain, and decodes UTF-16.
-fn pem_text(text: &[u8]) -> Result<String, PemError> {
-    if text.trim_ascii().is_empty() {
-        return Err(PemError::Empty);
-    }
-    let ascii: String =
-        text.iter().copied().filter(|byte| (1..0x80).contains(byte)).map(char::from).collect();
-    if ascii.contains("-----BEGIN ") {
-        return Ok(ascii);
-    }
-    Err(match text {
-        [0xfe, 0xed, 0xfe, 0xed, ..] => PemError::Jks,
-        // SEQUENCE { INTEGER 3 (the version of a PFX), … }, with its length in one to four bytes.
-        [0x30, 0x80, 0x02, 0x01, 0x03, ..]
-        | [0x30, 0x81, _, 0x02, 0x01, 0x03, ..]
-        | [0x30, 0x82, _, _, 0x02, 0x01, 0x03, ..]
-        | [0x30, 0x83, _, _, _, 0x02, 0x01, 0x03, ..] => PemError::Pkcs12,
-        _ if is_pkcs7(text) => PemError::BinaryPkcs7,
-        [0x30, 0x81..=0x83, ..] => PemError::Der,
-        _ => PemError::NotPem,
-    })
-}
-
 fn contains(text: &[u8], part: &[u8]) -> bool {
     text.windows(part.len()).any(|window| window == part)
-}
-
-/// Whether DER begins with the content type `signedData`.
-fn is_pkcs7(der: &[u8]) -> bool {
-    der.get(..16).is_some_and(|start| contains(start, &oid!(raw 1.2.840.113549.1.7.2)))
-}
-
-fn damaged(cause: &str) -> PemError {
-    PemError::Damaged(cause.to_owned())
 }

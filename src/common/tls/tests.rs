@@ -105,7 +105,15 @@ fn byte_order_marks_are_accepted_and_hide_no_certificate() {
         folder.write("chain.pem", chain);
         folder.write("key.pem", encode(&format!("\u{feff}{}", issued.key)));
         check(&folder.config).expect("accepted");
+        // Windows PowerShell appends UTF-16 to a file of any encoding.
+        for other in encodings {
+            let first = encode(&format!("\u{feff}{}", issued.chain));
+            let joined = [first, other(&authority.certificate)].concat();
+            assert_eq!(super::certificates(&joined).expect("PEM").len(), 2);
+        }
     }
+    let commented = [b"friendlyName: M\xfcller\n", issued.chain.as_bytes()].concat();
+    assert_eq!(super::certificates(&commented).expect("PEM").len(), 1);
 }
 
 #[test]
@@ -120,21 +128,15 @@ fn missing_and_malformed_files_are_refused() {
         folder.refusal()
     };
     insta::assert_snapshot!(refused("key.pem", b" \n"), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is empty");
-    insta::assert_snapshot!(refused("chain.pem", b"hello"), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is not PEM: no line begins with -----BEGIN");
-    insta::assert_snapshot!(refused("key.pem", b"hello"), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is not PEM: no line begins with -----BEGIN");
+    insta::assert_snapshot!(refused("key.pem", b"hello"), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is not PEM: no line begins with -----BEGIN; convert DER with `openssl x509 -inform DER` (`pkey` for a key, `crl` for a list), PKCS#7 with `openssl pkcs7 -print_certs`, and a key store with `openssl pkcs12 -nodes` (JKS first with `keytool -importkeystore`)");
     let der = CertificateDer::from_pem_slice(valid().chain.as_bytes()).expect("a certificate");
-    insta::assert_snapshot!(refused("chain.pem", &der), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is DER, not PEM; convert it: openssl x509 -inform DER (pkey for a key, crl for a list)");
-    let pkcs12 = [0x30, 0x82, 0x0a, 0x00, 0x02, 0x01, 0x03, 0x30];
-    insta::assert_snapshot!(refused("chain.pem", &pkcs12), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is a PKCS#12 key store, not PEM; convert it: openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 -in store.p12 -nocerts -nodes -out key.pem");
-    insta::assert_snapshot!(refused("key.pem", &[0xfe, 0xed, 0xfe, 0xed, 0, 0]), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is a JKS key store, not PEM; convert it: keytool -importkeystore -srckeystore FILE -destkeystore store.p12 -deststoretype PKCS12, then openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 -in store.p12 -nocerts -nodes -out key.pem");
+    assert_eq!(refused("chain.pem", &der), refused("chain.pem", b"hello"));
     let damaged = valid().chain.replace("-----END", "--END");
-    insta::assert_snapshot!(refused("chain.pem", damaged.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is damaged PEM: a section has no end");
+    insta::assert_snapshot!(refused("chain.pem", damaged.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is damaged PEM: its lines with -----BEGIN and -----END do not match");
     let nonsense = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
-    insta::assert_snapshot!(refused("chain.pem", nonsense.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is damaged PEM: certificate 1 is not X.509");
+    insta::assert_snapshot!(refused("chain.pem", nonsense.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is damaged PEM: certificate 1 is not X.509; convert DER with `openssl x509 -inform DER` (`pkey` for a key, `crl` for a list), PKCS#7 with `openssl pkcs7 -print_certs`, and a key store with `openssl pkcs12 -nodes` (JKS first with `keytool -importkeystore`)");
     insta::assert_snapshot!(refused("chain.pem", valid().key.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds no certificate (-----BEGIN CERTIFICATE-----)");
     insta::assert_snapshot!(refused("key.pem", valid().chain.as_bytes()), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds no private key (-----BEGIN PRIVATE KEY-----); supported are RSA with 2048 to 8192 bits, ECDSA with the named curve P-256, P-384 or P-521, and Ed25519, as PKCS#8, PKCS#1 or SEC1");
-    let bundle = nonsense.replace("CERTIFICATE", "PKCS7");
-    insta::assert_snapshot!(refused("chain.pem", bundle.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is a PKCS#7 bundle, not a list of certificates (-----BEGIN CERTIFICATE-----); convert it: openssl pkcs7 -print_certs -in FILE -out chain.pem");
     let large = vec![b'a'; (1 << 20) + 1];
     insta::assert_snapshot!(refused("key.pem", &large), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is longer than 1048576 bytes");
 }
@@ -153,7 +155,8 @@ fn keys_that_cannot_be_used_are_refused() {
                MAA=\n-----END RSA PRIVATE KEY-----\n";
     assert_eq!(refused(old), refused(&encrypted));
     let nonsense = "-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n";
-    insta::assert_snapshot!(refused(nonsense), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds a private key that cannot be used: failed to parse private key as RSA, ECDSA, or EdDSA; supported are RSA with 2048 to 8192 bits, ECDSA with the named curve P-256, P-384 or P-521, and Ed25519, as PKCS#8, PKCS#1 or SEC1");
+    assert!(refused(nonsense).contains("holds a private key of an unknown format; supported are"));
+    insta::assert_snapshot!(refused(makers::EMPTY_KEY), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds a private key that cannot be used: failed to parse private key as RSA, ECDSA, or EdDSA; supported are RSA with 2048 to 8192 bits, ECDSA with the named curve P-256, P-384 or P-521, and Ed25519, as PKCS#8, PKCS#1 or SEC1");
     insta::assert_snapshot!(refused(&valid().key), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate for another private key than the one configured");
 }
 

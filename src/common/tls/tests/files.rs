@@ -5,6 +5,7 @@ use std::sync::Once;
 use std::time::UNIX_EPOCH;
 
 use rustls::pki_types::UnixTime;
+use x509_parser::asn1_rs::{Any, FromDer as _};
 
 use super::makers::*;
 use super::*;
@@ -31,8 +32,11 @@ fn every_block_is_read_or_is_an_error() {
         (from_openssl("for-servers"), Ok(2)),
         (labelled("DH PARAMETERS"), Ok(1)),
         (labelled("CERT"), Err("unknown kind (-----BEGIN CERT-----)")),
-        (second.replace("BEGIN", ""), Err("no beginning")),
-        (second.replace("END", "") + &second, Err("no end")),
+        (second.replace("BEGIN", ""), Err("do not match")),
+        (second.replace("END", ""), Err("do not match")),
+        (second.replace("END", "") + &second, Err("not base64")),
+        (format!("\n# {second}"), Err("do not match")),
+        (second.replace('\n', "\r\n\r\n"), Ok(2)),
         (second.replace('M', "?"), Err("not base64")),
         (from_openssl("bundle"), Err("openssl pkcs7")),
         (from_openssl("bundle").replace("PKCS7", "CERTIFICATE"), Err("openssl pkcs7")),
@@ -42,9 +46,6 @@ fn every_block_is_read_or_is_an_error() {
         assert_eq!(found.as_ref().map(Vec::len).ok(), expected.ok(), "{appended}");
         assert_outcome(&appended, found, expected.map(drop));
     }
-    let bundle = from_openssl("bundle").replace("PKCS7", "CERTIFICATE");
-    let binary = CertificateDer::from_pem_slice(bundle.as_bytes()).unwrap();
-    assert_outcome("binary", certificates(&binary), Err("openssl pkcs7 -inform DER"));
 }
 
 #[test]
@@ -74,21 +75,26 @@ fn a_file_of_authorities_needs_one_usable_entry() {
 
 #[test]
 fn a_key_that_does_not_load_is_explained_by_the_size_in_its_certificate() {
-    let key = "-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n".to_owned();
+    let key = EMPTY_KEY.to_owned();
     let refusal = Folder::new(&Issued { chain: from_openssl("rsa-2047"), key }).refusal();
     assert!(refusal.contains("key is RSA with fewer than 2048 bits"), "{refusal}");
 }
 
 #[test]
-fn an_ed25519_key_loads_although_its_public_half_has_a_wrong_tag() {
-    let key = "-----BEGIN PRIVATE KEY-----\n\
-               MFMCAQEwBQYDK2VwBCIEIJ1hsZ3v/VpguoRK9JLsLMREScVpezJpGXA7rAMcrn9g\n\
-               oSMDIQDXWpgBgrEKt9VL/tPJZAc6DuFy89qmIyWvAhpo9wdRGg==\n\
-               -----END PRIVATE KEY-----\n";
-    let key = crate::private_key(key.as_bytes()).unwrap();
-    let loaded = provider().key_provider.load_private_key(key).unwrap();
-    // The first key of RFC 8032, section 7.1.
-    assert!(loaded.public_key().unwrap().ends_with(&[0xf7, 0x07, 0x51, 0x1a]));
+fn a_key_is_recognised_by_its_content() {
+    let issued = valid();
+    // PKCS#8 wraps the same key in the format SEC1.
+    let pkcs8 = pem::parse(&issued.key).unwrap().into_contents();
+    let (_, info) = Any::from_der(&pkcs8).unwrap();
+    let (rest, _version) = Any::from_der(info.data).unwrap();
+    let (rest, _algorithm) = Any::from_der(rest).unwrap();
+    let (_, sec1) = Any::from_der(rest).unwrap();
+    for der in [&pkcs8[..], sec1.data] {
+        for label in ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"] {
+            let key = pem::Pem::new(label, der).to_string();
+            Folder::new(&Issued { chain: issued.chain.clone(), key }).load();
+        }
+    }
 }
 
 #[test]

@@ -15,6 +15,10 @@ use crate::{Peer, certificates, explain, private_key};
 /// The serial number of every certificate here, so a list revokes all of its issuer or none.
 const SERIAL: u64 = 7;
 
+/// PKCS#8 without an algorithm or a key.
+pub const EMPTY_KEY: &str =
+    "-----BEGIN PRIVATE KEY-----\nMAUCAQAwAA==\n-----END PRIVATE KEY-----\n";
+
 /// A certificate for `localhost`, whose key signs others whether or not it may.
 pub struct Cert {
     pub pem: String,
