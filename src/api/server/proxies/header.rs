@@ -1,17 +1,17 @@
-//! Parser for the PROXY protocol header, versions 1 and 2 (sans-IO).
+//! Reads the PROXY protocol header, versions 1 and 2 (sans-IO).
 //!
 //! A TCP proxy sends it before any client data, to identify the client (haproxy.org,
 //! `proxy-protocol.txt`). Version 1 is a line of text and version 2 is binary. The TLVs after the
 //! addresses in version 2 are skipped.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
+
+use proxy_header::{Error, ParseConfig, ProxyHeader};
 
 /// The start of a version 2 header.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 /// The start of a version 1 header.
 const PREFIX: &[u8] = b"PROXY ";
-/// The longest version 1 line, including CRLF.
-const LINE_MAX: usize = 107;
 /// Bytes of version 2 before the addresses.
 pub(super) const FIXED: usize = 16;
 /// The longest accepted version 2 header: the addresses and the usual TLVs.
@@ -40,85 +40,31 @@ pub(crate) fn is_header(bytes: &[u8]) -> bool {
     bytes.starts_with(&SIGNATURE) || bytes.starts_with(PREFIX)
 }
 
-/// Reads a header from the first bytes of a connection.
+/// Reads a header from the first bytes of a connection, which are at most [`LENGTH_MAX`].
 pub(super) fn read(bytes: &[u8]) -> Read {
     let begins = |with: &[u8]| bytes.iter().zip(with).all(|(a, b)| a == b);
-    if begins(&SIGNATURE) {
-        if bytes.len() < FIXED { Read::Incomplete } else { binary(bytes) }
-    } else if begins(PREFIX) {
-        if bytes.len() < PREFIX.len() { Read::Incomplete } else { line(bytes) }
-    } else {
-        Read::Absent
+    if !begins(&SIGNATURE) && !begins(PREFIX) {
+        return Read::Absent;
     }
-}
-
-fn line(bytes: &[u8]) -> Read {
-    let within = bytes.get(..LINE_MAX).unwrap_or(bytes);
-    let Some(end) = within.windows(2).position(|pair| pair == b"\r\n") else {
-        return if bytes.len() < LINE_MAX { Read::Incomplete } else { Read::Invalid };
-    };
-    let client =
-        within.get(PREFIX.len()..end).and_then(|line| named(std::str::from_utf8(line).ok()?));
-    client.map_or(Read::Invalid, |client| Read::Complete { length: end + 2, client })
-}
-
-/// The client in a version 1 line. The outer `None` means that the line is invalid.
-fn named(line: &str) -> Option<Option<SocketAddr>> {
-    let mut words = line.split(' ');
-    let of_family: fn(&IpAddr) -> bool = match words.next()? {
-        // The rest of the line is ignored.
-        "UNKNOWN" => return Some(None),
-        "TCP4" => IpAddr::is_ipv4,
-        "TCP6" => IpAddr::is_ipv6,
-        _ => return None,
-    };
-    let mut address = || words.next()?.parse::<IpAddr>().ok().filter(of_family);
-    let source = address()?;
-    let _destination = address()?;
-    let mut port = || words.next()?.parse::<u16>().ok();
-    let source_port = port()?;
-    let _destination_port = port()?;
-    words.next().is_none().then_some(Some(SocketAddr::new(source.to_canonical(), source_port)))
-}
-
-fn binary(bytes: &[u8]) -> Read {
-    let Some(&[version_and_command, family, high, low]) = bytes.get(SIGNATURE.len()..FIXED) else {
-        return Read::Incomplete;
-    };
-    let length = FIXED + usize::from(u16::from_be_bytes([high, low]));
-    if version_and_command >> 4 != 2 || length > LENGTH_MAX {
-        return Read::Invalid;
+    match ProxyHeader::parse(bytes, ParseConfig::default()) {
+        Ok((header, length)) => {
+            let source = header.proxied_address().map(|address| address.source);
+            let client = source.map(|it| SocketAddr::new(it.ip().to_canonical(), it.port()));
+            Read::Complete { length, client }
+        }
+        Err(Error::BufferTooShort) => {
+            // The library also waits for the missing words of a line that has ended.
+            let has_ended = bytes.starts_with(PREFIX) && bytes.contains(&b'\n');
+            if has_ended || bytes.len() >= LENGTH_MAX { Read::Invalid } else { Read::Incomplete }
+        }
+        Err(_) => Read::Invalid,
     }
-    let Some(addresses) = bytes.get(FIXED..length) else { return Read::Incomplete };
-    let client = match (version_and_command & 0xf, family) {
-        // LOCAL: a health check by the proxy.
-        (0, _) => Some(None),
-        (1, 0x11) => ipv4(addresses).map(Some),
-        (1, 0x21) => ipv6(addresses).map(Some),
-        // Addresses of other families are of no use here.
-        (1, _) => Some(None),
-        _ => None,
-    };
-    client.map_or(Read::Invalid, |client| Read::Complete { length, client })
-}
-
-/// The layout is source, destination, source port, destination port.
-fn ipv4(addresses: &[u8]) -> Option<SocketAddr> {
-    let source: [u8; 4] = addresses.get(..4)?.try_into().ok()?;
-    let ports: [u8; 4] = addresses.get(8..12)?.try_into().ok()?;
-    let port = u16::from_be_bytes([ports[0], ports[1]]);
-    Some(SocketAddr::new(Ipv4Addr::from(source).into(), port))
-}
-
-fn ipv6(addresses: &[u8]) -> Option<SocketAddr> {
-    let source: [u8; 16] = addresses.get(..16)?.try_into().ok()?;
-    let ports: [u8; 4] = addresses.get(32..36)?.try_into().ok()?;
-    let port = u16::from_be_bytes([ports[0], ports[1]]);
-    Some(SocketAddr::new(IpAddr::from(Ipv6Addr::from(source)).to_canonical(), port))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::IpAddr;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -156,7 +102,9 @@ mod tests {
         is("PROXY UNKNOWN\r\n", complete(15, ""));
         is("PROXY UNKNOWN ffff:f...f:ffff ffff:f...f:ffff 65535 65535\r\n", complete(59, ""));
         is(&format!("PROXY UNKNOWN {}\r\n", "x".repeat(91)), complete(107, ""));
-        is(&format!("PROXY UNKNOWN {}\r\n", "x".repeat(92)), Read::Invalid);
+        is(&format!("PROXY UNKNOWN {}", "x".repeat(93)), Read::Invalid);
+        let mapped = "PROXY TCP6 ::ffff:192.0.2.7 ::1 1 2\r\n";
+        is(mapped, complete(mapped.len(), "192.0.2.7:1"));
         for invalid in [
             "PROXY \r\n",
             "PROXY TCP4\r\n",
@@ -188,9 +136,14 @@ mod tests {
         assert_eq!(read(&version_2(1, 0x31, &[0; 216])), complete(232, ""));
         let with_tlv = [&[192, 0, 2, 7, 10, 0, 0, 1, 0, 9, 0, 1][..], &[4, 0, 1, 0]].concat();
         assert_eq!(read(&version_2(1, 0x11, &with_tlv)), complete(32, "192.0.2.7:9"));
-        assert_eq!(read(&version_2(1, 0x11, &[0; 11])), Read::Invalid, "too short for addresses");
+        assert_eq!(read(&version_2(0, 0x11, &[1; 12])), complete(28, ""));
+        let short = [&version_2(1, 0x11, &[0; 11])[..], b"GET"].concat();
+        assert_eq!(read(&short), Read::Invalid, "too short for addresses");
         assert_eq!(read(&version_2(2, 0x11, &[0; 12])), Read::Invalid, "no such command");
-        assert_eq!(read(&version_2(1, 0x11, &[0; LENGTH_MAX])), Read::Invalid, "too long");
+        let longest = version_2(1, 0, &[0; LENGTH_MAX - FIXED]);
+        assert_eq!(read(&longest), complete(LENGTH_MAX, ""));
+        let longer = version_2(1, 0, &[0; LENGTH_MAX - FIXED + 1]);
+        assert_eq!(read(&longer[..LENGTH_MAX]), Read::Invalid, "too long");
         let mut other = version_2(1, 0x11, &[0; 12]);
         other[12] = 0x31;
         assert_eq!(read(&other), Read::Invalid, "no such version");
