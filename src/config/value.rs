@@ -69,25 +69,17 @@ pub(super) mod duration {
 pub(super) mod size {
     //! `4MB`, `64KB`, in powers of 1024; a bare number is bytes.
 
+    use parse_size::{ByteSuffix, Config};
     use serde::{Deserialize, Deserializer, Serializer, de};
+
+    /// Without the `B`, the duration `5m` and the release `8.10` would be sizes.
+    const WITH_UNIT: Config = Config::new().with_binary().with_byte_suffix(ByteSuffix::Require);
 
     pub(crate) fn parse(text: &str) -> Result<usize, String> {
         let text = text.trim();
-        let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-        let (number, unit) = text.split_at(digits);
-        let number: usize =
-            number.parse().map_err(|_| format!("`{text}` is not a size like `4MB`"))?;
-        let shift = match unit.trim().to_ascii_uppercase().as_str() {
-            "" | "B" => 0,
-            "KB" => 10,
-            "MB" => 20,
-            "GB" => 30,
-            "TB" => 40,
-            other => return Err(format!("unknown unit `{other}`; known: B, KB, MB, GB, TB")),
-        };
-        number
-            .checked_mul(1 << shift)
-            .ok_or_else(|| format!("`{text}` is more than this machine can address"))
+        let bytes = text.parse().or_else(|_| WITH_UNIT.parse_size(text));
+        let bytes = bytes.ok().and_then(|bytes| usize::try_from(bytes).ok());
+        bytes.ok_or_else(|| format!("`{text}` is not a size like `64KB`, `4MB` or `1GB`"))
     }
 
     pub(crate) fn serialize<S: Serializer>(value: &usize, to: S) -> Result<S::Ok, S::Error> {
@@ -102,5 +94,33 @@ pub(super) mod size {
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<usize, D::Error> {
         let text = String::deserialize(from)?;
         parse(&text).map_err(de::Error::custom)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::size;
+
+    #[test]
+    fn sizes_are_in_powers_of_1024() {
+        for (text, bytes) in [
+            ("0", 0),
+            ("4194304", 4_194_304),
+            ("512B", 512),
+            ("64KB", 65_536),
+            (" 64 kb ", 65_536),
+            ("4MB", 4_194_304),
+            ("4MiB", 4_194_304),
+            ("1.5MB", 1_572_864),
+            ("1GB", 1_073_741_824),
+            ("1TB", 1_099_511_627_776),
+            ("18446744073709551615B", usize::MAX),
+        ] {
+            assert_eq!(size::parse(text), Ok(bytes), "{text}");
+        }
+        for text in ["", "MB", "-1", "-1MB", "5m", "8.10", "1,5MB", "4XB", "16777216TB"] {
+            let refusal = format!("`{text}` is not a size like `64KB`, `4MB` or `1GB`");
+            assert_eq!(size::parse(text), Err(refusal));
+        }
     }
 }

@@ -112,29 +112,7 @@ pub fn whole_millis(duration: Duration) -> i64 {
 /// parse (gateway-behaviour §2.1).
 #[must_use]
 pub fn iso_duration(duration: Duration) -> String {
-    use std::fmt::Write as _;
-
-    let total = duration.as_secs();
-    let nanos = duration.subsec_nanos();
-    let hours = total / 3600;
-    let minutes = total / 60 % 60;
-    let seconds = total % 60;
-    let mut text = String::from("PT");
-    let mut part = |value: u64, unit: char| {
-        if value > 0 {
-            write!(text, "{value}{unit}").expect("writing to a string does not fail");
-        }
-    };
-    part(hours, 'H');
-    part(minutes, 'M');
-    if nanos > 0 {
-        let fraction = format!("{nanos:09}");
-        let fraction = fraction.trim_end_matches('0');
-        write!(text, "{seconds}.{fraction}S").expect("writing to a string does not fail");
-    } else if seconds > 0 || total == 0 {
-        write!(text, "{seconds}S").expect("writing to a string does not fail");
-    }
-    text
+    jiff::fmt::temporal::SpanPrinter::new().unsigned_duration_to_string(&duration)
 }
 
 #[cfg(test)]
@@ -152,6 +130,7 @@ mod tests {
             (90_001, "PT1M30.001S"),
             (3_600_000, "PT1H"),
             (3_661_500, "PT1H1M1.5S"),
+            (172_800_000, "PT48H"),
         ] {
             assert_eq!(iso_duration(Duration::from_millis(millis)), text);
         }

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use ipnet::IpNet;
+use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 
 use crate::value;
@@ -202,25 +204,25 @@ impl Fleet {
 }
 
 /// Rules that assign brokers to racks; the first match applies.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub struct BrokerRacks {
     rules: Vec<Rule>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 struct Rule {
     brokers: Brokers,
     rack: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 enum Brokers {
     /// The broker with this node id.
     Id(i32),
     /// Brokers whose address is in this network.
-    Network(IpAddr, u32),
-    /// Brokers whose host name matches this pattern, in which `*` is a wildcard.
-    Host(String),
+    Network(IpNet),
+    /// Brokers whose host name matches this.
+    Host(Regex),
 }
 
 impl BrokerRacks {
@@ -253,66 +255,28 @@ impl Brokers {
         if text.bytes().all(|b| b.is_ascii_digit()) {
             return text.parse().map(Self::Id).map_err(|_| "whose node id is too large");
         }
-        let Some((network, bits)) = text.split_once('/') else {
-            return Ok(Self::Host(text.to_ascii_lowercase()));
-        };
-        let bad = "whose network is not address/bits";
-        let network: IpAddr = network.parse().map_err(|_| bad)?;
-        let bits: u32 = bits.parse().map_err(|_| bad)?;
-        let most = if network.is_ipv4() { 32 } else { 128 };
-        if bits <= most { Ok(Self::Network(network, bits)) } else { Err(bad) }
+        if text.contains('/') {
+            return text
+                .parse()
+                .map(Self::Network)
+                .map_err(|_| "whose network is not address/bits");
+        }
+        // Only `*` is special. A glob would also interpret the brackets of an IPv6 address.
+        let literals = Vec::from_iter(text.split('*').map(regex_lite::escape));
+        let pattern = Regex::new(&format!("(?i)^{}$", literals.join(".*")));
+        pattern.map(Self::Host).map_err(|_| "whose pattern is too complex")
     }
 
     fn include(&self, id: i32, host: &str) -> bool {
         match self {
             Self::Id(wanted) => *wanted == id,
-            Self::Host(pattern) => {
-                glob_matches(pattern.as_bytes(), host.to_ascii_lowercase().as_bytes())
-            }
-            Self::Network(network, bits) => {
-                let host = host.trim_matches(['[', ']']).parse::<IpAddr>();
-                host.is_ok_and(|host| {
-                    host.is_ipv4() == network.is_ipv4()
-                        && prefix(host, *bits) == prefix(*network, *bits)
-                })
+            Self::Host(pattern) => pattern.is_match(host),
+            Self::Network(network) => {
+                let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+                address.is_ok_and(|address| network.contains(&address))
             }
         }
     }
-}
-
-/// The first `bits` bits of an address.
-fn prefix(address: IpAddr, bits: u32) -> u128 {
-    let (length, number) = match address {
-        IpAddr::V4(v4) => (32, u128::from(v4.to_bits())),
-        IpAddr::V6(v6) => (128, v6.to_bits()),
-    };
-    number.checked_shr(length - bits).unwrap_or_default()
-}
-
-/// Matches a string against a pattern with `*` wildcards, in time proportional to the product of
-/// their lengths at worst.
-fn glob_matches(pattern: &[u8], text: &[u8]) -> bool {
-    let mut at = 0;
-    let mut read = 0;
-    let mut star = None;
-    while read < text.len() {
-        match pattern.get(at) {
-            Some(b'*') => {
-                star = Some((at, read));
-                at += 1;
-            }
-            Some(expected) if text.get(read) == Some(expected) => {
-                at += 1;
-                read += 1;
-            }
-            _ => {
-                let Some((star_at, from)) = star else { return false };
-                star = Some((star_at, from + 1));
-                (at, read) = (star_at + 1, from + 1);
-            }
-        }
-    }
-    pattern.get(at..).is_some_and(|rest| rest.iter().all(|byte| *byte == b'*'))
 }
 
 #[cfg(test)]
@@ -356,6 +320,7 @@ mod tests {
         assert!(!one("fd00::/64=a", "10.0.0.1"));
         assert!(one("10.0.0.1/32=a", "10.0.0.1") && !one("10.0.0.1/32=a", "10.0.0.2"));
         assert!(!one("10.0.0.0/8=a", "ten.example"));
+        assert!(one("10.1.2.3/16=a", "10.1.9.9") && one("fd00::/8=a", "[fd00::1]"));
     }
 
     #[test]
@@ -436,8 +401,9 @@ mod tests {
 
     #[test]
     fn patterns_match_the_whole_host() {
-        let fit = |pattern: &str, text: &str| glob_matches(pattern.as_bytes(), text.as_bytes());
+        let fit = |pattern, host| Brokers::parse(pattern).is_ok_and(|it| it.include(0, host));
         assert!(fit("*", "") && fit("a*c", "abbc") && fit("*b*", "abc") && fit("a**", "a"));
         assert!(!fit("a*c", "abcd") && !fit("", "a") && !fit("a", "") && !fit("b*", "abc"));
+        assert!(fit("[fd00::*]", "[fd00::1]") && !fit("a.c", "abc") && !fit("a?c", "abc"));
     }
 }
