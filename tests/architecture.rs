@@ -16,7 +16,11 @@ use std::path::{Path, PathBuf};
 /// A folder, a crate that it depends on, and the items of that crate that it may import.
 const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("admin/", "beegate_actors", &["gateway", "Gateway"]),
-    ("admin/", "beegate_auth", &["Authenticator", "caller_header"]),
+    (
+        "admin/",
+        "beegate_auth",
+        &["AccessToken", "Authenticator", "ClientCredentials", "caller_header", "token_request"],
+    ),
     ("api/", "beegate_actors", &["gateway", "Gateway", "SessionHandle"]),
     (
         "api/",
