@@ -17,7 +17,7 @@ fn gateway(environment: &[(&str, &str)]) -> Running {
 
 #[tokio::test]
 async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
-    let filter = r"beegate::bootstrap=info/^event=(started|log_level_set logger=.beegate\.api)";
+    let filter = r"beegate::bootstrap=info/^event=(started|log_level_set logger=.beegate\.a)";
     let gateway = gateway(&[("RUST_LOG", filter), ("ZEEBE_LOG_LEVEL", "debug")]);
     let started = gateway.err.find("");
     assert!(started.contains(" INFO  beegate::bootstrap") && started.contains("] event=started "));
@@ -25,12 +25,12 @@ async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
     assert!(started.contains(&format!(" version={build} cluster=")), "{started}");
     let loggers = format!("{}/actuator/loggers", logged_url(&started, "admin"));
     // The first change is logged below its module's level, the third does not match the regex.
-    for name in ["beegate.api.grpc", "beegate.api", "beegate::request_log", "beegate.api.http"] {
+    for name in ["beegate.api.grpc", "beegate.admin", "beegate::request_log", "beegate.api.http"] {
         let change =
             request(&loggers, &format!("POST /{name}"), json!({"configuredLevel": "INFO"}));
         assert_eq!(response(change).await.0, 204);
     }
-    assert!(gateway.err.find("").contains("logger=\"beegate.api\""));
+    assert!(gateway.err.find("").contains("logger=\"beegate.admin\""));
     assert!(gateway.err.find("").contains("logger=\"beegate.api.http\""));
     let listed = &success(web::client().get(loggers)).await["loggers"];
     let info = json!({ "configuredLevel": "INFO", "effectiveLevel": "INFO" });
