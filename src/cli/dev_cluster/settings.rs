@@ -77,7 +77,8 @@ pub(super) fn broker(loaded: &Loaded, data: &Path, id: u16, brokers: &[Urls]) ->
     let contact_points = contact_points(brokers);
     let seed = if contact_points.is_empty() { config.broker.seed.clone() } else { String::new() };
     let mut modules = config.log.modules.clone();
-    modules.extend(["beegate_actors=error", "beegate_api=error"].map(str::to_owned));
+    let quiet = ["beegate_actors=error", "beegate_admin=error", "beegate_api=error"];
+    modules.extend(quiet.map(str::to_owned));
     let mut settings = unless_set(loaded, &BROKER_DEFAULTS);
     settings.extend([
         ("broker.node_id", id.to_string()),
