@@ -108,9 +108,9 @@ pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpSt
 }
 
 /// Waits for the handshake of an accepted connection, with a short timeout once its port is
-/// `closed`.
+/// `closed`. It is boxed, so that an open connection does not keep kilobytes of its state.
 pub(crate) async fn finish_handshake<T>(
-    handshake: Pin<&mut impl Future<Output = Option<T>>>,
+    handshake: Pin<Box<impl Future<Output = Option<T>>>>,
     closed: impl Future<Output = ()>,
 ) -> Option<T> {
     let too_late = async {

@@ -15,8 +15,9 @@ const REMOVED_MAX: usize = 4;
 #[derive(Default)]
 pub(super) struct Scanner {
     part: Part,
-    /// The current line. actix-http limits its length.
-    line: Vec<u8>,
+    /// The start of a line that arrives in pieces. actix-http limits its length. Other lines are
+    /// not copied, so an idle connection keeps no buffer.
+    partial_line: Vec<u8>,
     /// Whether the current request's body has chunks.
     is_chunked: bool,
     /// The bytes that remain of the body, or of the current chunk.
@@ -71,46 +72,46 @@ impl Scanner {
     /// Returns how many of the bytes belong to the current line.
     fn read_line(&mut self, bytes: &mut [u8]) -> usize {
         let Some(end) = memchr::memchr(b'\n', bytes) else {
-            self.line.extend_from_slice(bytes);
+            self.partial_line.extend_from_slice(bytes);
             return bytes.len();
         };
-        self.line.extend_from_slice(&bytes[..end]);
-        let is_empty = matches!(self.line[..], [] | [b'\r']);
+        let mut joined = std::mem::take(&mut self.partial_line);
+        let line = if joined.is_empty() {
+            &bytes[..end]
+        } else {
+            joined.extend_from_slice(&bytes[..end]);
+            &joined[..]
+        };
+        let is_empty = matches!(line, [] | [b'\r']);
         match self.part {
             Part::Head if is_empty && self.is_chunked => self.part = Part::ChunkSize,
             Part::Head if is_empty => self.part = Part::Body,
-            Part::Head => self.read_header(&mut bytes[..end]),
-            Part::ChunkSize => self.read_chunk_size(),
+            Part::Head if header_value(line, b"connection:").is_some() => {
+                blank_out_offer(&mut bytes[..end]);
+            }
+            Part::Head => self.read_header(line),
+            Part::ChunkSize => self.read_chunk_size(line),
             Part::Trailers if is_empty => self.end_request(),
             _ => {}
         }
-        self.line.clear();
         end + 1
     }
 
-    /// `unsent` is the end of the line, which actix-http has not received yet. An offer before that
-    /// stays, and the response then announces that the connection closes.
-    fn read_header(&mut self, unsent: &mut [u8]) {
-        if let Some(value) = header_value(&self.line, b"content-length:") {
+    fn read_header(&mut self, line: &[u8]) {
+        if let Some(value) = header_value(line, b"content-length:") {
             match str::from_utf8(value).map(str::parse) {
                 Ok(Ok(length)) => self.body = length,
                 _ => self.part = Part::Unknown,
             }
-        } else if header_value(&self.line, b"transfer-encoding:").is_some() {
+        } else if header_value(line, b"transfer-encoding:").is_some() {
             // actix-http closes the connection after any other encoding.
             self.is_chunked = true;
-        } else if header_value(&self.line, b"connection:").is_some() {
-            for option in unsent.split_mut(|byte| b":, \t\r".contains(byte)) {
-                if option.eq_ignore_ascii_case(b"upgrade") {
-                    option.fill(b' ');
-                }
-            }
         }
     }
 
-    fn read_chunk_size(&mut self) {
-        let digits = self.line.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
-        match str::from_utf8(&self.line[..digits]).map(|size| usize::from_str_radix(size, 16)) {
+    fn read_chunk_size(&mut self, line: &[u8]) {
+        let digits = line.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
+        match str::from_utf8(&line[..digits]).map(|size| usize::from_str_radix(size, 16)) {
             Ok(Ok(0)) => self.part = Part::Trailers,
             Ok(Ok(size)) => {
                 self.part = Part::Body;
@@ -136,6 +137,16 @@ impl Scanner {
         self.part = Part::Between;
         self.is_chunked = false;
         self.removed = 0;
+    }
+}
+
+/// `unsent` is the end of a `connection` header, which actix-http has not received yet. An offer
+/// before that stays, and the response then announces that the connection closes.
+fn blank_out_offer(unsent: &mut [u8]) {
+    for option in unsent.split_mut(|byte| b":, \t\r".contains(byte)) {
+        if option.eq_ignore_ascii_case(b"upgrade") {
+            option.fill(b' ');
+        }
     }
 }
 
@@ -191,6 +202,17 @@ mod tests {
                 let input = case.replace('~', "\r\n");
                 assert_eq!(passed(&input, size), case.replace('~', ""), "{size}");
             }
+        }
+    }
+
+    #[test]
+    fn no_buffer_is_kept_after_a_request_wherever_the_input_is_split() {
+        for size in 1..=OFFER.len() {
+            let mut scanner = Scanner::default();
+            for piece in OFFER.as_bytes().to_vec().chunks_mut(size) {
+                scanner.correct(piece);
+            }
+            assert_eq!(scanner.partial_line.capacity(), 0, "{size}");
         }
     }
 
