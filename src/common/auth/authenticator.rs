@@ -164,7 +164,9 @@ impl Authenticator {
             (Method::Cluster(_), _) => return None,
             _ => Holder::Certificate(certificate?.clone()),
         };
-        Some(Grant::new(holder, shared.rights.subscribe()))
+        // A reload changes only users and tenants.
+        let depends_on_reloads = shared.multi_tenancy || matches!(holder, Holder::User { .. });
+        Some(Grant::new(holder, depends_on_reloads.then(|| shared.rights.subscribe())))
     }
 
     /// Authenticates a call by its `authorization` header or its connection's client certificate.

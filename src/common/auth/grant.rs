@@ -2,6 +2,7 @@
 //! is still open.
 
 use std::fmt;
+use std::future::pending;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -62,10 +63,17 @@ impl Rights {
 #[derive(Clone)]
 pub struct Grant {
     holder: Arc<Holder>,
-    granted: Arc<Rights>,
     /// The tenants with which the call began.
     tenants: Option<Arc<[String]>>,
-    reloads: watch::Receiver<Arc<Rights>>,
+    /// `None` if no reload can take anything from the caller.
+    reloads: Option<Reloads>,
+}
+
+/// The settings with which a call began, and their successors.
+#[derive(Clone)]
+struct Reloads {
+    granted: Arc<Rights>,
+    changes: watch::Receiver<Arc<Rights>>,
 }
 
 impl fmt::Debug for Grant {
@@ -75,9 +83,12 @@ impl fmt::Debug for Grant {
 }
 
 impl Grant {
-    pub(super) fn new(holder: Holder, mut reloads: watch::Receiver<Arc<Rights>>) -> Self {
-        let granted = Arc::clone(&reloads.borrow_and_update());
-        Self { holder: Arc::new(holder), granted, tenants: None, reloads }
+    pub(super) fn new(holder: Holder, rights: Option<watch::Receiver<Arc<Rights>>>) -> Self {
+        let reloads = rights.map(|mut changes| {
+            let granted = Arc::clone(&changes.borrow_and_update());
+            Reloads { granted, changes }
+        });
+        Self { holder: Arc::new(holder), tenants: None, reloads }
     }
 
     /// Notes the tenants with which the caller was accepted.
@@ -88,31 +99,33 @@ impl Grant {
 
     /// Resolves when the caller's access is withdrawn, wholly or for one of its tenants.
     pub async fn revoked(self) -> Refusal {
-        let Holder::Token { authorization, tokens, withdrawals } = &*self.holder else {
-            return self.reloaded().await;
+        let Self { holder, tenants, reloads } = self;
+        let reloaded = reloaded(&holder, reloads);
+        let Holder::Token { authorization, tokens, withdrawals } = &*holder else {
+            return reloaded.await;
         };
-        let tenants = self.tenants.as_deref().unwrap_or_default();
+        let tenants = tenants.as_deref().unwrap_or_default();
         tokio::select! {
-            refusal = self.reloaded() => refusal,
+            refusal = reloaded => refusal,
             refusal = tokens.revoked(authorization, withdrawals.clone(), tenants) => refusal,
         }
     }
+}
 
-    /// Resolves when a reload removes the user, changes its password or takes a tenant from the
-    /// caller. It compares settings first, because checking all passwords again would take minutes.
-    async fn reloaded(&self) -> Refusal {
-        let Self { holder, mut granted, mut reloads, .. } = self.clone();
-        while reloads.changed().await.is_ok() {
-            let current = Arc::clone(&reloads.borrow_and_update());
-            let tenants = current.tenants(&holder);
-            if granted.tenants(&holder).iter().any(|tenant| !tenants.contains(tenant)) {
-                return Refusal::Changed;
-            }
-            if let Err(refusal) = current.check_password(&holder, &granted).await {
-                return refusal;
-            }
-            granted = current;
+/// Resolves when a reload removes the user, changes its password or takes a tenant from the
+/// caller. It compares settings first, because checking all passwords again would take minutes.
+async fn reloaded(holder: &Holder, reloads: Option<Reloads>) -> Refusal {
+    let Some(Reloads { mut granted, mut changes }) = reloads else { return pending().await };
+    while changes.changed().await.is_ok() {
+        let current = Arc::clone(&changes.borrow_and_update());
+        let tenants = current.tenants(holder);
+        if granted.tenants(holder).iter().any(|tenant| !tenants.contains(tenant)) {
+            return Refusal::Changed;
         }
-        std::future::pending().await
+        if let Err(refusal) = current.check_password(holder, &granted).await {
+            return refusal;
+        }
+        granted = current;
     }
+    pending().await
 }

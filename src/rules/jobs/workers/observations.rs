@@ -147,10 +147,15 @@ impl TenantId {
     pub(super) const FIRST: Self = Self(0);
     pub(super) const LAST: Self = Self(u64::MAX);
 
-    /// The id of this name.
+    /// The id of this name. The hash is FNV-1a, because each job needs one, and because gateways
+    /// of different releases exchange it.
     #[must_use]
     pub fn of(name: &str) -> Self {
-        Self(id(&name))
+        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+        for byte in name.bytes() {
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+        Self(hash)
     }
 }
 
@@ -440,5 +445,16 @@ impl Observations {
             true => self.results.push((result, forwarded)),
             false => self.lost_results = true,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_id_of_a_tenant_is_the_same_in_every_release() {
+        // A test vector of FNV-1a.
+        assert_eq!(TenantId::of("foobar"), TenantId(0x8594_4171_f739_67e8));
     }
 }
