@@ -92,7 +92,7 @@ pub struct Gateway {
 
 impl Gateway {
     /// Starts the binary on free ports and waits until it is ready. Its log goes to `log`, and
-    /// `more` contains additional `--set` settings.
+    /// `more` contains additional `--set` settings, or options such as `--config=FILE`.
     pub fn start(binary: &Path, behind: Backend, more: &[&str], log: PathBuf) -> Result<Self> {
         Self::start_with_env(&[], binary, behind, more, log)
     }
@@ -145,7 +145,10 @@ impl Gateway {
         set.extend(more.iter().map(|&pair| pair.to_owned()));
         let mut start = Command::new(binary);
         for pair in &set {
-            start.args(["--set", pair]);
+            if !pair.starts_with("--") {
+                start.arg("--set");
+            }
+            start.arg(pair);
         }
         // These variables are for xtask. To the gateway they are unknown settings.
         for name in [

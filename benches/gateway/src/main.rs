@@ -21,7 +21,10 @@ use clap::builder::PossibleValuesParser;
 use xtask::bench_options::Options;
 
 use run::Run;
-use sections::TABLES;
+use sections::{TABLES, Table};
+
+/// The tables that compare beegate with itself at two sizes, or measure no time.
+const WITH_ANY_CLIENTS: [&str; 3] = ["sizes", "growth", "idle-connections"];
 
 /// Measures a beegate binary. Run this with `cargo xtask bench`.
 #[derive(Parser)]
@@ -68,9 +71,18 @@ fn check_complete(options: &Options) -> Result<()> {
     Ok(())
 }
 
+/// Whether a selected figure depends on the speed of this program's clients.
+fn needs_fast_clients(options: &Options) -> bool {
+    let is_selected =
+        |table: &Table| table.sections.iter().any(|it| selects(options, table.name, it.0));
+    let mut others = TABLES.iter().filter(|table| !WITH_ANY_CLIENTS.contains(&table.name));
+    !options.smoke && (options.compare.is_some() || others.any(is_selected))
+}
+
 fn bench(binary: &Path, options: &Options) -> Result<()> {
     check_complete(options)?;
-    ensure!(options.smoke || !cfg!(debug_assertions), "the load generator must be optimised");
+    let is_too_slow = cfg!(debug_assertions) && needs_fast_clients(options);
+    ensure!(!is_too_slow, "the load generator must be optimised");
     let run = Run::new(existing(binary)?, options.turns.map(usize::from), options.smoke);
     let machine = page::machine(&run.binary)?;
     println!("{machine}");
@@ -133,6 +145,13 @@ mod tests {
         let selects = |words: &[&str]| selects(&parse(words).unwrap(), "costs", "hop");
         assert!(selects(&[]) && selects(&["costs"]) && selects(&["hop", "latency"]));
         assert!(!selects(&["tls"]) && !selects(&["--compare", "other"]));
+    }
+
+    #[test]
+    fn only_some_tables_can_do_without_an_optimised_build() {
+        let needs = |words: &[&str]| needs_fast_clients(&parse(words).unwrap());
+        assert!(needs(&[]) && needs(&["sizes", "hop"]) && needs(&["sizes", "--compare", "other"]));
+        assert!(!needs(&["sizes", "growth"]) && !needs(&["fleets"]) && !needs(&["--smoke"]));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! does the same work.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
@@ -39,6 +40,9 @@ const JAVA_REST_HEADERS: &[(&str, &str)] = &[
     ("connection", "keep-alive"),
 ];
 
+/// The next idempotency key of any client.
+static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
+
 /// A server on loopback: a gateway, or something to compare it with.
 pub struct Target {
     /// The gRPC port.
@@ -61,6 +65,8 @@ pub struct Client {
     connection: Connection,
     request: Request,
     headers: HeaderMap,
+    /// The header for each call's idempotency key, if it has one.
+    key_header: Option<&'static str>,
 }
 
 #[derive(Clone)]
@@ -92,12 +98,14 @@ impl Client {
         if let Some(credentials) = &target.credentials {
             headers.insert(AUTHORIZATION, credentials.authorization.clone());
         }
+        let key_header = if load.call.is_rest() { "idempotency-key" } else { "x-idempotency-key" };
+        let key_header = load.has_keys.then_some(key_header);
         if load.call.is_rest() {
             let socket = TokioIo::new(dial(target, target.rest, b"http/1.1", load.offer).await?);
             let (sender, connection) = http1::handshake(socket).await?;
             tokio::spawn(connection);
             let connection = Connection::Rest(Arc::new(Mutex::new(sender)));
-            return Ok(Self { connection, request, headers });
+            return Ok(Self { connection, request, headers, key_header });
         }
         let mut http = h2::client::Builder::new();
         http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
@@ -107,7 +115,7 @@ impl Client {
         }
         let (sender, connection) = http.handshake(socket).await?;
         tokio::spawn(connection);
-        let client = Self { connection: Connection::Grpc(sender), request, headers };
+        let client = Self { connection: Connection::Grpc(sender), request, headers, key_header };
         let Some(job_type) = client.request.pushed_type.clone() else { return Ok(client) };
         let mut stream = client.clone();
         tokio::spawn(async move { stream.exchange().await });
@@ -126,6 +134,9 @@ impl Client {
         let mut head = http::Request::post(uri);
         for (name, value) in &self.headers {
             head = head.header(name, value);
+        }
+        if let Some(name) = self.key_header {
+            head = head.header(name, NEXT_KEY.fetch_add(1, Relaxed));
         }
         let received = match &mut self.connection {
             Connection::Grpc(sender) => rpc(sender.clone(), head, body.clone()).await?,

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 
 use super::client::{Client, Target};
 use super::request::{Load, Request};
-use super::usage::CpuTimer;
+use super::usage::{self, CpuTimer};
 
 /// A runtime with one thread.
 pub fn thread() -> Result<Runtime> {
@@ -28,6 +28,24 @@ pub fn connection_cost(target: &Target, load: Load, duration: Duration) -> Resul
         connections += 1;
     }
     Ok(cpu.elapsed()?.as_secs_f64() * 1e6 / f64::from(connections))
+}
+
+/// The server's memory in bytes for a connection that is idle after one call. `count` of them are
+/// measured, after half as many have filled what the server had allocated before.
+pub fn connection_memory(target: &Target, load: Load, count: usize) -> Result<f64> {
+    let runtime = thread()?;
+    let request = Request::new(load)?;
+    let mut open = Vec::new();
+    let mut memory_after = |connections: usize| -> Result<f64> {
+        for _ in 0..connections {
+            let mut client = runtime.block_on(Client::connect(target, load, request.clone()))?;
+            runtime.block_on(client.call())?;
+            open.push(client);
+        }
+        target.pids.iter().map(|&pid| usage::anonymous(pid)).sum()
+    };
+    let before = memory_after(count / 2)?;
+    Ok((memory_after(count)? - before) / count as f64)
 }
 
 /// Connected clients. One failed call fails the whole run.

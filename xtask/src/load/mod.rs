@@ -22,7 +22,7 @@ use tokio::runtime::Runtime;
 
 use crate::gateway::{Backend, Gateway};
 pub use client::Target;
-pub use clients::{Clients, connection_cost};
+pub use clients::{Clients, connection_cost, connection_memory};
 pub use cluster::Cluster;
 pub use json_server::JsonServer;
 pub use request::{Call, Load, search_result};

@@ -127,6 +127,8 @@ pub struct Load {
     pub indexes_token: bool,
     /// What the clients offer in a TLS handshake.
     pub offer: Offer,
+    /// Whether each call has a new idempotency key.
+    pub has_keys: bool,
 }
 
 impl Load {
@@ -140,6 +142,7 @@ impl Load {
             partition: 1,
             indexes_token: false,
             offer: Offer::Hybrid,
+            has_keys: false,
         }
     }
 

@@ -49,9 +49,21 @@ pub fn coarse_cpu_time(pid: u32) -> Result<Duration> {
     Ok(Duration::from_millis((user + system) * 10))
 }
 
+/// The CPU time of this process's children that have been waited for, in ticks of 10 ms.
+pub fn cpu_time_of_children() -> Result<Duration> {
+    let user = stat_field(std::process::id(), 16)?;
+    let system = stat_field(std::process::id(), 17)?;
+    Ok(Duration::from_millis((user + system) * 10))
+}
+
 /// The resident memory of a process, in bytes.
 pub fn resident(pid: u32) -> Result<f64> {
     memory(pid, "VmRSS:")
+}
+
+/// The resident memory of a process without the pages of files, in bytes.
+pub fn anonymous(pid: u32) -> Result<f64> {
+    memory(pid, "RssAnon:")
 }
 
 /// The most resident memory that a process has had, in bytes.

@@ -149,7 +149,7 @@ pub struct Broker {
     pub gateway: Gateway,
     pub client: Client,
     pub runtime: Runtime,
-    folder: TempDir,
+    pub folder: TempDir,
 }
 
 impl Broker {
@@ -168,7 +168,7 @@ impl Broker {
     }
 
     /// Starts instances that wait at the first of their three tasks.
-    fn start_instances(&self, count: usize) -> Result<()> {
+    pub fn start_instances(&self, count: usize) -> Result<()> {
         self.runtime.block_on(repeat(&self.client, count, |mut client| async move {
             let created = client.create_process_instance(three_tasks()).await?.into_inner();
             ensure!(created.process_instance_key > 0, "no key in {created:?}");

@@ -1,11 +1,17 @@
-//! The CPU time of a new TLS connection with one gRPC creation, beside HAProxy.
+//! The CPU time of a new TLS connection and the memory of an idle one, beside HAProxy.
 
 use anyhow::Result;
-use xtask::load::{Call, Load, Mode, Offer, Rig, Security, Setup, connection_cost};
+use xtask::load::{
+    Call, JsonServer, Load, Mode, Offer, Rig, Security, Setup, connection_cost, connection_memory,
+};
 
 use super::cost::row;
 use crate::references::Reference;
-use crate::run::Run;
+use crate::run::{Run, median, ratios, rounded, spread};
+
+pub const MEMORY_HEADER: &str = "\
+| memory of an idle TLS connection | measured | HAProxy | ratio |
+|---|---:|---:|---:|";
 
 /// A row for each kind of certificate and client.
 pub fn rows(run: &Run) -> Result<Vec<String>> {
@@ -32,6 +38,36 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
             ));
         }
         rig.stop()?;
+    }
+    Ok(rows)
+}
+
+/// A row for each protocol. Each turn has new servers, because they reuse freed memory.
+pub fn memory(run: &Run) -> Result<Vec<String>> {
+    let security = Security::new(Mode::Cluster)?;
+    let grpc_upstream = Reference::hop(None, None)?;
+    let rest_upstream = JsonServer::start(" ".repeat(200))?;
+    // With the connections before them, they stay below the usual limit of 1,024 open files.
+    let count = run.count(600);
+    let mut rows = Vec::new();
+    for (name, call) in [("REST", Call::RestCreate), ("gRPC", Call::Create)] {
+        let load = Load { indexes_token: true, ..Load::sequential(call) };
+        let [gateway, proxy] = run.alternate(3, &mut [true, false], |&mut is_gateway| {
+            if is_gateway {
+                let setup = Setup { security: Some(&security), ..Setup::default() };
+                let rig = Rig::start(&run.binary, setup)?;
+                let bytes = connection_memory(&rig.target(), load, count)?;
+                return rig.stop().map(|()| bytes);
+            }
+            let haproxy = match call {
+                Call::Create => Reference::haproxy_for_grpc(grpc_upstream.port, &security)?,
+                _ => Reference::haproxy_for_rest(rest_upstream.port, &security)?,
+            };
+            connection_memory(&haproxy.target()?, load, count)
+        })?;
+        let ratio = spread(&ratios(&gateway, &proxy));
+        let [gateway, proxy] = [gateway, proxy].map(|turns| rounded(median(&turns) / 1024.0));
+        rows.push(format!("| {name} | {gateway} KiB | {proxy} KiB | {ratio} |"));
     }
     Ok(rows)
 }

@@ -1,19 +1,12 @@
 //! How the embedded broker's CPU time grows with the amount of work. Ten times the work should cost
 //! ten times as much, and not a hundred times.
 
-use std::future::poll_fn;
-use std::pin::Pin;
-
 use anyhow::{Context as _, Result, ensure};
-use beegate_proto::gateway as pb;
-use hyper::body::Body as _;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 use serde_json::{Value as Json, json};
-use tokio::net::TcpStream;
 use xtask::load::usage::CpuTimer;
 
-use super::broker::{Broker, TIMEOUT};
+use super::broker::Broker;
+use super::caller::Caller;
 use crate::run::{Run, median, ratios, rounded, spread};
 
 pub const HEADER: &str = "\
@@ -172,76 +165,4 @@ fn deployments(caller: &mut Caller<'_>, count: usize) -> Result<()> {
 
 fn items(count: usize) -> Json {
     json!({"items": Json::from_iter((0..count).map(|number| format!("{number:0100}")))})
-}
-
-/// A client that makes one call at a time.
-struct Caller<'a> {
-    run: &'a Run,
-    broker: &'a Broker,
-    rest: http1::SendRequest<String>,
-}
-
-impl<'a> Caller<'a> {
-    fn connect(run: &'a Run, broker: &'a Broker) -> Result<Self> {
-        broker.runtime.block_on(async {
-            let socket = TcpStream::connect(("127.0.0.1", broker.gateway.rest)).await?;
-            socket.set_nodelay(true)?;
-            let (rest, connection) = http1::handshake(TokioIo::new(socket)).await?;
-            // If it fails, the calls fail too.
-            tokio::spawn(connection);
-            Ok(Self { run, broker, rest })
-        })
-    }
-
-    /// The body of a successful response; null if it has none.
-    fn post(&mut self, path: &str, body: &Json) -> Result<Json> {
-        let request = http::Request::post(format!("/v2/{path}"))
-            .header(http::header::HOST, "localhost")
-            .header(http::header::CONTENT_TYPE, "application/json")
-            .body(body.to_string())?;
-        self.broker.runtime.block_on(async {
-            self.rest.ready().await?;
-            let (head, mut body) = self.rest.send_request(request).await?.into_parts();
-            let mut bytes = Vec::new();
-            while let Some(frame) = poll_fn(|task| Pin::new(&mut body).poll_frame(task)).await {
-                bytes.extend(frame?.into_data().unwrap_or_default());
-            }
-            let text = String::from_utf8(bytes)?;
-            ensure!(head.status.is_success(), "{path} returned {}: {text}", head.status);
-            Ok(if text.is_empty() { Json::Null } else { serde_json::from_str(&text)? })
-        })
-    }
-
-    fn deploy(&self, name: &str, content: &str) -> Result<()> {
-        let resource = pb::Resource { name: name.to_owned(), content: content.to_owned().into() };
-        let request = pb::DeployResourceRequest { resources: vec![resource], ..Default::default() };
-        self.broker.runtime.block_on(self.broker.client.clone().deploy_resource(request))?;
-        Ok(())
-    }
-
-    fn create(&mut self, process: &str, variables: Json) -> Result<()> {
-        let creation = json!({"processDefinitionId": process, "variables": variables});
-        self.post("process-instances", &creation).map(drop)
-    }
-
-    /// Runs an instance to its end and returns its variables.
-    fn complete(&mut self, process: &str, variables: Json) -> Result<Json> {
-        let creation = json!({
-            "processDefinitionId": process,
-            "variables": variables,
-            "awaitCompletion": true,
-            "requestTimeout": u64::try_from(TIMEOUT.as_millis())?,
-        });
-        Ok(self.post("process-instances", &creation)?["variables"].take())
-    }
-
-    /// Waits until a search finds this many items.
-    fn expect(&mut self, collection: &str, filter: Json, count: usize) -> Result<()> {
-        // Polling a busy broker would add to its CPU time.
-        self.broker.settle(self.run)?;
-        let path = format!("{collection}/search");
-        let search = json!({"filter": filter, "page": {"limit": 1}});
-        let is_found = || Ok(self.post(&path, &search)?["page"]["totalItems"] == count);
-        xtask::until(&format!("{path} finds {count} items"), TIMEOUT, is_found).map(drop)
-    }
 }

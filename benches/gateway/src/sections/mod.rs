@@ -1,6 +1,7 @@
 //! The tables of the benchmarks page, and the sections that measure their rows.
 
 pub mod broker;
+mod caller;
 mod calls;
 pub mod compare;
 mod connections;
@@ -10,6 +11,7 @@ mod idle;
 mod latency;
 pub mod polling;
 mod scaling;
+mod sizes;
 
 use anyhow::Result;
 
@@ -25,7 +27,7 @@ pub struct Table {
     pub sections: &'static [Section],
 }
 
-pub const TABLES: [Table; 8] = [
+pub const TABLES: [Table; 10] = [
     Table { name: "polling", header: polling::HEADER, sections: &[("polling", polling::rows)] },
     Table { name: "tls", header: cost::HEADER, sections: &[("tls", calls::tls)] },
     Table {
@@ -44,6 +46,21 @@ pub const TABLES: [Table; 8] = [
         name: "connections",
         header: cost::HEADER,
         sections: &[("connections", connections::rows)],
+    },
+    Table {
+        name: "idle-connections",
+        header: connections::MEMORY_HEADER,
+        sections: &[("idle-connections", connections::memory)],
+    },
+    Table {
+        name: "sizes",
+        header: sizes::HEADER,
+        sections: &[
+            ("fleets", sizes::gateways::fleets),
+            ("teams", sizes::gateways::teams),
+            ("stored", sizes::embedded::stored),
+            ("models", sizes::embedded::models),
+        ],
     },
     Table { name: "growth", header: growth::HEADER, sections: &[("growth", growth::rows)] },
     Table {
