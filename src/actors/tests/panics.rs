@@ -165,8 +165,8 @@ pub(super) fn with_endless_jobs(broker: &FakeBroker) -> Arc<Mutex<Ledger>> {
 pub(super) fn poll() -> ActivateJobs {
     ActivateJobs {
         frontend: Frontend::Grpc,
-        job_type: "t".to_owned(),
-        worker: "w".to_owned(),
+        job_type: "t".into(),
+        worker: "w".into(),
         timeout_ms: 60_000,
         max_jobs: 4,
         extra_properties: Vec::new(),

@@ -298,15 +298,15 @@ fn job_record(
     }
     // Zeebe has no record of a job's activation but that of its batch.
     let batch = json!({
-        "type": it.job_type,
-        "worker": it.worker,
+        "type": it.job_type.as_str(),
+        "worker": it.worker.as_str(),
         "timeout": it.deadline.saturating_sub(at.0),
         "withLease": !job.lease.is_empty(),
         "maxJobsToActivate": 1,
         "jobKeys": [job.key.0],
         "jobs": [value],
         "truncated": false,
-        "tenantIds": [it.tenant_id],
+        "tenantIds": [it.tenant_id.as_str()],
     });
     Some(("JOB_BATCH", intent, derived_key(job.key, &it.deadline.to_string()), batch))
 }

@@ -48,7 +48,7 @@ impl Script {
             }
             "panic" => panic!("scripted panic"),
             "push" => {
-                let job = JobRecord { job_type: self.streams[0].job_type.clone(), ..job() };
+                let job = JobRecord { job_type: self.streams[0].job_type.as_str().into(), ..job() };
                 let stream = self.streams[0].id;
                 let key = Key(42);
                 out.push(Output::PushJob { stream, key, job: Box::new(job) });
@@ -74,7 +74,7 @@ impl Script {
 }
 
 fn job() -> JobRecord {
-    JobRecord { worker: "w".to_owned(), retries: 3, deadline: 900, ..JobRecord::default() }
+    JobRecord { worker: "w".into(), retries: 3, deadline: 900, ..JobRecord::default() }
 }
 
 fn message(to: u16, through: u64) -> Output {

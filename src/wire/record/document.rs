@@ -93,6 +93,10 @@ impl Property for RawValue {
     }
 
     fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        // Most jobs have no headers, and a view of the buffer takes two atomic operations.
+        if input.empty_map_if() {
+            return Ok(Self::default());
+        }
         input.raw().map(Self)
     }
 }

@@ -6,7 +6,7 @@ use super::ad_hoc::ActivateElement;
 use super::auth::AuthInfo;
 use super::define::record;
 use super::document::{Document, RawValue};
-use super::property::{Record as _, Symbol};
+use super::property::{Name, Record as _, Symbol};
 use crate::error::DecodeError;
 use beegate_model::{Authorization, DEFAULT_TENANT, Release};
 
@@ -15,24 +15,24 @@ record! {
     pub struct JobRecord {
         deadline: i64 = "deadline" or -1;
         timeout: i64 = "timeout" or -1;
-        worker: String = "worker" or String::new();
+        worker: Name = "worker" or Name::default();
         retries: i32 = "retries" or -1;
         retry_backoff: i64 = "retryBackoff" or 0;
         recurring_time: i64 = "recurringTime" or -1;
-        job_type: String = "type" or String::new();
+        job_type: Name = "type" or Name::default();
         custom_headers: RawValue = "customHeaders" or RawValue::default();
         variables: Document = "variables" or Document::empty();
         error_message: String = "errorMessage" or String::new();
         error_code: String = "errorCode" or String::new();
-        bpmn_process_id: String = "bpmnProcessId" or String::new();
+        bpmn_process_id: Name = "bpmnProcessId" or Name::default();
         process_definition_version: i32 = "processDefinitionVersion" or -1;
         process_definition_key: i64 = "processDefinitionKey" or -1;
         process_instance_key: i64 = "processInstanceKey" or -1;
         job_kind: Symbol = "jobKind" or Symbol::Borrowed("BPMN_ELEMENT");
         job_listener_event_type: Symbol = "jobListenerEventType" or Symbol::Borrowed("UNSPECIFIED");
-        element_id: String = "elementId" or String::new();
+        element_id: Name = "elementId" or Name::default();
         element_instance_key: i64 = "elementInstanceKey" or -1;
-        tenant_id: String = "tenantId" or DEFAULT_TENANT.to_owned();
+        tenant_id: Name = "tenantId" or Name::new_static(DEFAULT_TENANT);
         changed_attributes: Vec<String> = "changedAttributes" or Vec::new();
         + {
             tags: Vec<String> = "tags" or Vec::new();

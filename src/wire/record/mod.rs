@@ -53,7 +53,7 @@ pub use process_instance::{
     RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
     VariableInstruction,
 };
-pub use property::{Property, Record, Symbol};
+pub use property::{Name, Property, Record, Symbol};
 pub use signal::SignalRecord;
 pub use user_task::UserTaskRecord;
 pub use variable::{ClusterVariableRecord, VariableDocumentRecord};

@@ -3,12 +3,17 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use smol_str::SmolStr;
 
 use crate::error::DecodeError;
 use crate::msgpack::{Reader, Writer, int_len, list_header_len, str_len};
 
 /// The name of an enum constant. Enums inside records are encoded as strings.
 pub type Symbol = Cow<'static, str>;
+
+/// A name that each job of a batch repeats. Up to 23 bytes are stored in the record itself, which
+/// saves an allocation, and a cache miss when the job is written.
+pub type Name = SmolStr;
 
 /// The constants that nearly every record carries, so that reading them allocates nothing.
 fn known_symbol(name: &[u8]) -> Option<&'static str> {
@@ -109,6 +114,20 @@ impl Property for String {
     }
 }
 
+impl Property for Name {
+    fn write(&self, out: &mut Writer) {
+        out.str(self);
+    }
+
+    fn encoded_len(&self) -> usize {
+        str_len(self.len())
+    }
+
+    fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        input.str().map(Self::new)
+    }
+}
+
 impl Property for Symbol {
     fn write(&self, out: &mut Writer) {
         out.str(self);
@@ -189,6 +208,24 @@ mod tests {
         assert_eq!(leased.to_bytes().len(), plain.to_bytes().len() + added);
         check(&leased);
         assert_eq!(JobRecord::from_bytes(&leased.to_bytes()), Ok(leased));
+    }
+
+    #[test]
+    fn usual_names_of_a_job_need_no_allocation_and_long_ones_stay_whole() {
+        for (name, is_allocated) in [("Activity_0k3x9fz".to_owned(), false), ("ü".repeat(12), true)]
+        {
+            let sent = JobRecord { element_id: Name::new(&name), ..Default::default() };
+            let read = JobRecord::from_bytes(&sent.to_bytes()).unwrap().element_id;
+            assert_eq!((read.as_str(), read.is_heap_allocated()), (name.as_str(), is_allocated));
+        }
+    }
+
+    #[test]
+    fn empty_headers_are_no_view_of_the_buffer() {
+        let plain = JobRecord::default().to_bytes();
+        let read = JobRecord::from_bytes(&plain).unwrap();
+        assert_eq!(read, JobRecord::default());
+        assert!(!plain.as_ptr_range().contains(&read.custom_headers.0.as_ptr()));
     }
 
     #[test]

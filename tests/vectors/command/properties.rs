@@ -49,6 +49,7 @@ arbitrary! {
     i32: prop_oneof![any::<i32>(), -200i32..200];
     bool: any::<bool>();
     String: text();
+    Name: text().prop_map(Name::from);
     Symbol: prop_oneof![Just("UNKNOWN".into()), text().prop_map(Into::into)];
     Binary: bytes().prop_map(Binary);
     RawValue: json_value().prop_map(|json| RawValue(msgpack(&json)));

@@ -221,13 +221,13 @@ impl Responses {
 
 pub(super) fn job(variables: &str) -> Result<JobRecord> {
     Ok(JobRecord {
-        job_type: "charge-card".to_owned(),
-        worker: "worker".to_owned(),
+        job_type: "charge-card".into(),
+        worker: "worker".into(),
         retries: 3,
         deadline: 1_800_000_000_000,
         variables: document_from_json(variables, JsonDialect::Lenient)?,
-        bpmn_process_id: "order".to_owned(),
-        element_id: "charge".to_owned(),
+        bpmn_process_id: "order".into(),
+        element_id: "charge".into(),
         process_definition_version: 1,
         process_definition_key: KEY.0,
         process_instance_key: KEY.0,

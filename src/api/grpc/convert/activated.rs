@@ -225,15 +225,15 @@ mod tests {
         let headers = r#"{"io.camunda.zeebe:action":"claim"}"#;
         for large in (0..64).map(|bits| 1_i64 << bits).chain([-1, 0, 127]) {
             let record = JobRecord {
-                job_type: "t".repeat(200),
+                job_type: "t".repeat(200).into(),
                 process_instance_key: large,
-                bpmn_process_id: "process".to_owned(),
+                bpmn_process_id: "process".into(),
                 process_definition_version: -1,
                 process_definition_key: 6,
-                element_id: "element".to_owned(),
+                element_id: "element".into(),
                 element_instance_key: 8,
                 custom_headers: RawValue(variables(headers).unwrap().as_msgpack().clone()),
-                worker: "worker".to_owned(),
+                worker: "worker".into(),
                 retries: 11,
                 deadline: 12,
                 job_kind: "TASK_LISTENER".into(),

@@ -65,7 +65,7 @@ pub fn activated_record(
 ) -> Result<JobRecord, String> {
     let variables = secrets::inject(tx.config, job, variables(tx.state, job, fetch))?;
     let mut record = job.to_record(variables);
-    worker.clone_into(&mut record.worker);
+    record.worker = worker.into();
     record.deadline = deadline.0;
     record.root_process_instance_key = tx.state.root_of(job.process_instance).0;
     if let Some(labels) = tx.state.labels(job.process_instance) {

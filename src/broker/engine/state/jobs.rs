@@ -11,7 +11,7 @@ use super::definitions::Definition;
 use super::schedule::{Deadline, Schedule};
 use beegate_bpmn::TaskEvent;
 use beegate_model::{Key, Millis};
-use beegate_wire::record::{Document, JobRecord, RawValue};
+use beegate_wire::record::{Document, JobRecord, Name, RawValue};
 
 /// The lifecycle state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,22 +159,22 @@ impl Job {
             job_kind: job_kind.into(),
             job_listener_event_type: job_listener_event_type.into(),
             deadline: self.deadline.map_or(-1, |deadline| deadline.0),
-            worker: String::from(&*self.worker),
+            worker: Name::new(&self.worker),
             retries: self.retries,
             retry_backoff: self.backoff_ms,
             recurring_time: self.recurs_at.map_or(-1, |at| at.0),
-            job_type: String::from(&*self.job_type),
+            job_type: Name::new(&self.job_type),
             custom_headers: RawValue(self.headers.clone()),
             variables,
             error_message: self.error_message.clone(),
             error_code: self.error_code.clone(),
-            bpmn_process_id: self.definition.process_id().to_owned(),
+            bpmn_process_id: Name::new(self.definition.process_id()),
             process_definition_version: self.definition.version,
             process_definition_key: self.definition.key.0,
             process_instance_key: self.process_instance.0,
-            element_id: String::from(&*self.element_id),
+            element_id: Name::new(&self.element_id),
             element_instance_key: self.element_instance.0,
-            tenant_id: String::from(&*self.definition.tenant),
+            tenant_id: Name::new(&self.definition.tenant),
             priority: self.priority,
             ..JobRecord::default()
         }

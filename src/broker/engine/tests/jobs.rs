@@ -275,7 +275,7 @@ fn jobs_with_higher_priority_are_activated_first() {
     cluster.deploy(&process("p", &body.concat()));
     let instance = cluster.create(1, "p", json!({"level": 9}));
     let order = |jobs: Vec<(Key, JobRecord)>| -> Vec<(String, i32)> {
-        jobs.into_iter().map(|(_, job)| (job.element_id, job.priority)).collect()
+        jobs.into_iter().map(|(_, job)| (job.element_id.into(), job.priority)).collect()
     };
     let expected = [("high", 9), ("default", 5), ("low", -1)].map(|(id, it)| (id.to_owned(), it));
     assert_eq!(order(cluster.activate(1, "work", 3)), expected);

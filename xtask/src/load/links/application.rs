@@ -110,7 +110,8 @@ impl Application {
                 while self.party.role == Role::Streams && !broker.has_stream(&job_type) {
                     sleep(Duration::from_millis(50)).await;
                 }
-                tokio::spawn(Arc::clone(broker).create(JobRecord { job_type, ..job.clone() }));
+                let job = JobRecord { job_type: job_type.into(), ..job.clone() };
+                tokio::spawn(Arc::clone(broker).create(job));
             }
         }
     }

@@ -50,11 +50,11 @@ prop_compose! {
         let variables = json!({"values": values}).to_string();
         let document = |json: &str| document_from_json(json, JsonDialect::Strict).unwrap();
         let record = JobRecord {
-            job_type: texts[0].clone(),
-            bpmn_process_id: texts[1].clone(),
-            element_id: texts[2].clone(),
-            worker: texts[3].clone(),
-            tenant_id: texts[4].clone(),
+            job_type: texts[0].as_str().into(),
+            bpmn_process_id: texts[1].as_str().into(),
+            element_id: texts[2].as_str().into(),
+            worker: texts[3].as_str().into(),
+            tenant_id: texts[4].as_str().into(),
             business_id: texts[5].clone(),
             job_lease_token: texts[6].clone(),
             process_instance_key: integers[0],
