@@ -2,7 +2,9 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::broker::{FakeBroker, view};
+use tokio::sync::mpsc::UnboundedReceiver;
+
+use super::broker::{Arrived, FakeBroker, Member, view};
 use super::fixture::announce;
 use super::idempotency::{
     all_know, create, joined, joined_with, keys_of_neighbour, number_responses, response_of,
@@ -11,6 +13,48 @@ use super::idempotency::{
 use super::*;
 
 const KEYS: usize = 24;
+
+/// A creation that `other` has relayed to its key's owner, and that waits at the broker.
+struct Relayed {
+    arrived: UnboundedReceiver<Arrived>,
+    other: Gateway,
+    session: SessionHandle,
+    key: &'static str,
+    call: Call,
+    _running: (StopOnDrop, Gateway, Member, FakeBroker),
+}
+
+impl Relayed {
+    /// Also returns the creation at the broker, and the owner's stop.
+    async fn start() -> (Self, Arrived, StopOnDrop) {
+        let broker = FakeBroker::start(&[1]).await;
+        let mut arrived = broker.hold();
+        let contact = announce(&broker.address).await;
+        let (owner, owner_stop) = joined("owner", &contact).await;
+        let (other, other_stop) = joined("other", &contact).await;
+        all_know(&[&owner, &other]).await;
+        let [key] = keys_of_neighbour(&other).await;
+        let session = session(&other);
+        let call = create(&session, key, creation());
+        let at_broker = arrived.recv().await.expect("the creation");
+        let _running = (other_stop, owner, contact, broker);
+        (Self { arrived, other, session, key, call, _running }, at_broker, owner_stop)
+    }
+
+    /// The response to a retry after the owner has left. It must not reach the broker.
+    async fn retry(mut self) -> Result<Reply, GatewayError> {
+        all_know(&[&self.other]).await;
+        let response = response_of(create(&self.session, self.key, creation())).await;
+        assert!(self.arrived.try_recv().is_err(), "the broker saw one creation");
+        response
+    }
+}
+
+/// Completes a creation once a stop has had time to begin.
+async fn complete_later(at_broker: Arrived) {
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    at_broker.complete();
+}
 
 #[tokio::test]
 async fn keys_outlast_the_replacement_of_every_gateway() {
@@ -57,22 +101,10 @@ async fn keys_pass_over_gateways_that_ignore_them_or_stop_too() {
 
 #[tokio::test]
 async fn a_creation_that_outlasts_its_owner_is_not_repeated() {
-    let broker = FakeBroker::start(&[1]).await;
-    let mut arrived = broker.hold();
-    let contact = announce(&broker.address).await;
-    let (owner, owner_stop) = joined("owner", &contact).await;
-    let (other, _other_stop) = joined("other", &contact).await;
-    all_know(&[&owner, &other]).await;
-    let [key] = keys_of_neighbour(&other).await;
-    let session = session(&other);
-    let _first = create(&session, key, creation());
-    let _at_broker = arrived.recv().await.expect("the creation");
-
+    let (relayed, _at_broker, owner_stop) = Relayed::start().await;
     owner_stop.stop(Duration::ZERO).await;
-    all_know(&[&other]).await;
-    let retry = response_of(create(&session, key, creation())).await;
+    let retry = relayed.retry().await;
     assert!(matches!(retry, Err(GatewayError::OutcomeUnknown { .. })), "{retry:?}");
-    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
 }
 
 #[tokio::test]
@@ -87,37 +119,17 @@ async fn a_lone_gateway_waits_only_for_creations_whose_callers_wait() {
     let waiting = create(&session, "waiting", creation());
     let at_broker = arrived.recv().await.expect("the second creation");
 
-    let complete_later = async {
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        at_broker.complete();
-    };
-    let (cut_off, ()) = tokio::join!(shutdown.stop(TEST_TIMEOUT), complete_later);
+    let (cut_off, ()) = tokio::join!(shutdown.stop(TEST_TIMEOUT), complete_later(at_broker));
     assert_eq!(cut_off, 0);
     response_of(waiting).await.expect("created");
 }
 
 #[tokio::test]
 async fn a_stopping_owner_awaits_the_response_for_a_retry_at_another_gateway() {
-    let broker = FakeBroker::start(&[1]).await;
-    let mut arrived = broker.hold();
-    let contact = announce(&broker.address).await;
-    let (owner, owner_stop) = joined("owner", &contact).await;
-    let (other, _other_stop) = joined("other", &contact).await;
-    all_know(&[&owner, &other]).await;
-    let [key] = keys_of_neighbour(&other).await;
-    let session = session(&other);
-    let gone = create(&session, key, creation());
-    let at_broker = arrived.recv().await.expect("the creation");
-    gone.abort();
-
-    let complete_later = async {
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        at_broker.complete();
-    };
-    tokio::join!(owner_stop.stop(TEST_TIMEOUT), complete_later);
-    all_know(&[&other]).await;
-    response_of(create(&session, key, creation())).await.expect("the first response");
-    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
+    let (relayed, at_broker, owner_stop) = Relayed::start().await;
+    relayed.call.abort();
+    tokio::join!(owner_stop.stop(TEST_TIMEOUT), complete_later(at_broker));
+    relayed.retry().await.expect("the first response");
 }
 
 #[tokio::test]
