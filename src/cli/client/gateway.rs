@@ -309,12 +309,11 @@ impl Client {
         let own = response.gateways.iter().filter(|gateway| port(&gateway.grpc) == Some(grpc.port));
         // Gateways on other hosts can have the same gRPC port.
         let port = own.filter_map(|own| port(&own.rest)).min_by_key(|port| *port != usual.port);
-        let mut rest = Endpoint { port: port.unwrap_or(usual.port), ..usual };
-        // An older gateway reports none, even if it has the configured one.
-        if response.rest_base_path.starts_with('/') {
-            rest.base_path = response.rest_base_path;
-        }
-        Ok(rest)
+        Ok(Endpoint {
+            port: port.unwrap_or(usual.port),
+            base_path: response.rest_base_path,
+            ..usual
+        })
     }
 }
 

@@ -162,25 +162,17 @@ pub(crate) async fn run(
         Some(Action::Pause { target, terms }) => (Method::POST, "pause", target, terms, json!({})),
         Some(Action::Resume(target)) => (Method::POST, "resume", target, &none, json!({})),
         Some(Action::Protect { target, grace, after, rate, terms }) => {
-            let mut settings = json!({ "after": after, "rate": rate });
-            // Older gateways reject an option that they do not know, even if it is null.
-            if let Some(grace) = grace {
-                settings["grace"] = json!(grace);
-            }
+            let settings = json!({ "after": after, "rate": rate, "grace": grace });
             (Method::POST, "protect", target, terms, settings)
         }
         Some(Action::Unprotect(target)) => (Method::POST, "unprotect", target, &none, json!({})),
         Some(Action::Limit { target, jobs_per_second, concurrent, terms }) => {
-            let mut limits = json!({ "jobs_per_second": jobs_per_second });
-            if let Some(jobs) = concurrent {
-                limits["concurrent"] = json!(jobs);
-            }
+            let limits = json!({ "jobs_per_second": jobs_per_second, "concurrent": concurrent });
             (Method::PUT, "limit", target, terms, limits)
         }
         Some(Action::Unlimit { target, rate, concurrent }) => {
             let only = rate.then_some("jobs_per_second").or(concurrent.then_some("concurrent"));
-            let options = only.map_or_else(|| json!({}), |limit| json!({ "only": limit }));
-            (Method::DELETE, "limit", target, &none, options)
+            (Method::DELETE, "limit", target, &none, json!({ "only": only }))
         }
     };
     options["tenant"] = json!(target.tenant);

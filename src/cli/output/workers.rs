@@ -91,8 +91,7 @@ pub(crate) fn text(types: &[JobType]) -> String {
 fn type_row(JobType { report, state, backlog, rules }: &JobType) -> Object {
     let connected = report.workers.iter().filter(|worker| worker.connected).count();
     let mut states: Vec<String> = rules.iter().map(effect).collect();
-    // Older gateways report no state.
-    let is_unserved = report.without_worker && matches!(state, State::Paused | State::Unknown);
+    let is_unserved = report.without_worker && *state == State::Paused;
     match if is_unserved { State::NoWorker } else { *state } {
         State::NoWorker => states.push("NO WORKER".to_owned()),
         State::Held => states.push(format!("HELD for {}", cell(&report.held_ms().map(duration)))),

@@ -58,7 +58,7 @@ pub struct Load {
     pub polls: u32,
     /// Commands in flight.
     pub in_flight: u32,
-    /// Open REST client connections; 0 if its release does not announce them.
+    /// Open REST client connections.
     pub rest_connections: u32,
 }
 

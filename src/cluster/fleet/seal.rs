@@ -5,7 +5,7 @@
 //! without a secret ignores the trailing bytes, so a fleet can adopt a secret in a rolling restart.
 //!
 //! While the secret is being changed, a message has two seals. The outer one is made with the
-//! previous secret, because older releases check only the last seal.
+//! previous secret.
 
 use std::fmt;
 

@@ -130,9 +130,9 @@ impl Breakers {
         }
     }
 
-    /// What this gateway has recently seen of each rule's tasks and failed jobs.
+    /// What this gateway has recently seen of each rule's tasks and failed jobs, if anything.
     pub(crate) fn activity(&self, now: Millis) -> Vec<(Scope, Activity)> {
-        self.collect(|rule| [rule.activity(now)])
+        self.collect(|rule| rule.activity(now))
     }
 
     /// Adds the [activity](Self::activity) of another gateway.
@@ -142,18 +142,6 @@ impl Breakers {
             let mut of_type = by_type.get(&scope.job_type).into_iter().flatten();
             if let Some(rule) = of_type.find(|rule| rule.scope == *scope) {
                 rule.state.lock().merge_activity(activity, now);
-            }
-        }
-    }
-
-    /// An older release does not say which task has completed a job. If the results pass only such
-    /// gateways, nothing else would close the breaker of a task.
-    pub(crate) fn close_tasks(&self, evidence: &[(Scope, Evidence)], now: Millis) {
-        for (scope, results) in evidence {
-            if let (Some(tenant), Some(at)) = (&scope.tenant, results.completed)
-                && let Some(rule) = self.find(&scope.physical_tenant, &scope.job_type, tenant)
-            {
-                rule.state.lock().completed_in_any_task(tenant, now + at);
             }
         }
     }

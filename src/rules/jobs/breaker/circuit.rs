@@ -130,7 +130,7 @@ impl Circuit {
         self.completed_in_fleet(at, after)
     }
 
-    pub(super) fn completed_in_fleet(&mut self, at: Millis, after: u32) -> bool {
+    fn completed_in_fleet(&mut self, at: Millis, after: u32) -> bool {
         let is_new = self.fleet.completed.is_none_or(|known| at > known);
         let interrupts = is_new && self.outage.is_some();
         self.fleet.complete(at);

@@ -61,8 +61,7 @@ impl FailedJobs {
         if job.shows_failure() || self.failed.contains_key(&job.key) {
             return true;
         }
-        // Without any grace period, or through an older gateway, a failure may have no message. It
-        // then shows only in the retries.
+        // Without any grace period, a failure may have no message. It then shows only in the retries.
         self.new.insert(job.key, job.retries).is_some_and(|before| job.retries < before)
     }
 

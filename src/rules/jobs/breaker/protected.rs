@@ -235,23 +235,15 @@ impl Protected {
         }
     }
 
-    /// Counts a completion for each of the tenant's tasks whose jobs were retried.
-    pub(super) fn completed_in_any_task(&mut self, tenant: &str, at: Millis) {
-        for (_, task) in &mut self.tasks {
-            if task.description.as_ref().is_some_and(|description| description.tenant == tenant) {
-                task.circuit.completed_in_fleet(at, self.settings.breaker.after);
-            }
-        }
-    }
-
-    pub(super) fn activity(&self, now: Millis) -> Activity {
+    pub(super) fn activity(&self, now: Millis) -> Option<Activity> {
         let mut tasks = Vec::new();
         for (id, Task { circuit, .. }) in &self.tasks {
             if circuit.own.latest().is_some_and(|at| now - at < WAIT_MAX) {
                 tasks.push((*id, circuit.own.shifted(Millis(0) - now)));
             }
         }
-        Activity { tasks, jobs: self.jobs.events(now) }
+        let jobs = self.jobs.events(now);
+        (!tasks.is_empty() || !jobs.is_empty()).then_some(Activity { tasks, jobs })
     }
 
     pub(super) fn merge_activity(&mut self, activity: &Activity, now: Millis) {

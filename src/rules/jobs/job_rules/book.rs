@@ -36,7 +36,6 @@ impl Write {
     /// When the rule ended, if it has.
     pub(super) fn ended(&self, now: Millis) -> Option<Millis> {
         if self.removed {
-            // Older releases do not send the end of a removed rule.
             return Some(self.rule.expires_at.unwrap_or(self.at));
         }
         self.rule.expires_at.filter(|at| *at <= now)
@@ -51,10 +50,6 @@ impl Write {
     fn replaces(&self, old: &Self) -> bool {
         if self.version() != old.version() {
             return old.version() < self.version();
-        }
-        // An older release passes a rule on without its grace period.
-        if self.rule.effect != old.rule.effect {
-            return self.rule.effect.is_stricter_than(old.rule.effect);
         }
         let ends = self.rule.expires_at.zip(old.rule.expires_at);
         ends.is_some_and(|(new, old)| new + TRANSIT_MAX < old)

@@ -4,6 +4,9 @@
 //! all others. It uses its own claim only as far as theirs leave room. Of any two gateways, the one
 //! that announced later has seen the other's claim, so the fleet stays within the limit, without a
 //! coordinator or a common clock. A lost message only delays a round.
+//!
+//! Messages leave out the limits that a gateway does not use, and one that uses none starts no
+//! round. So an idle fleet costs the same with any number of limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,6 +39,13 @@ struct Claim {
     reserved: u32,
 }
 
+impl Claim {
+    /// Whether the peers can do without it.
+    fn is_idle(&self) -> bool {
+        self.slots == 0 && self.wanted == 0 && self.reserved == 0
+    }
+}
+
 /// A gateway's claims, in a request or a response.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Announcement {
@@ -46,10 +56,11 @@ pub(super) struct Announcement {
     claims: Vec<(Scope, Claim)>,
 }
 
-impl Announcement {
-    fn claim(&self, scope: &Scope) -> Option<Claim> {
-        self.claims.iter().find(|(claimed, _)| claimed == scope).map(|(_, claim)| *claim)
-    }
+/// The last announcement of a peer.
+#[derive(Debug)]
+struct Peer {
+    incarnation: i64,
+    claims: BTreeMap<Scope, Claim>,
 }
 
 #[derive(Debug, Default)]
@@ -75,8 +86,8 @@ struct Reserve {
     until: Millis,
 }
 
-/// By limit, and by the gateway's name and incarnation.
-type Reserves = BTreeMap<(Scope, String, i64), Reserve>;
+/// By limit, and then by the gateway's name and incarnation.
+type Reserves = BTreeMap<Scope, BTreeMap<(String, i64), Reserve>>;
 
 /// This gateway's side of the rounds.
 #[derive(Debug, Default)]
@@ -91,7 +102,7 @@ pub(super) struct Claims {
     /// The peers that have not responded in this round.
     awaited: BTreeSet<String>,
     limits: BTreeMap<Scope, Limit>,
-    peers: BTreeMap<String, Announcement>,
+    peers: BTreeMap<String, Peer>,
     reserves: Reserves,
 }
 
@@ -102,6 +113,11 @@ impl Claims {
 
     pub(super) fn is_empty(&self) -> bool {
         self.limits.is_empty()
+    }
+
+    /// Whether a round waits for responses.
+    pub(super) fn is_in_round(&self) -> bool {
+        !self.awaited.is_empty()
     }
 
     pub(super) fn pool(&self, scope: &Scope) -> Option<&Arc<Pool>> {
@@ -122,7 +138,7 @@ impl Claims {
     }
 
     pub(super) fn new_limits(&self, now: Millis) -> Vec<Scope> {
-        let new = self.limits.iter().filter(|(_, limit)| now < limit.since + NEW_LIMIT);
+        let new = self.limits.iter().filter(|(_, limit)| limit.is_new(now));
         new.map(|(scope, _)| scope.clone()).collect()
     }
 
@@ -143,7 +159,7 @@ impl Claims {
 
     /// Keeps the allowances alive, and starts a round with these peers unless one is under way.
     pub(super) fn advance(&mut self, peers: BTreeSet<String>, now: Millis) {
-        self.reserves.retain(|_, reserve| now < reserve.until);
+        self.retain_reserves(|_, reserve| now < reserve.until);
         self.limits.values().for_each(|limit| limit.pool.renew(now));
         if !self.awaited.is_empty() && now < self.round_ends {
             return;
@@ -151,10 +167,11 @@ impl Claims {
         self.round += 1;
         self.round_ends = now + ROUND_TIMEOUT;
         self.awaited = peers;
+        let was_idle = self.is_idle(now);
         for (scope, limit) in &mut self.limits {
             let rivals = self.peers.iter();
             let rivals =
-                rivals.filter_map(|(name, peer)| Some((name.as_str(), peer.claim(scope)?)));
+                rivals.filter_map(|(name, peer)| Some((name.as_str(), *peer.claims.get(scope)?)));
             let slots = limit.max.saturating_sub(unusable(&self.reserves, &self.peers, scope));
             limit.announce(
                 &self.name,
@@ -164,7 +181,15 @@ impl Claims {
                 now,
             );
         }
+        // The round in which the last claim ends still tells the peers.
+        if was_idle && self.is_idle(now) {
+            self.awaited.clear();
+        }
         self.finish_round();
+    }
+
+    fn is_idle(&self, now: Millis) -> bool {
+        self.limits.values().all(|limit| limit.claim.is_idle() && !limit.is_new(now))
     }
 
     fn finish_round(&mut self) {
@@ -178,20 +203,28 @@ impl Claims {
         }
     }
 
-    /// This gateway's claims, for a request in the current round.
-    pub(super) fn announcement(&self) -> Announcement {
-        let claims = self.limits.iter().map(|(scope, limit)| {
-            // A round that is under way may have read the successor's claim before it grew.
-            let timeout = if self.has_handed_over { ROUND_TIMEOUT } else { limit.claim.timeout };
-            (
-                scope.clone(),
-                Claim { reserved: reserved(&self.reserves, scope), timeout, ..limit.claim },
-            )
-        });
-        Announcement { incarnation: self.incarnation, round: self.round, claims: claims.collect() }
+    /// This gateway's claims, for a request in the current round. It names each new limit, so that
+    /// the response shows whether the peer has that limit.
+    pub(super) fn request(&self, now: Millis) -> Announcement {
+        self.announcement(self.round, |_, limit| limit.is_new(now))
     }
 
-    /// Records the claims in a peer's request, and returns those for the response.
+    /// The claims that are not idle, and those that `is_wanted` selects.
+    fn announcement(&self, round: u64, is_wanted: impl Fn(&Scope, &Limit) -> bool) -> Announcement {
+        let mut claims = Vec::new();
+        for (scope, limit) in &self.limits {
+            // A round that is under way may have read the successor's claim before it grew.
+            let timeout = if self.has_handed_over { ROUND_TIMEOUT } else { limit.claim.timeout };
+            let claim = Claim { reserved: reserved(&self.reserves, scope), timeout, ..limit.claim };
+            if !claim.is_idle() || is_wanted(scope, limit) {
+                claims.push((scope.clone(), claim));
+            }
+        }
+        Announcement { incarnation: self.incarnation, round, claims }
+    }
+
+    /// Records the claims in a peer's request, and returns those for the response. It has a claim for
+    /// each limit that the request names, if this gateway has that limit.
     pub(super) fn respond(
         &mut self,
         peer: &str,
@@ -200,34 +233,35 @@ impl Claims {
     ) -> Announcement {
         let round = request.round;
         self.received(peer, request, now);
-        Announcement { round, ..self.announcement() }
+        let named = &self.peers[peer].claims;
+        self.announcement(round, |scope, _| named.contains_key(scope))
     }
 
     fn received(&mut self, peer: &str, announcement: Announcement, now: Millis) {
-        let incarnation = announcement.incarnation;
+        let Announcement { incarnation, claims, .. } = announcement;
         if self.peers.get(peer).is_some_and(|known| known.incarnation != incarnation) {
             self.left(peer, now);
         }
-        self.reserves.retain(|(_, name, of), _| name != peer || *of != incarnation);
-        self.peers.insert(peer.to_owned(), announcement);
+        self.retain_reserves(|(name, of), _| name != peer || *of != incarnation);
+        self.peers
+            .insert(peer.to_owned(), Peer { incarnation, claims: BTreeMap::from_iter(claims) });
     }
 
-    /// Records the claims in a peer's response; `None` if its release has no such limits.
-    pub(super) fn responded(&mut self, peer: &str, response: Option<Announcement>, now: Millis) {
-        let has_limits = response.is_some();
-        let response =
-            response.unwrap_or(Announcement { round: self.round, ..Announcement::default() });
+    /// Records the claims in a peer's response.
+    pub(super) fn responded(&mut self, peer: &str, response: Announcement, now: Millis) {
         let is_awaited = response.round == self.round && self.awaited.remove(peer);
-        for (scope, limit) in self.limits.iter_mut().filter(|_| is_awaited) {
+        self.received(peer, response, now);
+        if !is_awaited {
+            return;
+        }
+        let claims = &self.peers[peer].claims;
+        for (scope, limit) in &mut self.limits {
             // A peer that has yet to apply a new limit has not counted its running jobs.
-            let unknown = if has_limits && now < limit.since + NEW_LIMIT { ALL } else { 0 };
-            let slots = response.claim(scope).map_or(unknown, |claim| claim.slots);
+            let unknown = if limit.is_new(now) { ALL } else { 0 };
+            let slots = claims.get(scope).map_or(unknown, |claim| claim.slots);
             limit.claimed_by_others = limit.claimed_by_others.saturating_add(slots);
         }
-        self.received(peer, response, now);
-        if is_awaited {
-            self.finish_round();
-        }
+        self.finish_round();
     }
 
     /// Records that a peer is no longer a member.
@@ -235,28 +269,39 @@ impl Claims {
         if self.awaited.contains(peer) {
             self.round_ends = now;
         }
-        let Some(Announcement { incarnation, claims, .. }) = self.peers.remove(peer) else {
+        let Some(Peer { incarnation, claims }) = self.peers.remove(peer) else {
             return;
         };
         for (scope, Claim { slots, timeout, .. }) in claims {
             let reserve = Reserve { slots, until: now + timeout.min(SLOT_RESERVE_MAX) };
-            self.reserves.insert((scope, peer.to_owned(), incarnation), reserve);
+            self.reserves.entry(scope).or_default().insert((peer.to_owned(), incarnation), reserve);
         }
+    }
+
+    fn retain_reserves(&mut self, keeps: impl Fn(&(String, i64), &Reserve) -> bool) {
+        self.reserves.retain(|_, of_limit| {
+            of_limit.retain(|gateway, reserve| keeps(gateway, reserve));
+            !of_limit.is_empty()
+        });
     }
 }
 
 fn reserved(reserves: &Reserves, scope: &Scope) -> u32 {
-    let reserves = reserves.iter().filter(|((reserved, ..), _)| reserved == scope);
+    let reserves = reserves.get(scope).into_iter().flatten();
     reserves.fold(0, |sum, (_, reserve)| sum.saturating_add(reserve.slots))
 }
 
 /// The most slots that any gateway keeps free for those that have left.
-fn unusable(reserves: &Reserves, peers: &BTreeMap<String, Announcement>, scope: &Scope) -> u32 {
-    let claims = peers.values().filter_map(|peer| peer.claim(scope));
+fn unusable(reserves: &Reserves, peers: &BTreeMap<String, Peer>, scope: &Scope) -> u32 {
+    let claims = peers.values().filter_map(|peer| peer.claims.get(scope));
     claims.map(|claim| claim.reserved).fold(reserved(reserves, scope), u32::max)
 }
 
 impl Limit {
+    fn is_new(&self, now: Millis) -> bool {
+        now < self.since + NEW_LIMIT
+    }
+
     /// Sets this round's share of the fleet's `slots`, and the claim. `rivals` are the peers whose
     /// claim is known.
     fn announce(

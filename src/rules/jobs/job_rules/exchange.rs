@@ -1,4 +1,7 @@
-//! The message in which gateways exchange their rules, and what older releases understand of it.
+//! The message in which gateways exchange their rules.
+//!
+//! A gateway of `9a76bb87` takes a sender that omits `evidence`, `activity` or `sent_at` for one that
+//! lacks some kinds of rules, so they are sent even if they are empty.
 
 use std::collections::BTreeSet;
 
@@ -6,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::book::Write;
 use super::claims::Announcement;
-use super::effect::{Effect, RuleKind};
+use super::effect::RuleKind;
 use super::rule::{Rule, Scope};
-use crate::breaker::{Activity, Evidence, Protection};
+use crate::breaker::{Activity, Evidence};
 use beegate_model::Millis;
 
 /// The writes of the admin ports, and the rules of one gateway's configuration.
@@ -23,28 +26,25 @@ pub struct Exchange {
     pub(super) known: Option<i64>,
     /// Whether the sender has the fleet's rules.
     pub(super) loaded: bool,
-    /// The sender's rules, unless the receiver has this revision.
+    /// The sender's pauses and rates. `None` if the receiver has this revision of all its rules.
     pub(super) rules: Option<RuleSet>,
-    /// Its limits on jobs in progress. Among `rules`, older releases would take them for pauses.
-    #[serde(default)]
+    /// Its limits on jobs in progress.
     pub(super) concurrency: RuleSet,
-    /// Its circuit breakers, apart for the same reason.
-    #[serde(default)]
+    /// Its circuit breakers.
     pub(super) breakers: RuleSet,
     /// The third gateways whose configured rules are in effect at the sender. It does not pass
     /// those rules on, so a new gateway has to hear from them.
-    #[serde(default)]
     pub(super) configured_at: BTreeSet<String>,
-    /// The results that it has seen of protected jobs. Older releases omit them.
-    pub(super) evidence: Option<Vec<(Scope, Evidence)>>,
-    /// What it has seen of their tasks and of failed jobs. Older releases omit it.
-    pub(super) activity: Option<Vec<(Scope, Activity)>>,
-    /// The sender's wall clock, to which the ends of the writes refer. Older releases omit it.
-    pub(super) sent_at: Option<Millis>,
+    /// The results that it has seen of protected jobs.
+    pub(super) evidence: Vec<(Scope, Evidence)>,
+    /// What it has seen of their tasks and of failed jobs.
+    pub(super) activity: Vec<(Scope, Activity)>,
+    /// The sender's wall clock, to which the ends of the writes refer.
+    pub(super) sent_at: Millis,
     /// The tokens that a request asks for, or that a response gives.
     pub(super) tokens: Vec<(Scope, f64)>,
-    /// The sender's claims on the limits on jobs in progress. Older releases omit them.
-    pub(super) claims: Option<Announcement>,
+    /// The sender's claims on the limits on jobs in progress.
+    pub(super) claims: Announcement,
 }
 
 impl Exchange {
@@ -54,42 +54,6 @@ impl Exchange {
             RuleKind::Pause | RuleKind::Limit => self.rules.get_or_insert_default(),
             RuleKind::Concurrency => &mut self.concurrency,
             RuleKind::Breaker => &mut self.breakers,
-        }
-    }
-
-    /// The sender's version, which shows in the fields that it omits.
-    pub(super) fn version(&self) -> Version {
-        if self.sent_at.is_none() {
-            Version::PausesAndRates
-        } else if self.evidence.is_none() {
-            Version::Concurrency
-        } else if self.activity.is_none() {
-            Version::Breakers
-        } else {
-            Version::GracePeriods
-        }
-    }
-}
-
-/// The versions of the exchange, each named after what it added.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Version {
-    #[default]
-    PausesAndRates,
-    Concurrency,
-    Breakers,
-    GracePeriods,
-}
-
-impl Version {
-    pub(super) const CURRENT: Self = Self::GracePeriods;
-
-    pub(super) fn required_by(effect: Effect) -> Self {
-        match effect {
-            Effect::Pause | Effect::Limit(_) => Self::PausesAndRates,
-            Effect::Concurrency(_) => Self::Concurrency,
-            Effect::Breaker(Protection { grace: None, .. }) => Self::Breakers,
-            Effect::Breaker(_) => Self::GracePeriods,
         }
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::book::{Book, StoredRules, TooManyRules};
 use super::bucket::Bucket;
-use super::claims::Claims;
+use super::claims::{Announcement, Claims};
 use super::conflict::Conflict;
 use super::effect::{Effect, RuleKind};
-use super::exchange::{Exchange, Version};
+use super::exchange::Exchange;
 use super::gate::{Bound, Gate, Restriction};
 use super::rule::{Rule, Scope, Source};
 use super::slots::Slots;
@@ -32,6 +32,8 @@ const MEMBER_LIST_GAP: Millis = Millis(1_000);
 const STEP_MIN: Millis = Millis(500);
 /// How often the wall clock is checked for a step while a configured rule has an end.
 const STEP_INTERVAL: Millis = Millis(5_000);
+/// The rules are derived again at least this often, which drops those that ended long ago.
+const DERIVE_INTERVAL: Millis = Millis(60_000);
 
 #[derive(Debug, Default)]
 struct Peer {
@@ -40,9 +42,6 @@ struct Peer {
     /// The revision of our rules that it has.
     known: Option<i64>,
     configured: Vec<Rule>,
-    /// Whether it is a release without rules.
-    unsupported: bool,
-    version: Version,
     suspect: bool,
 }
 
@@ -81,6 +80,10 @@ pub struct JobRules {
     next_sync: Millis,
     next_tokens: Millis,
     active: BTreeMap<(Scope, RuleKind), Rule>,
+    /// Until when `active` is valid. `None` once the rules, the peers or the wall clock have changed.
+    derived_until: Option<Millis>,
+    /// The peers whose configured rules are in effect here.
+    configured_at: BTreeSet<String>,
     buckets: BTreeMap<Scope, Arc<Bucket>>,
     claims: Claims,
     breakers: Arc<Breakers>,
@@ -159,14 +162,20 @@ impl JobRules {
     /// # Errors
     /// [`TooManyRules`].
     pub fn set(&mut self, rule: Rule, now: Millis) -> Result<(), TooManyRules> {
-        self.revision += 1;
+        self.revise();
         self.book.set(rule, now, now + self.wall_offset)
     }
 
     /// Removes the admin port's rule that has the scope and kind of `rule`.
     pub fn remove(&mut self, rule: Rule, now: Millis) {
-        self.revision += 1;
+        self.revise();
         self.book.remove(rule, now, now + self.wall_offset);
+    }
+
+    /// Records a change of the rules that this gateway passes on.
+    fn revise(&mut self) {
+        self.revision += 1;
+        self.derived_until = None;
     }
 
     /// What keeps the setting or removal of `rule` from having its effect, if anything.
@@ -183,6 +192,7 @@ impl JobRules {
     pub fn set_wall_clock(&mut self, wall: Millis, now: Millis) {
         if (wall - now - self.wall_offset).0.abs() >= STEP_MIN.0 {
             self.wall_offset = wall - now;
+            self.derived_until = None;
         }
     }
 
@@ -192,18 +202,11 @@ impl JobRules {
         self.wall_offset
     }
 
-    /// Whether a peer that has responded applies rules with this effect.
-    #[must_use]
-    pub fn applies(&self, peer: &str, effect: Effect) -> bool {
-        let version = self.peers.get(peer).map(|peer| peer.version).unwrap_or_default();
-        version >= Version::required_by(effect)
-    }
-
     /// Replaces the rules from this gateway's configuration.
     pub fn configure(&mut self, rules: Vec<Rule>) {
         if rules != self.configured {
             (self.configured, self.next_sync) = (rules, Millis(0));
-            self.revision += 1;
+            self.revise();
         }
     }
 
@@ -212,18 +215,15 @@ impl JobRules {
         let has_left = |name: &String, _: &mut Peer| peers.iter().all(|(peer, _)| peer != name);
         for (name, _) in self.peers.extract_if(.., has_left) {
             self.claims.left(&name, now);
+            self.derived_until = None;
         }
         for (name, suspect) in peers {
-            self.peers.entry((*name).to_owned()).or_default().suspect = *suspect;
+            if self.peers.get(*name).is_none_or(|peer| peer.suspect != *suspect) {
+                self.peers.entry((*name).to_owned()).or_default().suspect = *suspect;
+                self.derived_until = None;
+            }
         }
         self.brokers_found = has_brokers.then(|| self.brokers_found.unwrap_or(now));
-    }
-
-    /// Records that a peer is a release without rules. It gets no share of a limit.
-    pub fn unsupported(&mut self, peer: &str) {
-        if let Some(peer) = self.peers.get_mut(peer) {
-            *peer = Peer { unsupported: true, suspect: peer.suspect, ..Peer::default() };
-        }
     }
 
     /// The limits under which a job holds these slots.
@@ -268,21 +268,27 @@ impl JobRules {
             let interval = Millis(SYNC_INTERVAL_PER_PEER * self.peers.len() as i64);
             self.next_sync = now + interval.max(SYNC_INTERVAL);
         }
-        let deficits = self.buckets.iter().map(|(scope, one)| (scope.clone(), one.deficit(now)));
-        let tokens: Vec<_> = deficits.filter(|(_, tokens)| *tokens > 0.0).collect();
-        if self.loaded {
-            let sharing = self.peers.iter().filter(|(_, peer)| !peer.unsupported);
-            self.claims.advance(sharing.map(|(name, _)| name.clone()).collect(), now);
+        let mut tokens = Vec::new();
+        for (scope, bucket) in &self.buckets {
+            let deficit = bucket.deficit(now);
+            if deficit > 0.0 {
+                tokens.push((scope.clone(), deficit));
+            }
         }
-        let due = sync || !self.loaded || !tokens.is_empty() || !self.claims.is_empty();
-        let request = |name: &String| (name.clone(), self.exchange(name, tokens.clone(), now));
+        if self.loaded {
+            self.claims.advance(self.peers.keys().cloned().collect(), now);
+        }
+        let due = sync || !self.loaded || !tokens.is_empty() || self.claims.is_in_round();
+        let request = |name: &String| {
+            (name.clone(), Exchange { tokens: tokens.clone(), ..self.update_for(name, now) })
+        };
         self.peers.keys().filter(|_| due).map(request).collect()
     }
 
     /// A request that brings a peer up to date.
     #[must_use]
     pub fn update_for(&self, peer: &str, now: Millis) -> Exchange {
-        self.exchange(peer, Vec::new(), now)
+        self.exchange(peer, self.claims.request(now), now)
     }
 
     /// Handles a peer's request, and returns the response.
@@ -292,14 +298,14 @@ impl JobRules {
             (given > 0.0).then_some((scope, given))
         };
         let tokens = request.tokens.drain(..).filter_map(give).collect();
-        let claims = request.claims.take().map(|claims| self.claims.respond(peer, claims, now));
+        let claims = self.claims.respond(peer, std::mem::take(&mut request.claims), now);
         self.merge(peer, request, now);
-        Exchange { claims, ..self.exchange(peer, tokens, now) }
+        Exchange { tokens, ..self.exchange(peer, claims, now) }
     }
 
     /// Handles a peer's response.
     pub fn responded(&mut self, peer: &str, mut response: Exchange, now: Millis) {
-        self.claims.responded(peer, response.claims.take(), now);
+        self.claims.responded(peer, std::mem::take(&mut response.claims), now);
         for (scope, tokens) in &response.tokens {
             if let Some(bucket) = self.buckets.get(scope) {
                 bucket.receive(*tokens, now);
@@ -308,18 +314,13 @@ impl JobRules {
         self.merge(peer, response, now);
     }
 
-    /// The peers whose configured rules are in effect here, except for `receiver`.
-    fn configured_at(&self, receiver: &str) -> BTreeSet<String> {
-        let configured = self.active().filter(|rule| rule.source == Source::Configuration);
-        configured.filter_map(|rule| rule.gateway.clone()).filter(|name| name != receiver).collect()
-    }
-
     fn has_rules_of(&self, peer: &str) -> bool {
         self.peers.get(peer).is_some_and(|peer| peer.revision.is_some())
     }
 
-    fn exchange(&self, peer: &str, tokens: Vec<(Scope, f64)>, now: Millis) -> Exchange {
-        let configured_at = self.configured_at(peer);
+    fn exchange(&self, peer: &str, claims: Announcement, now: Millis) -> Exchange {
+        let mut configured_at = self.configured_at.clone();
+        configured_at.remove(peer);
         let peer = self.peers.get(peer);
         let is_current = peer.is_some_and(|peer| peer.known == Some(self.revision));
         let mut message = Exchange {
@@ -327,11 +328,10 @@ impl JobRules {
             known: peer.and_then(|peer| peer.revision),
             loaded: self.loaded,
             configured_at,
-            evidence: Some(self.breakers.evidence(now)),
-            activity: Some(self.breakers.activity(now)),
-            sent_at: Some(now + self.wall_offset),
-            tokens,
-            claims: Some(self.claims.announcement()),
+            evidence: self.breakers.evidence(now),
+            activity: self.breakers.activity(now),
+            sent_at: now + self.wall_offset,
+            claims,
             ..Exchange::default()
         };
         if is_current {
@@ -352,16 +352,14 @@ impl JobRules {
     fn merge(&mut self, name: &str, message: Exchange, now: Millis) {
         // A peer that gossip has yet to reveal is dropped again, with its configured rules.
         let is_member = self.peers.contains_key(name);
+        if !is_member || message.rules.is_some() {
+            self.derived_until = None;
+        }
         let peer = self.peers.entry(name.to_owned()).or_default();
         self.has_older_peer |= !self.loaded && message.loaded && peer.revision.is_none();
-        (peer.known, peer.unsupported) = (message.known, false);
-        peer.version = message.version();
-        let evidence = message.evidence.as_deref().unwrap_or_default();
-        self.breakers.merge(evidence, now);
-        match &message.activity {
-            Some(activity) => self.breakers.merge_activity(activity, now),
-            None => self.breakers.close_tasks(evidence, now),
-        }
+        peer.known = message.known;
+        self.breakers.merge(&message.evidence, now);
+        self.breakers.merge_activity(&message.activity, now);
         if let Some((mut writes, mut configured)) = message.rules {
             for (more_writes, more_configured) in [message.concurrency, message.breakers] {
                 writes.extend(more_writes);
@@ -369,15 +367,13 @@ impl JobRules {
             }
             configured.iter_mut().for_each(|rule| rule.gateway = Some(name.to_owned()));
             (peer.revision, peer.configured) = (Some(message.revision), configured);
-            let ahead = now - message.sent_at.unwrap_or(now + self.wall_offset);
+            let ahead = now - message.sent_at;
             let writes = writes.into_iter().map(|write| write.shifted(ahead));
             self.revision += i64::from(self.book.merge(writes));
         }
-        // An older release does not have all of the fleet's rules.
-        let is_complete = message.loaded && peer.version == Version::CURRENT;
         let is_current = peer.revision == Some(message.revision);
         let has_configured = message.configured_at.iter().all(|other| self.has_rules_of(other));
-        self.loaded |= is_member && is_complete && is_current && has_configured;
+        self.loaded |= is_member && message.loaded && is_current && has_configured;
     }
 
     /// When [`JobRules::refresh`] and [`JobRules::requests`] are due next.
@@ -398,7 +394,7 @@ impl JobRules {
 
     /// Derives the rules in effect. Returns their changes, or `None` if the gates stay the same.
     pub fn refresh(&mut self, now: Millis) -> Option<Vec<RuleChange>> {
-        let heard_all = self.peers.values().all(|peer| peer.revision.is_some() || peer.unsupported);
+        let heard_all = self.peers.values().all(|peer| peer.revision.is_some());
         let is_complete = heard_all && now >= self.lacked_members_at + DISCOVERY;
         let wait = match (self.expects_peers, is_complete) {
             (false, true) => DISCOVERY,
@@ -413,9 +409,17 @@ impl JobRules {
             }
             let behind = Millis(0) - self.wall_offset;
             self.book.merge(writes.into_iter().map(|write| write.shifted(behind)));
-            self.revision += 1;
+            self.revise();
         }
+        if self.was_loaded == self.loaded && self.derived_until.is_some_and(|until| now < until) {
+            return None;
+        }
+        self.derive(now)
+    }
+
+    fn derive(&mut self, now: Millis) -> Option<Vec<RuleChange>> {
         self.book.prune(now);
+        self.derived_until = Some(self.next_end(now));
         let active = self.effective(now);
         let before = std::mem::replace(&mut self.active, active);
         let started = self.active.iter().filter(|(key, rule)| before.get(key) != Some(rule));
@@ -430,7 +434,11 @@ impl JobRules {
         self.update_buckets(now);
         let mut limits = Vec::new();
         let mut protected = Vec::new();
+        self.configured_at.clear();
         for rule in self.active.values() {
+            if rule.source == Source::Configuration {
+                self.configured_at.extend(rule.gateway.clone());
+            }
             match rule.effect {
                 Effect::Concurrency(jobs) => limits.push((&rule.scope, jobs)),
                 Effect::Breaker(settings) => protected.push((&rule.scope, settings)),
@@ -448,12 +456,24 @@ impl JobRules {
         has_changed.then_some(changes)
     }
 
+    /// The configured rules of all gateways, with their ends on the wall clock.
+    fn all_configured(&self) -> impl Iterator<Item = &Rule> {
+        self.configured.iter().chain(self.peers.values().flat_map(|peer| &peer.configured))
+    }
+
+    /// When the next rule ends. One that is overridden counts, because its grace period may apply.
+    fn next_end(&self, now: Millis) -> Millis {
+        let configured = self.all_configured().filter_map(|rule| rule.expires_at);
+        let commanded = self.book.active(now).filter_map(|rule| rule.expires_at);
+        let ends = configured.map(|at| at - self.wall_offset).chain(commanded);
+        ends.filter(|at| *at > now).fold(now + DERIVE_INTERVAL, Millis::min)
+    }
+
     /// A rule from the admin port takes precedence; among configurations the strictest wins.
     fn effective(&self, now: Millis) -> BTreeMap<(Scope, RuleKind), Rule> {
         let mut active = BTreeMap::<_, Rule>::new();
-        let of_peers = self.peers.values().flat_map(|peer| &peer.configured);
         let to_monotonic = |rule: &Rule| rule.clone().shifted(Millis(0) - self.wall_offset);
-        let configured = self.configured.iter().chain(of_peers).map(to_monotonic);
+        let configured = self.all_configured().map(to_monotonic);
         for rule in configured.filter(|rule| !rule.is_expired(now)) {
             let known = active.entry(rule.key()).or_insert_with(|| rule.clone());
             if rule.effect.is_stricter_than(known.effect) {
@@ -477,7 +497,7 @@ impl JobRules {
     }
 
     fn update_buckets(&mut self, now: Millis) {
-        let sharing = self.peers.values().filter(|peer| !peer.suspect && !peer.unsupported);
+        let sharing = self.peers.values().filter(|peer| !peer.suspect);
         let gateways = 1 + sharing.count();
         let mut before = std::mem::take(&mut self.buckets);
         for rule in self.active.values() {

@@ -1,5 +1,6 @@
 //! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
 
+mod idle;
 mod in_progress;
 mod rounds;
 mod stored;
@@ -76,33 +77,22 @@ fn protected(grace: Option<i64>) -> Rule {
 }
 
 #[test]
-fn a_grace_period_survives_an_older_release_that_passes_its_rule_on() {
-    let rule = protected(Some(60_000));
-    let mut origin = alone(std::slice::from_ref(&rule));
-    let mut restarted = alone(&[]);
-    let mut relayed = serde_json::json!(origin.update_for("older", Millis(0)));
-    relayed.as_object_mut().unwrap().remove("activity").unwrap();
-    let fields = relayed["breakers"][0][0]["rule"].as_object_mut().unwrap();
-    assert_eq!(fields["breaker"], serde_json::json!({"after": 3, "rate": 50}));
-    fields.remove("grace").unwrap();
-    let relayed: Exchange = serde_json::from_value(relayed).unwrap();
-
-    restarted.responded("older", relayed.clone(), Millis(0));
-    exchange(("origin", &mut origin), ("restarted", &mut restarted), 0);
-    restarted.responded("older", relayed, Millis(0));
-    restarted.refresh(Millis(0));
-    assert_eq!(Vec::from_iter(restarted.active()), [&rule]);
-    assert!(restarted.applies("origin", rule.effect) && !restarted.applies("older", rule.effect));
-    assert!(restarted.applies("older", protected(None).effect));
-}
-
-#[test]
 fn a_command_only_lengthens_a_configured_grace_period() {
     for (commanded, expected) in [(None, 9_000), (Some(2_000), 9_000), (Some(20_000), 20_000)] {
         let mut rules = alone(&[protected(commanded)]);
         rules.configure(vec![protected(Some(9_000))]);
         rules.refresh(Millis(0));
         assert_eq!(Vec::from_iter(rules.active()), [&protected(Some(expected))]);
+    }
+}
+
+#[test]
+fn a_configured_grace_period_ends_although_a_command_overrides_its_rule() {
+    let mut rules = alone(&[protected(None)]);
+    rules.configure(vec![Rule { expires_at: Some(Millis(5_000)), ..protected(Some(9_000)) }]);
+    for (now, grace) in [(0, Some(9_000)), (4_999, Some(9_000)), (5_000, None)] {
+        rules.refresh(Millis(now));
+        assert_eq!(Vec::from_iter(rules.active()), [&protected(grace)]);
     }
 }
 
@@ -124,23 +114,13 @@ fn among_configurations_the_longest_grace_period_applies() {
 }
 
 #[test]
-fn a_breaker_restricts_no_activation_and_is_no_pause_for_an_older_release() {
+fn a_breaker_restricts_no_activation_and_reaches_a_peer() {
     let mut rules =
         alone(&[Rule { effect: Effect::placeholder(RuleKind::Breaker), ..rule(None, None) }]);
     assert!(matches!(admit(&rules, &[], 0), Admission::Free));
-    let request = serde_json::json!(rules.update_for("older", Millis(0)));
-    assert_eq!(request["rules"], serde_json::json!([[], []]));
-    let mut response = serde_json::json!(alone(&[]).update_for("own", Millis(0)));
-    response.as_object_mut().unwrap().retain(|name, _| name != "breakers" && name != "evidence");
-    rules.responded("older", serde_json::from_value(response).unwrap(), Millis(0));
-    assert!(!rules.applies("older", Effect::placeholder(RuleKind::Breaker)));
-
     let mut peer = alone(&[]);
     exchange(("own", &mut rules), ("peer", &mut peer), 0);
-    assert!(
-        rules.applies("peer", Effect::placeholder(RuleKind::Breaker))
-            && peer.breakers().protects("t")
-    );
+    assert!(peer.breakers().protects("t"));
 }
 
 #[test]
@@ -394,44 +374,26 @@ fn a_limit_on_jobs_in_progress_spreads_beside_a_rate_and_the_lowest_configured_o
     exchange(("a", &mut a), ("b", &mut b), 0);
     assert_eq!(kinds(&mut b, 0), [RuleKind::Limit, RuleKind::Concurrency]);
     assert_eq!(limit(&b), Some(7));
-    assert!(a.applies("b", Effect::placeholder(RuleKind::Concurrency)));
     b.remove(concurrency(1), Millis(1));
     exchange(("b", &mut b), ("a", &mut a), 1);
     assert_eq!((limit(&a), limit(&b)), (Some(2), Some(2)));
 }
 
+/// A gateway of `9a76bb87` needs each of these fields, and infers its peer's features from them.
 #[test]
-fn an_older_release_gets_no_rule_that_it_would_take_for_a_pause() {
-    let mut rules = alone(&[concurrency(7)]);
-    rules.configure(vec![concurrency(2)]);
-    let sent = serde_json::json!(rules.update_for("old", Millis(0)));
-    assert_eq!(sent["rules"], serde_json::json!([[], []]));
-    let pause = serde_json::json!({
-        "physical_tenant": "default", "job_type": "t", "tenant": null, "jobs_per_second": null,
-        "expires_at": 9_000, "source": "admin", "gateway": "old", "set_by": null, "reason": null,
+fn a_message_has_every_field_even_if_it_is_empty() {
+    let expected = serde_json::json!({
+        "revision": 0, "known": null, "loaded": true, "configured_at": [], "sent_at": 7,
+        "rules": [[], []], "concurrency": [[], []], "breakers": [[], []],
+        "evidence": [], "activity": [], "tokens": [],
+        "claims": { "incarnation": 0, "round": 0, "claims": [] },
     });
-    let response = serde_json::json!({
-        "revision": 1, "known": null, "loaded": true, "tokens": [],
-        "rules": [[{ "rule": pause, "at": 0, "removed": false }], []],
-    });
-    rules.responded("old", serde_json::from_value(response).unwrap(), Millis(0));
-    assert_eq!(kinds(&mut rules, 8_999), [RuleKind::Pause, RuleKind::Concurrency]);
-    assert_eq!(kinds(&mut rules, 9_000), [RuleKind::Concurrency]);
-    assert!(
-        rules.applies("old", Effect::placeholder(RuleKind::Pause))
-            && !rules.applies("old", Effect::placeholder(RuleKind::Concurrency))
-    );
-}
-
-#[test]
-fn an_older_release_removes_a_rule_without_giving_it_an_end() {
-    let mut rules = alone(&[rule(None, None)]);
-    let response = serde_json::json!({
-        "revision": 1, "known": null, "loaded": true, "tokens": [],
-        "rules": [[{ "rule": rule(None, None), "at": 1, "removed": true }], []],
-    });
-    rules.responded("old", serde_json::from_value(response).unwrap(), Millis(1));
-    assert_eq!(kinds(&mut rules, 1), []);
+    assert_eq!(serde_json::json!(alone(&[]).update_for("peer", Millis(7))), expected);
+    let rules = alone(&[rule(None, None), concurrency(7), protected(None)]);
+    let sent = serde_json::json!(rules.update_for("peer", Millis(7)));
+    for field in ["rules", "concurrency", "breakers"] {
+        assert_eq!(sent[field][0].as_array().map(Vec::len), Some(1), "{field}");
+    }
 }
 
 #[test]

@@ -94,7 +94,7 @@ pub struct LimitedJob {
     pub worker: String,
     /// The time until its deadline.
     pub time_left: Millis,
-    /// Its deadline by the broker's clock. Older gateways send none.
+    /// Its deadline by the broker's clock.
     pub broker_deadline: Option<Millis>,
     /// The limits that count it.
     pub scopes: Vec<Scope>,

@@ -129,9 +129,7 @@ pub enum Outcome {
     Returned,
     /// It no longer exists, for example because its instance was cancelled.
     Gone,
-    /// Its worker is done, but the result may not have reached the broker. Older gateways know no
-    /// such outcome, and free the job's slots for the one above.
-    #[serde(rename(serialize = "gone"))]
+    /// Its worker is done, but the result may not have reached the broker.
     ResultFailed,
     /// It has this new timeout.
     Extended(Millis),
@@ -164,7 +162,7 @@ impl TenantId {
 pub struct JobResult {
     /// The job.
     pub key: Key,
-    /// Its physical tenant, because each has its own keys. Older gateways send none.
+    /// Its physical tenant, because each has its own keys. A gateway of `9a76bb87` sends none.
     pub physical_tenant: Option<TenantId>,
     /// What happened to it.
     pub outcome: Outcome,
@@ -172,7 +170,7 @@ pub struct JobResult {
     pub at: Millis,
     /// How long it took, in microseconds.
     pub micros: u32,
-    /// The job's deadline in the broker's reply. Older gateways send none.
+    /// The job's deadline in the broker's reply, if there was one.
     pub broker_deadline: Option<Millis>,
 }
 

@@ -283,12 +283,11 @@ fn connected_workers_take_the_series_of_those_that_left_longest_ago() {
 }
 
 #[test]
-fn a_failed_result_still_times_out_and_is_forwarded_in_a_form_that_older_gateways_read() {
+fn a_failed_result_still_times_out() {
     let mut gateway = Gateway::new(false);
     gateway.activate("w", &[1], 0);
     gateway.finish("w", 1, Outcome::ResultFailed, 10);
     assert_eq!(gateway.report(2_000).job_types[0].jobs.timed_out, 1);
-    assert_eq!(serde_json::json!(Outcome::ResultFailed), "gone");
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn a_rule_remembers_a_thousand_tasks() {
 }
 
 #[test]
-fn any_completion_of_its_tenant_at_an_older_release_closes_it() {
+fn a_completion_of_another_task_at_a_peer_does_not_close_it() {
     let gateway = || {
         let mut rules = JobRules::new(false, Millis(0));
         let effect = Effect::Breaker(Protection::default());
@@ -73,16 +73,10 @@ fn any_completion_of_its_tenant_at_an_older_release_closes_it() {
         rules.refresh(Millis(0));
         rules
     };
-    for (is_older, expected) in [(true, Deliver), (false, hold(5_000))] {
-        let mut own = gateway();
-        let peer = gateway();
-        judge(&own.breakers(), held(1), 0);
-        peer.breakers().completed(of_other_task(new(9)), Millis(500));
-        let mut message = serde_json::json!(peer.update_for("own", Millis(1_000)));
-        if is_older {
-            message["activity"].take();
-        }
-        own.responded("peer", serde_json::from_value(message).unwrap(), Millis(1_000));
-        assert_eq!(judge(&own.breakers(), held(2), 1_000), expected);
-    }
+    let mut own = gateway();
+    let peer = gateway();
+    judge(&own.breakers(), held(1), 0);
+    peer.breakers().completed(of_other_task(new(9)), Millis(500));
+    own.responded("peer", peer.update_for("own", Millis(1_000)), Millis(1_000));
+    assert_eq!(judge(&own.breakers(), held(2), 1_000), hold(5_000));
 }

@@ -38,11 +38,12 @@ fn a_peer_is_contacted_once_a_second_unless_the_gateway_needs_its_claims_or_rule
 }
 
 #[test]
-fn suspects_and_releases_without_rules_get_no_share_of_a_rate() {
+fn a_suspect_gets_no_share_of_a_rate() {
     let mut rules = alone(&[rule(None, Some(12.0))]);
-    rules.set_peers(&[("b", false), ("suspect", true), ("old", false)], true, Millis(0));
-    rules.unsupported("old");
-    rules.refresh(Millis(0));
+    for is_suspect in [false, true] {
+        rules.set_peers(&[("b", false), ("c", is_suspect)], true, Millis(0));
+        rules.refresh(Millis(0));
+    }
     assert_eq!(activate(&rules, 1_000), 6);
 }
 

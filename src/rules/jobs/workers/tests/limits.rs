@@ -54,7 +54,7 @@ fn a_new_limit_counts_the_running_jobs_of_its_scope_once() {
 }
 
 #[test]
-fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_an_older_gateway_sends_it() {
+fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_it_names_none() {
     let mut gateway = Gateway::new(false);
     gateway.activate("a", &[1], 0);
     let twin =
@@ -69,8 +69,8 @@ fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_an_older_gateway_s
         gateway.report(0);
         assert_eq!(free_slots(&rules), 3);
     }
-    let older = r#"{"key": 1, "outcome": "gone", "at": 0, "micros": 0, "broker_deadline": null}"#;
-    gateway.seen.forwarded(serde_json::from_str(older).unwrap());
+    let unnamed = r#"{"key": 1, "outcome": "gone", "at": 0, "micros": 0, "broker_deadline": null}"#;
+    gateway.seen.forwarded(serde_json::from_str(unnamed).unwrap());
     gateway.report(0);
     assert_eq!(free_slots(&rules), 4);
 }

@@ -70,7 +70,7 @@ fn a_result_ends_the_activation_with_its_deadline_whatever_its_time() {
 }
 
 #[test]
-fn the_result_of_an_older_gateway_needs_no_deadline() {
+fn a_forwarded_result_needs_no_deadline() {
     let mut gateway = Gateway::new(true);
     gateway.serve(Call { at: 10, outcome: None, deadline: 10 + TIMEOUT });
     let message = r#"{"key": 1, "outcome": "failed", "at": 20, "micros": 0}"#;
