@@ -32,7 +32,7 @@
 //! | brokers | `JobsAvailable`; `Admitted` or `Recreate`, once a broker knows this gateway | both job actors |
 //! | brokers | `Pushed`: a job | job streams |
 //! | job rules | `GateChanged`: a job type was paused, throttled or released | both job actors |
-//! | session handle, other gateways | `Create`, `Recall`: a creation with a key, or its lookup | idempotency |
+//! | session handle, other gateways | `Create`, `Recall`, `ListKeys`: a creation with a key, or a query of the keys | idempotency |
 //! | the workers' recorder, job rules, other gateways | `Changed` | workers |
 //! | topology, through [`Shared::on_view`](shared::Shared::on_view); a health check | `Recheck`: the command path may have changed | isolation |
 //! | admin port | `Manage`: a cluster operation | management |

@@ -4,8 +4,8 @@
 //! randomness come from [turmoil](https://docs.rs/turmoil) (feature `simulation`). A run has one
 //! broker with three partitions and two gateways under load. It injects faults, repairs the
 //! network, and then applies the checks in `scenario.rs`. A second simulation, in `jobs`, follows
-//! jobs through a fleet, `stalls` delays and stalls partitions, and `comparison` runs workloads
-//! against a plain gateway too.
+//! jobs through a fleet, `stalls` delays and stalls partitions, `keys` retries creations in a
+//! fleet, and `comparison` runs workloads against a plain gateway too.
 //!
 //! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n in addition to the pinned ones, and
 //! `SIM_STEPS=n` sets the number of faults per run. A failure prints its seed; add it to
@@ -18,6 +18,7 @@ mod commands;
 mod comparison;
 mod hosts;
 mod jobs;
+mod keys;
 mod ledger;
 mod quiet;
 mod scenario;
@@ -38,6 +39,9 @@ const COMPARISON_SEEDS: u64 = 3;
 /// Four consecutive seeds give each number of data threads a run with stalls.
 const STALL_SEEDS: u64 = 4;
 const STALL_EVENTS: u64 = 6;
+/// Two consecutive seeds give a run with one idempotency actor, and one with several.
+const KEY_SEEDS: u64 = 2;
+const KEY_EVENTS: u64 = 5;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {
@@ -99,6 +103,12 @@ fn no_workload_is_worse_than_with_a_plain_gateway() {
 fn only_stalls_eject_a_partition_and_each_ejection_ends() {
     let events = setting("SIM_STEPS").unwrap_or(STALL_EVENTS);
     run_all(seeds("", STALL_SEEDS), |seed| stalls::run(seed, events));
+}
+
+#[test]
+fn an_order_with_a_key_runs_once_and_needs_almost_no_lookups() {
+    let events = setting("SIM_STEPS").unwrap_or(KEY_EVENTS);
+    run_all(seeds("", KEY_SEEDS), |seed| keys::run(seed, events));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use super::gauges::Gauges;
 use super::mac::RemoteCaller;
 use super::peers::Peers;
+use super::promises::{Promises, Withdrawals};
 use super::relay::{RelayRequest, encode_response};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -26,6 +27,9 @@ use beegate_runtime::task;
 /// If no other key arrives, an outcome is evicted this long after it expires, so that evictions are
 /// batched.
 const SWEEP_AFTER: Millis = Millis(1_000);
+
+/// An actor lists this many keys at once, so that creations do not wait for the whole list.
+const KEYS_PER_LIST: usize = 4_096;
 
 /// One actor's share of the configured capacity.
 pub(super) fn share(config: &config::Idempotency, shards: usize) -> Bounds {
@@ -71,6 +75,13 @@ struct Ended {
 #[derive(Debug)]
 pub(super) struct Export(pub oneshot::Sender<Vec<StoredOutcome>>);
 
+/// Asks an actor for its next keys. An empty list is the last.
+#[derive(Debug)]
+pub(super) struct ListKeys {
+    pub after: Option<IdempotencyKey>,
+    pub receiver: oneshot::Sender<Vec<IdempotencyKey>>,
+}
+
 /// Outcomes from a gateway that stops.
 #[derive(Debug)]
 pub(super) struct Adopt(pub Vec<StoredOutcome>);
@@ -106,6 +117,7 @@ pub(super) struct IdempotencyParts {
     pub submitter: Submitter,
     pub gauges: Arc<Gauges>,
     pub peers: Peers,
+    pub promises: Promises,
 }
 
 /// The idempotency actor.
@@ -147,13 +159,17 @@ impl Creations {
     /// Starts the first attempt for a key, unless another gateway has the key.
     fn first(&mut self, request: RelayRequest) {
         let RelayRequest { key, command: Some(command), .. } = &request else { return };
-        if self.parts.peers.others().is_empty() {
+        let IdempotencyParts { peers, promises, .. } = &self.parts;
+        let withdrawals = promises.take(&[*key]);
+        let others = peers.others();
+        promises.renew(&others);
+        if withdrawals.is_empty() && promises.possible_holders(key, others).is_empty() {
             return self.run(*key, command.clone());
         }
         self.looking_up.insert(*key);
         let parts = self.parts.clone();
         let cell = Arc::clone(self.parts.mailbox.cell());
-        task::spawn_local(supervise::guarded(cell, parts.look_up(request)));
+        task::spawn_local(supervise::guarded(cell, parts.look_up(request, withdrawals)));
     }
 
     /// Runs an attempt with a longer timeout than its client's, so that a late response is cached.
@@ -199,12 +215,15 @@ impl IdempotencyParts {
     }
 
     /// Looks the key up at the other gateways, and fetches the response from one that has it.
-    async fn look_up(self, request: RelayRequest) {
+    async fn look_up(self, request: RelayRequest, withdrawals: Withdrawals) {
         let RelayRequest { key, command: Some(command), .. } = &request else { return };
         let lookup = RelayRequest { command: None, ..request.clone() };
         // A timeout is stored as an unknown outcome, so this waits as long as an attempt does.
         let timeout = attempt_timeout(command, &self.shared.config());
-        let Some(there) = self.peers.recall(&lookup).await else {
+        // First, or the responses to the lookup would grow stale meanwhile.
+        self.promises.withdraw(withdrawals).await;
+        let candidates = || self.promises.possible_holders(key, self.peers.others());
+        let Some(there) = self.peers.recall(&lookup, candidates).await else {
             return self.mailbox.send(New { key: *key, command: command.clone() });
         };
         let response = self.peers.fetch(&there, &request, timeout).await;
@@ -312,6 +331,16 @@ impl Handler<Mail<Export>> for Creations {
         self.follow_cluster();
         // Fails only if the stop was abandoned.
         receiver.send(self.attempts.outcomes(self.now())).ok();
+    }
+}
+
+impl Handler<Mail<ListKeys>> for Creations {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<ListKeys>, _: &mut Self::Context) {
+        let ListKeys { after, receiver } = mail.open();
+        // Fails only if the gateway has stopped.
+        receiver.send(self.attempts.keys_after(after).take(KEYS_PER_LIST).collect()).ok();
     }
 }
 

@@ -1,7 +1,7 @@
 //! Passes the outcomes of a stopping gateway to the gateways that stay.
 //!
-//! Any of them will do, because the next owner of a key asks all gateways before it takes the key
-//! for new. They get the batches in turn, so that none has to store all keys twice over.
+//! Any of them will do, because the next owner of a key asks each gateway that may have it. They
+//! get the batches in turn, so that none has to store all keys twice over.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -53,6 +53,17 @@ struct CommandForm<'a> {
     authorization: &'a [u8],
 }
 
+/// A request for a [promise](beegate_fleet::promises).
+#[derive(Debug, BorrowDecode, Encode)]
+pub(super) struct PromiseRequest<'a> {
+    /// The sender's name in the fleet.
+    pub holder: &'a str,
+    /// Where it receives a withdrawal. The MAC does not cover the sender of a frame.
+    pub address: &'a str,
+    /// The serial of the promise that it holds.
+    pub serial: Option<i64>,
+}
+
 /// Why a message from another gateway cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RelayError {
@@ -64,14 +75,14 @@ pub enum RelayError {
     Malformed(String),
 }
 
-fn write(form: impl Encode) -> Bytes {
+pub(super) fn write(form: impl Encode) -> Bytes {
     let mut bytes = vec![VERSION];
     let form = bincode::encode_to_vec(form, bincode::config::standard());
     bytes.extend(form.expect("writing to memory has no limit, and all forms can be written"));
     Bytes::from(bytes)
 }
 
-fn read<'a, F: BorrowDecode<'a, ()>>(bytes: &'a [u8]) -> Result<F, RelayError> {
+pub(super) fn read<'a, F: BorrowDecode<'a, ()>>(bytes: &'a [u8]) -> Result<F, RelayError> {
     let Some((&VERSION, form)) = bytes.split_first() else {
         return Err(RelayError::Version(bytes.first().copied()));
     };
@@ -395,7 +406,7 @@ mod tests {
         assert!(lookup.command.is_none());
     }
 
-    /// Released gateways would read MsgPack claims as "default tenant only".
+    /// A gateway of `9a76bb87` would read MsgPack claims as "default tenant only".
     #[test]
     fn the_caller_is_relayed_as_a_jwt() {
         let bytes = request(Some(command(Route::Creation))).encode(Duration::ZERO);
@@ -437,7 +448,7 @@ mod tests {
             assert_eq!(decode_response(&bytes, "CREATE"), Ok(Some(response)));
         }
         assert_eq!(decode_response(&encode_response(None), "CREATE"), Ok(None));
-        // Older gateways send and expect only a text, as the seventh form of error.
+        // A gateway of `9a76bb87` sends and expects only a text, as the seventh form of error.
         let cause = ConnectCause::NoLeader(PartitionId(2));
         let text = Err(GatewayError::Connect { cause: ConnectCause::Relayed(cause.to_string()) });
         let bytes = encode_response(Some(&Err(GatewayError::Connect { cause })));

@@ -23,7 +23,11 @@ pub(super) fn create(session: &SessionHandle, key: &'static str, command: Comman
     tokio::spawn(async move { once(&session, key, command).await })
 }
 
-async fn once(session: &SessionHandle, key: &str, command: Command) -> Result<Reply, GatewayError> {
+pub(super) async fn once(
+    session: &SessionHandle,
+    key: &str,
+    command: Command,
+) -> Result<Reply, GatewayError> {
     session.execute_once(key.as_bytes(), None, Fingerprint::of(&command), command, None).await.0
 }
 
@@ -542,7 +546,13 @@ async fn unauthenticated_peers_create_nothing() {
         };
         eventually("its address", || address().is_some()).await;
         let there: Address = address().expect("it was present a moment ago");
-        for subject in ["beegate-create-once", "beegate-recall", "beegate-adopt-keys"] {
+        for subject in [
+            "beegate-create-once",
+            "beegate-recall",
+            "beegate-adopt-keys",
+            "beegate-promise-keys",
+            "beegate-withdraw-promise",
+        ] {
             let request =
                 messenger.request(&there, subject, Bytes::from_static(b"\x01"), TEST_TIMEOUT);
             let refused = request.await;

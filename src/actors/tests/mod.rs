@@ -17,6 +17,7 @@ mod physical_tenants;
 mod polls;
 mod probes;
 mod procedures;
+mod promises;
 mod relays;
 mod releases;
 mod scenes;

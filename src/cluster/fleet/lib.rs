@@ -16,9 +16,11 @@
 //! the local gateway is in the view once it has announced itself.
 
 mod announcement;
+mod key_filter;
 mod mapping;
 mod ownership;
 mod pace;
+pub mod promises;
 mod seal;
 mod shedding;
 #[cfg(test)]
@@ -26,8 +28,9 @@ mod tests;
 mod view;
 
 pub use announcement::{Announcement, AnnouncementError, Limit, Load, PROPERTY, is_listener};
+pub use key_filter::KeyFilter;
 pub use mapping::{BrokerRackOf, PartitionMapping, brokers, candidates, partitions, preferred};
-pub use ownership::{all_share_keys, owners};
+pub use ownership::{Rank, all_share_keys, owners};
 pub use pace::Pace;
 pub use seal::{SEAL, SealError, Secret};
 pub use shedding::Shedding;

@@ -3,6 +3,8 @@
 //! Invariants: gateways that see the same members compute the same order; when a member joins or
 //! leaves, only its own keys move.
 
+use std::cell::OnceCell;
+
 use sha2::{Digest, Sha256};
 
 use super::view::{FleetMember, FleetView, Ignored};
@@ -34,6 +36,28 @@ pub fn all_share_keys(view: &FleetView) -> bool {
         && view.members.iter().all(shares)
         && ignored_of_this_fleet == Ignored::default()
         && view.vanished.is_empty()
+}
+
+/// This gateway's rank among the owners of a key. It depends only on the names, so two gateways
+/// agree on their order whichever others they see.
+#[derive(Debug)]
+pub struct Rank<'a> {
+    name: Option<&'a str>,
+    pub(crate) key: &'a [u8; 32],
+    weight: OnceCell<[u8; 32]>,
+}
+
+impl<'a> Rank<'a> {
+    /// A gateway that has no name in the fleet yet ranks above none.
+    #[must_use]
+    pub fn new(name: Option<&'a str>, key: &'a [u8; 32]) -> Self {
+        Self { name, key, weight: OnceCell::new() }
+    }
+
+    pub(crate) fn is_above(&self, other: &str) -> bool {
+        let Some(name) = self.name else { return false };
+        *self.weight.get_or_init(|| weight(name, self.key)) > weight(other, self.key)
+    }
 }
 
 fn weight(member_id: &str, key: &[u8]) -> [u8; 32] {

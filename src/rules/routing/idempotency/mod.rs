@@ -11,6 +11,7 @@ mod tests;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
 
 use beegate_error::GatewayError;
 use beegate_model::{EmbeddedError, Millis, Reply, ValueType};
@@ -210,6 +211,15 @@ impl<W> Attempts<W> {
     #[must_use]
     pub fn contains(&self, key: &IdempotencyKey) -> bool {
         self.attempts.contains_key(key)
+    }
+
+    /// The keys in their order, from the one behind `after`.
+    pub fn keys_after(
+        &self,
+        after: Option<IdempotencyKey>,
+    ) -> impl Iterator<Item = IdempotencyKey> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        self.attempts.range((start, Bound::Unbounded)).map(|(key, _)| *key)
     }
 
     /// Records the result of the running attempt, and returns its waiters.
