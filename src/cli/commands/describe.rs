@@ -130,8 +130,8 @@ async fn text(
     let facts = facts.0.iter().filter(|(_, value)| cell(value) != "-");
     let mut out: String =
         facts.map(|(name, fact)| format!("{name:<12} {}\n", cell(fact))).collect();
-    let tree = match explained.and_then(|explained| explained.tree.as_ref()) {
-        Some(tree) => tree,
+    let tree = match explained {
+        Some(explained) => &explained.tree,
         None => &Searcher::new(client).tree(key, &[], wall()).await?,
     };
     out += &tree::text(tree, &client.statuses_of(tree).await);

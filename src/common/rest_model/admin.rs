@@ -1,5 +1,4 @@
-//! The responses of `/workers` and `/job-types` on the admin port. What older gateways lack has a
-//! default.
+//! The responses of `/workers` and `/job-types` on the admin port.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +13,6 @@ pub struct Workers {
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]
-#[serde(default)]
 pub struct JobType {
     #[serde(flatten)]
     pub report: JobTypeReport,

@@ -16,8 +16,7 @@ pub struct Explanation {
     pub facts: Facts,
     #[serde(default)]
     pub called_instances: Vec<Facts>,
-    /// Older gateways have none.
-    pub tree: Option<Tree>,
+    pub tree: Tree,
 }
 
 /// The latest records of one process instance, oldest first.

@@ -73,7 +73,7 @@ pub fn explanation(database: &Connection, key: i64, tree: Tree) -> QueryResult<E
     Ok(Explanation {
         facts: facts(database, key, &mut models)?,
         called_instances,
-        tree: Some(tree),
+        tree,
     })
 }
 

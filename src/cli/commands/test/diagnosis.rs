@@ -63,7 +63,7 @@ pub(super) async fn describe(
         lines.push(format!("`{id}`{} is {state}", called.unwrap_or_default()));
         let Explanation { facts, tree, .. } =
             broker.client.get(&format!("process-instances/{key}/explanation")).await?;
-        let mut nodes = tree.map(|tree| tree.items).unwrap_or_default();
+        let mut nodes = tree.items;
         nodes.retain(|node| node.process_instance_key == *key);
         // The keys of one instance order its elements in time.
         nodes.sort_by_key(|node| node.key);
