@@ -1,8 +1,9 @@
 //! A busy fleet gets orders with idempotency keys, and retries of them at any gateway, while its
 //! gateways restart, freeze, lose a link and crash.
 //!
-//! An order may run twice only if it was retried while a gateway could not respond. A crash loses
-//! keys, so the orders from before it are not retried. After each fault, a new key must again cost almost no lookups.
+//! An order may run twice only if it was retried while a gateway could not respond, or was joining. A
+//! crash loses keys, so the orders from before it are not retried. After each fault, a new key must
+//! again cost almost no lookups.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -65,7 +66,7 @@ struct Shop {
     retries: Cell<bool>,
     /// The oldest order that they may repeat.
     first_retried: Cell<usize>,
-    /// Whether some gateway cannot respond to another.
+    /// Whether some gateway cannot respond to another, or is unknown to it.
     is_split: Cell<bool>,
     calls: Cell<u64>,
     failures: Cell<u64>,
@@ -236,6 +237,8 @@ impl World {
             self.sim.crash(name.as_str());
             host.sees_fleet.set(false);
             self.pass(1_000);
+            // Until gossip reaches them, the others do not ask the new gateway for its keys.
+            shop.is_split.set(true);
             self.sim.bounce(name.as_str());
         }
         self.pass(200);

@@ -70,11 +70,7 @@ pub fn explanation(database: &Connection, key: i64, tree: Tree) -> QueryResult<E
     let called =
         called.iter().take(CALLED_MAX).map(|node| facts(database, node.key.0, &mut models));
     let called_instances = called.collect::<QueryResult<_>>()?;
-    Ok(Explanation {
-        facts: facts(database, key, &mut models)?,
-        called_instances,
-        tree,
-    })
+    Ok(Explanation { facts: facts(database, key, &mut models)?, called_instances, tree })
 }
 
 /// What was recorded about one process instance, oldest first.
