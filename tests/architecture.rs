@@ -61,6 +61,8 @@ const PURE: &[&str] = &[
     "rules/jobs",
     "rules/limits/quota",
     "cluster/fleet",
+    "common/access/rules",
+    "common/access/deployment",
     "common/auth/core",
     "broker/engine",
     "broker/bpmn",

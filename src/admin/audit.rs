@@ -36,7 +36,7 @@ pub(super) async fn actuator(
         _ => return serving.await,
     };
     // A slow or failed operation says nothing about clients' calls, so it must raise no problem.
-    let operation = Operation { verb, name: "/actuator/**", waits: true, changes: true };
+    let operation = Operation { waits: true, ..Operation::of_operator(verb, "/actuator/**") };
     let mut entry = begin(request, gateway, operation, None);
     entry.note().blame = Blame::Counted;
     entry.note().name("path", request.path());

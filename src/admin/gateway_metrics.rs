@@ -86,6 +86,7 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     let topology = gateway.statuses::<TopologyStatus>().pop();
     gossip(topology.map(|actor| actor.observed.gossip).unwrap_or_default(), out);
     fleet(gateway.fleet(), out);
+    crate::access_rules::expose(gateway, out);
 }
 
 fn limits(limits: &[LimitUsage], out: &mut Exposition) {

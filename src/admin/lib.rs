@@ -10,6 +10,7 @@
 //! JSON. Whoever starts the admin port may add [`Observation`]s, such as `/config`.
 
 mod access;
+mod access_rules;
 mod actors;
 mod audit;
 mod auth_metrics;
@@ -267,6 +268,7 @@ impl Admin {
             Endpoint::ChangeJobRule => {
                 job_types::change(request, payload, gateway, backlog, variable).await
             }
+            Endpoint::AccessRules => json(&access_rules::all(gateway)),
             Endpoint::Quotas => json(&gateway.quotas()),
             Endpoint::Cluster => cluster::respond(gateway),
             Endpoint::Discovery => fleet::gateways(request, &self.fleet),

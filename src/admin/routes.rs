@@ -42,6 +42,8 @@ pub(super) static ROUTES: &[Route] = &[
         .listed("POST pause or resume; PUT or DELETE limit: see docs/reference/admin.md"),
     get(Exact("/quotas"), Endpoint::Quotas)
         .listed("quota usage of clients and tenants, most refused first"),
+    get(Exact("/access"), Endpoint::AccessRules)
+        .listed("the access rules, and how many calls each has refused"),
     get(Exact("/cluster"), Endpoint::Cluster)
         .listed("members, partitions and leaders, each with the age and source of the fact"),
     get(Exact("/cluster/gateways"), Endpoint::Discovery)
@@ -87,6 +89,7 @@ pub(super) enum Endpoint {
     JobType,
     ChangeJobRule,
     Quotas,
+    AccessRules,
     Cluster,
     Discovery,
     Fleet,

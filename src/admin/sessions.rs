@@ -16,8 +16,7 @@ use beegate_request_log::{Operation, Status};
 /// How many sessions are listed; there may be thousands.
 const LISTED_MAX: usize = 200;
 /// How ending a session appears in the request and audit logs.
-const TERMINATE: Operation =
-    Operation { verb: "DELETE", name: "/sessions/{id}", waits: false, changes: true };
+const TERMINATE: Operation = Operation::of_operator("DELETE", "/sessions/{id}");
 
 /// The totals of all sessions, and the busiest sessions.
 pub(super) fn all(gateway: &Gateway) -> Value {

@@ -16,8 +16,7 @@ use beegate_request_log::{Operation, Status};
 use beegate_rest_model::admin::{Disconnection, JobType, State, Workers};
 
 /// How disconnecting a worker appears in the request and audit logs.
-const DISCONNECT: Operation =
-    Operation { verb: "DELETE", name: "/workers/{name}", waits: false, changes: true };
+const DISCONNECT: Operation = Operation::of_operator("DELETE", "/workers/{name}");
 
 #[derive(Default, Deserialize, PartialEq)]
 #[serde(rename_all = "snake_case")]

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::sections::abuse::Abuse;
+use crate::sections::access::Access;
 use crate::sections::admin::Admin;
 use crate::sections::authentication::{Authentication, AuthenticationMode};
 use crate::sections::broker::{Broker, BrokerCallers, DevCluster};
@@ -51,6 +52,7 @@ pub struct Config {
     pub long_polling: LongPolling,
     pub multi_tenancy: MultiTenancy,
     pub authentication: Authentication,
+    pub access: Access,
     pub compatibility: Compatibility,
     pub log: Log,
     pub slow_log: SlowLog,

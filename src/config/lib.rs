@@ -39,6 +39,7 @@ pub use outgoing::{OutgoingProxies, USE_PROXY};
 pub use reload::Adopted;
 pub use secret::{NamedSecret, SecretUrl};
 pub use sections::abuse::Abuse;
+pub use sections::access::{Access, AccessEffect, AccessRule};
 pub use sections::admin::Admin;
 pub use sections::authentication::{
     Authentication, AuthenticationMode, CertificateSource, IdentityProvider, ImpliedBy,

@@ -11,8 +11,8 @@ use serde_json::{Map, Value, json};
 
 use crate::sources::merge::{REJECT_UNKNOWN_FIELDS, RELEASE};
 use crate::value::{duration, size};
-use crate::{CertificateSource, Config, DEFAULTS, TenantRule, User};
-use beegate_model::Release;
+use crate::{AccessEffect, CertificateSource, Config, DEFAULTS, TenantRule, User};
+use beegate_model::{AccessOperation, Release};
 
 /// The comment above each section and key, by its path.
 fn comments() -> HashMap<String, String> {
@@ -89,6 +89,7 @@ fn releases() -> Value {
 /// The schema of a list's items. Lists of tables are empty by default, so a sample gives their keys.
 fn items(path: &str) -> Value {
     let sample = match path {
+        "access.rules" => return access_rule(),
         "authentication.users" => {
             let hash = format!("$pbkdf2-sha256$i=10000${0}${0}", "A".repeat(32));
             let password_hash = hash.try_into().expect("a hash");
@@ -109,6 +110,26 @@ fn items(path: &str) -> Value {
         source["enum"] = json!(variants::<CertificateSource>(json!("?")).expect("an enum"));
     }
     closed_table(properties)
+}
+
+fn access_rule() -> Value {
+    let names = json!({ "type": "array", "minItems": 1, "items": { "type": "string" } });
+    let operations = json!({ "enum": AccessOperation::ALL });
+    let properties = json!({
+        "effect": { "enum": variants::<AccessEffect>(json!("?")).expect("an enum") },
+        "operations": { "type": "array", "minItems": 1, "items": operations },
+        "callers": names,
+        "groups": names,
+        "names": names,
+        "tenants": names,
+        "larger_than": { "type": ["string", "integer"] },
+        "from": { "type": "string" },
+        "until": { "type": "string" },
+        "reason": { "type": "string" },
+    });
+    let mut rule = closed_table(properties.as_object().expect("a table").clone());
+    rule["required"] = json!(["effect"]);
+    rule
 }
 
 fn closed_table(properties: Map<String, Value>) -> Value {

@@ -3,6 +3,7 @@
 //!
 //! Nothing here does IO, reads a clock or depends on a byte layout.
 
+mod access;
 pub mod actor;
 pub mod authorization;
 pub mod backoff;
@@ -26,6 +27,7 @@ pub mod text;
 pub mod time;
 pub mod token_bucket;
 
+pub use access::{AccessOperation, NamePattern, RuleIndex};
 pub use actor::{ActorSnapshot, ActorState, PHYSICAL_TENANT, RestartCounts};
 pub use authorization::{Authorization, BrokerCaller, DEFAULT_TENANT, Subject, Tenants};
 pub use backoff::Backoff;

@@ -7,5 +7,6 @@ mod data;
 mod logins;
 mod paths;
 mod permissions;
+mod rules;
 mod system;
 mod tenants;

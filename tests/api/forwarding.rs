@@ -8,6 +8,7 @@ mod outages;
 mod refused_uploads;
 mod reloads;
 mod routes;
+mod rules;
 mod stalls;
 mod streaming;
 

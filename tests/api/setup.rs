@@ -113,6 +113,14 @@ impl Drop for StopOnDrop {
     }
 }
 
+/// Access rules, each from the content of an inline table of TOML.
+pub fn access_rules(rules: &[&str]) -> beegate::config::Access {
+    let tables: Vec<_> = rules.iter().map(|rule| format!("{{{rule}}}")).collect();
+    let file = Some(("rules.toml".to_owned(), format!("access.rules = [{}]", tables.join(","))));
+    let layers = beegate::config::Layers { file, ..Default::default() };
+    layers.load().expect("rules").config.access
+}
+
 /// Waits until the audit log has `count` entries of a caller, and returns all of them.
 pub async fn audited(file: &std::path::Path, principal: &str, count: usize) -> Vec<Value> {
     let entries = || {

@@ -59,6 +59,7 @@ fn other_value(key: &str, current: &Value) -> String {
     let value = match (name, current) {
         ("users", _) => return users("bob"),
         ("tenant_mapping", _) => return "[{ user = 'ann', tenants = ['b'] }]".to_owned(),
+        ("rules", _) => return "[{ effect = 'report', operations = ['deploy'] }]".to_owned(),
         ("errors_per_second", _) => json!(1000),
         (_, Value::Bool(flag)) => json!(!flag),
         (_, Value::Number(number)) => number.as_u64().map_or(json!(0.5), |it| json!(it + 1)),

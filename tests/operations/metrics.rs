@@ -142,13 +142,16 @@ async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     );
 }
 
-/// A gateway with job rules of every kind, and jobs of a protected type.
+/// A gateway with job rules of every kind, an access rule, and jobs of a protected type.
 async fn with_job_rules() -> Process {
     let rules = r#"
         [workers]
         paused = ["mail tenant=acme"]
         limits = ["mail rate=1 concurrent=1 tenant=acme"]
         protected = ["pay after=1 grace=1h"]
+        [[access.rules]]
+        effect = "deny"
+        operations = ["message"]
     "#;
     let gateway = Process::embedded(rules).await;
     gateway.deploy("pay").await;

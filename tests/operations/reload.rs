@@ -55,6 +55,25 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
 }
 
 #[tokio::test]
+async fn access_rules_change_without_a_restart() {
+    let gateway = Process::embedded("").await;
+    let rule = |effect| format!("[[access.rules]]\neffect = '{effect}'\noperations = ['start']\n");
+    gateway.rewrite(&(rule("report") + &rule("deny")));
+    gateway.signal("HUP");
+    let series = r#"beegate_access_refusals_total{rule="2",effect="deny"}"#;
+    gateway.metrics().show(&format!("{series} 0")).await;
+    let shown = gateway.admin_json("/config").await;
+    assert_eq!(shown["keys"]["access.rules"]["value"][1]["operations"], json!(["start"]));
+
+    let creation = crate::process::creation("order", String::new());
+    let refusal = gateway.client().await.create_process_instance(creation).await.unwrap_err();
+    assert_eq!(refusal.message(), "Access rule 2 denies the operation 'start'");
+    gateway.logged("event=access_reported rule=1 call=\"start of order\"").await;
+    gateway.logged("event=access_refused rule=2 call=\"start of order\"").await;
+    gateway.metrics().show(&format!("{series} 1")).await;
+}
+
+#[tokio::test]
 async fn a_reload_logs_new_warnings_and_keeps_the_levels_that_were_set_at_runtime() {
     let gateway = Process::embedded("").await;
     let logger = "/loggers/beegate.gossip";

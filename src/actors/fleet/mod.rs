@@ -235,6 +235,7 @@ impl FleetParts {
                 rest_connections: usage.connections(Frontend::Rest).staying(),
             },
             shares_keys: shares_keys(&config),
+            access_rules: self.shared.access().rules().digest(),
         })
     }
 

@@ -50,6 +50,13 @@ pub(super) struct Create {
     pub waiter: Waiter,
 }
 
+/// Asks for the outcome of an earlier attempt. If there is none, a local waiter is dropped.
+#[derive(Debug)]
+pub(super) struct Find {
+    pub request: RelayRequest,
+    pub waiter: Waiter,
+}
+
 /// Another gateway queries whether we have a key.
 #[derive(Debug)]
 pub(super) struct Recall {
@@ -280,6 +287,32 @@ impl Handler<Mail<Create>> for Creations {
             Decision::Wait => {}
             Decision::Completed(waiter, reply) => waiter.respond(Ok(reply)),
             Decision::Refused(waiter, error) => waiter.respond(Err(error)),
+        }
+    }
+}
+
+impl Handler<Mail<Find>> for Creations {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Find>, _: &mut Self::Context) {
+        let Find { request, mut waiter } = mail.open();
+        self.follow_cluster();
+        let now = self.now();
+        self.attempts.evict_expired(now);
+        if !self.attempts.contains(&request.key) {
+            if let Waiter::Remote(caller) = waiter {
+                caller.reply(encode_response(None));
+            }
+            return;
+        }
+        if let Waiter::Remote(caller) = &mut waiter {
+            caller.responder.hold();
+        }
+        match self.attempts.begin(request.key, request.fingerprint, waiter, now) {
+            Decision::Wait => {}
+            Decision::Completed(waiter, reply) => waiter.respond(Ok(reply)),
+            Decision::Refused(waiter, error) => waiter.respond(Err(error)),
+            Decision::Run => unreachable!("the key is known, and has not expired at this time"),
         }
     }
 }

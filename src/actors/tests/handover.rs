@@ -76,6 +76,28 @@ async fn keys_outlast_the_replacement_of_every_gateway() {
 }
 
 #[tokio::test]
+async fn a_lookup_finds_the_key_of_another_gateway_and_creates_nothing() {
+    let broker = FakeBroker::start(&[1]).await;
+    let created = number_responses(&broker);
+    let contact = announce(&broker.address).await;
+    let (owner, _owner_stop) = joined("owner", &contact).await;
+    let (other, _other_stop) = joined("other", &contact).await;
+    all_know(&[&owner, &other]).await;
+    let [used, unused] = keys_of_neighbour(&other).await;
+    let session = session(&other);
+    let first = response_of(create(&session, used, creation())).await;
+    let fingerprint = crate::gateway::Fingerprint::of(&creation());
+    let timeout = Some(TEST_TIMEOUT);
+    assert_eq!(
+        session.find_creation(used.as_bytes(), None, fingerprint, timeout).await,
+        Some(first)
+    );
+    assert_eq!(session.find_creation(unused.as_bytes(), None, fingerprint, timeout).await, None);
+    assert_eq!(created.load(Relaxed), 1);
+    response_of(create(&session, unused, creation())).await.expect("the key is still unused");
+}
+
+#[tokio::test]
 async fn keys_pass_over_gateways_that_ignore_them_or_stop_too() {
     let broker = FakeBroker::start(&[1]).await;
     let created = number_responses(&broker);

@@ -54,6 +54,12 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
     // A busy cluster sheds a few calls, which clients retry.
     let is_frequent = (is_persistent || *count >= 10) && percent(*count, calls) >= 1;
     let (kind, summary) = match cause {
+        Cause::AccessRefused => {
+            (Kind::AccessRefused, format!("Access rule {subject} refuses calls"))
+        }
+        Cause::AccessReported => {
+            (Kind::AccessReported, format!("Access rule {subject} would refuse calls"))
+        }
         _ if !is_repeated => return None,
         Cause::Backpressure if is_frequent => (Kind::Backpressure, "Brokers are overloaded".into()),
         Cause::Limit => (Kind::GatewayLimit, format!("{subject} is reached")),

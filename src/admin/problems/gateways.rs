@@ -7,7 +7,7 @@ use super::calls::{PROVIDER_DOWN, REST_API_DOWN};
 use super::facts::{Facts, Finding, list, qualified};
 use super::kinds::Kind;
 use beegate_actors::gateway::MemberOutcome;
-use beegate_fleet::{AuthenticationFailure, UnauthenticatedPeer, VanishedGateway};
+use beegate_fleet::{AuthenticationFailure, FleetView, UnauthenticatedPeer, VanishedGateway};
 use beegate_model::{ActorSnapshot, ActorState, Millis};
 use beegate_request_log::iso_time;
 
@@ -72,6 +72,28 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
         let summary = "The gateways run different versions".into();
         found.push(Finding::new(Kind::VersionsDiffer, "", summary, evidence));
     }
+    found.extend(different_rules(&facts.fleet));
+}
+
+/// The subject says how many gateways have each list of rules. So each step of a rolling change ends
+/// the finding, and only one that stalls lasts long enough to be a problem.
+fn different_rules(fleet: &FleetView) -> Option<Finding> {
+    let mut by_digest = BTreeMap::<_, Vec<_>>::new();
+    for member in fleet.members.iter().filter(|member| member.is_usable()) {
+        let gateway = &member.announcement;
+        by_digest.entry(gateway.access_rules).or_default().push(&gateway.member_id);
+    }
+    if by_digest.len() < 2 {
+        return None;
+    }
+    let sizes: Vec<_> = by_digest.values().map(|names| names.len().to_string()).collect();
+    let groups = by_digest.iter().map(|(digest, names)| match digest {
+        0 => format!("No rules: {}.", list(names)),
+        _ => format!("Rules {digest:016x}: {}.", list(names)),
+    });
+    let evidence = groups.collect::<Vec<_>>().join(" ");
+    let summary = "The gateways have different access rules".into();
+    Some(Finding::new(Kind::AccessRulesDiffer, &sizes.join("+"), summary, evidence))
 }
 
 fn expiring(subject: &str, name: &str, validity: &Range<i64>, now: Millis) -> Option<Finding> {

@@ -19,7 +19,7 @@ use super::tracker::{Tracker, listed};
 use crate::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
-use beegate_fleet::{Announcement, FleetMember, VanishedGateway};
+use beegate_fleet::VanishedGateway;
 use beegate_model::{
     ActorSnapshot, ActorState, BrokerId, ClusterView, ErrorCode, Frontend, MemberId, MemberState,
     MemberView, Millis, PartitionHealth, Significance,
@@ -180,23 +180,6 @@ impl Stage<'_> {
         }
     }
 
-    fn upgrade(&mut self) {
-        let member = |(name, version): (&str, &str)| FleetMember {
-            announcement: Announcement {
-                member_id: name.into(),
-                version: version.into(),
-                ..Default::default()
-            },
-            gossip_id: MemberId(name.into()),
-            own: false,
-            suspect: false,
-            authenticated: true,
-            updated_at: Millis(0),
-        };
-        Arc::make_mut(&mut self.facts.fleet).members =
-            [("a", "1.0"), ("b", "1.1")].map(member).into();
-    }
-
     fn actor(&mut self, stalled: bool, last_panic: Option<String>) {
         self.facts.actors.push(ActorSnapshot {
             name: "dispatcher".into(),
@@ -284,6 +267,9 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("caller_refused", "% of all calls", |stage| {
         (0..50).for_each(|_| stage.expire("shop"));
     }),
+    ("access_refused", "rule 2 refuses", |stage| stage.refuse(Cause::AccessRefused, "2")),
+    ("access_reported", "rule 2 would", |stage| stage.refuse(Cause::AccessReported, "2")),
+    ("access_rules_differ", "No rules: g0.", |stage| stage.have_rules(&[0, 7])),
     ("http1_on_grpc_port", "HTTP/1.1", |stage| stage.refuse(Cause::Http1, "")),
     ("proxy_header_refused", "PROXY", |stage| stage.refuse(Cause::ProxyHeader, "")),
     ("tls_handshakes_failing", "the reason", |stage| stage.refuse(Cause::Handshake, "")),

@@ -1,7 +1,11 @@
 //! Executes the command, poll or stream of the current call.
 
+use std::sync::Arc;
+
+use super::access::{Asker, Denial};
 use super::account;
 use super::caller::Caller;
+use super::job_access::{JobAccess, JobRequest};
 use super::large::offload_if_large;
 use super::name_limit::NameLimit;
 use beegate_actors::gateway::{
@@ -28,6 +32,8 @@ pub(crate) struct Context<'a> {
     pub(crate) name_limit: NameLimit,
     /// The memory of the request, unless the gateway made that itself.
     pub(crate) bytes: Option<&'a RequestBytes>,
+    /// The size of the request, after decompression.
+    pub(crate) size: usize,
     /// It applies only to creations.
     pub(crate) idempotency_key: Option<&'a [u8]>,
 }
@@ -45,6 +51,12 @@ pub(crate) async fn execute(
         Requirement::TenantCheck.add_to(&mut command.requirement);
     }
     call.name_limit.check(&command, call.gateway)?;
+    // Boxed, so that calls do not carry its state while there are no rules.
+    if call.gateway.access().has_rules()
+        && let Some(reply) = Box::pin(check_access(&command, call)).await?
+    {
+        return Ok(reply);
+    }
     if Purpose::of(kind) == Purpose::Waiting {
         note(|note| note.waits = true);
         if let Some(bytes) = call.bytes {
@@ -85,6 +97,46 @@ pub(crate) async fn execute(
     Ok(reply)
 }
 
+/// Applies the access rules. For a creation that they refuse, it returns the reply of an earlier
+/// attempt with the same idempotency key, so that its caller still learns of the instance.
+async fn check_access(
+    command: &Command,
+    call: &Context<'_>,
+) -> Result<Option<Reply>, GatewayError> {
+    let asker = Asker::new(call.gateway, call.caller);
+    match asker.denial_of_command(command, call.size).await? {
+        Some(denial) => Box::pin(earlier_reply(denial, command, call)).await.map(Some),
+        None => Ok(None),
+    }
+}
+
+async fn earlier_reply(
+    denial: Denial,
+    command: &Command,
+    call: &Context<'_>,
+) -> Result<Reply, GatewayError> {
+    let Context { caller, session, gateway, .. } = call;
+    let is_creation = command.kind.value_type() == ValueType::ProcessInstanceCreation;
+    let Some(key) = call.idempotency_key.filter(|_| is_creation) else {
+        return Err(denial.record(gateway));
+    };
+    let fingerprint = fingerprint(command).await?;
+    let owner = caller.id();
+    let found = session.find_creation(key, owner.as_deref(), fingerprint, command.timeout).await;
+    let Some(outcome) = found else { return Err(denial.record(gateway)) };
+    let mut reply = outcome.inspect_err(|error| session.record_error(error))?;
+    if let Some(lease) = caller.lease() {
+        reply = if_still_permitted(lease, command.kind, reply).await?;
+    }
+    account::reply(&reply).map_err(|e| GatewayError::Internal(format!("unreadable reply: {e}")))?;
+    Ok(reply)
+}
+
+async fn fingerprint(command: &Command) -> Result<Fingerprint, GatewayError> {
+    let copy = command.clone();
+    offload_if_large(command.value.len(), move || Ok(Fingerprint::of(&copy))).await
+}
+
 /// Executes a creation that has an idempotency key.
 async fn execute_once(
     key: &[u8],
@@ -94,9 +146,7 @@ async fn execute_once(
 ) -> (Result<Reply, GatewayError>, DispatchInfo) {
     let Context { caller, session, .. } = call;
     let kind = command.kind;
-    let copy = command.clone();
-    let hash = move || Ok(Fingerprint::of(&copy));
-    let fingerprint = match offload_if_large(command.value.len(), hash).await {
+    let fingerprint = match fingerprint(&command).await {
         Ok(fingerprint) => fingerprint,
         Err(error) => return (Err(error), DispatchInfo::default()),
     };
@@ -134,28 +184,39 @@ pub(crate) fn missing_broker_hint(error: &GatewayError, gateway: &Gateway) -> Op
     None
 }
 
-/// Polls for jobs, at most until the caller loses its access.
+/// Polls for jobs, at most until the caller loses its access. `bytes` is the size of the request.
 pub(crate) fn poll(
     mut poll: ActivateJobs,
-    caller: &Caller,
+    bytes: usize,
+    caller: &Arc<Caller>,
+    gateway: &Gateway,
     session: SessionHandle,
-) -> JobDeliveries {
+) -> Result<(JobDeliveries, Box<JobAccess>), GatewayError> {
     require_tenant_check(&mut poll.requirement, &poll.tenant_ids, caller);
     let tenants = account::jobs(&poll.job_type, &poll.tenant_ids, caller);
-    session.with_job_quotas(tenants).activate_jobs(poll).end_when(caller.revoked())
+    let ActivateJobs { job_type, tenant_ids, extra_properties, .. } = &poll;
+    let request = JobRequest { job_type, tenant_ids, extra_properties, bytes };
+    let access = JobAccess::admit(&request, caller, gateway)?;
+    let deliveries = session.with_job_quotas(tenants).activate_jobs(poll);
+    Ok((deliveries.end_when(caller.revoked()), access))
 }
 
 /// Like [`poll`], for a stream.
 pub(crate) fn stream(
     mut stream: StreamJobs,
+    bytes: usize,
     library_polls: bool,
-    caller: &Caller,
+    caller: &Arc<Caller>,
+    gateway: &Gateway,
     session: SessionHandle,
-) -> JobDeliveries {
+) -> Result<(JobDeliveries, Box<JobAccess>), GatewayError> {
     require_tenant_check(&mut stream.requirement, &stream.tenant_ids, caller);
     let tenants = account::jobs(&stream.job_type, &stream.tenant_ids, caller);
+    let StreamJobs { job_type, tenant_ids, extra_properties, .. } = &stream;
+    let request = JobRequest { job_type, tenant_ids, extra_properties, bytes };
+    let access = JobAccess::admit(&request, caller, gateway)?;
     let deliveries = session.with_job_quotas(tenants).stream_jobs_for(stream, library_polls);
-    deliveries.end_when(caller.revoked())
+    Ok((deliveries.end_when(caller.revoked()), access))
 }
 
 /// Keeps a poll or stream from brokers that would not check a tenant which is left to them.

@@ -2,7 +2,7 @@
 //! that treats calls differently depends only on that.
 
 use beegate_actors::gateway::Purpose;
-use beegate_model::{CommandKind, ValueType};
+use beegate_model::{AccessOperation, CommandKind, ValueType};
 use beegate_request_log::Operation;
 
 /// The kind of a call, independent of its frontend.
@@ -60,7 +60,39 @@ impl CallKind {
             self,
             Self::Command(_) | Self::ChangeDocuments | Self::Forwarded { changes: true }
         );
-        Operation { verb, name, waits, changes }
+        Operation {
+            verb,
+            name,
+            waits,
+            changes,
+            access: Some(self.access()),
+            is_exempt: self.is_exempt(),
+        }
+    }
+
+    /// What it does, in the terms of access rules.
+    const fn access(self) -> AccessOperation {
+        match self {
+            Self::Command(kind) => AccessOperation::of(kind),
+            Self::Jobs => AccessOperation::Work,
+            Self::ChangeDocuments | Self::Forwarded { changes: true } => AccessOperation::Operate,
+            Self::State
+            | Self::StateChanges
+            | Self::ReadDocument
+            | Self::Forwarded { changes: false } => AccessOperation::Read,
+        }
+    }
+
+    /// Whether no access rule applies. A job whose result is refused would run again, and clients
+    /// and balancers need the state to find a gateway.
+    pub(crate) const fn is_exempt(self) -> bool {
+        use CommandKind::{CompleteJob, FailJob, ThrowError, UpdateJobTimeout};
+        matches!(
+            self,
+            Self::Command(CompleteJob | FailJob | ThrowError | UpdateJobTimeout)
+                | Self::State
+                | Self::StateChanges
+        )
     }
 }
 

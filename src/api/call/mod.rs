@@ -13,6 +13,7 @@
 //! | The caller may use the tenant | [`Caller::tenant`] | `multi_tenancy` |
 //! | The brokers support its fields | [`VersionedFields::apply`] | the cluster's release |
 //! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
+//! | No access rule refuses it | [`access::Asker`], [`JobAccess`] | `access.rules` |
 //! | If it awaits a result, it leaves memory for other calls | [`execute()`] | `limits.request_bytes` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | A partition can accept it now | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
@@ -24,6 +25,7 @@
 //! [`RequestBytes`]: beegate_actors::gateway::RequestBytes
 //! [`SessionHandle`]: beegate_actors::gateway::SessionHandle
 
+pub(crate) mod access;
 pub(crate) mod account;
 pub(crate) mod business_id;
 mod caller;
@@ -31,6 +33,7 @@ mod execute;
 pub(crate) mod fields;
 mod guard;
 pub(crate) mod job;
+mod job_access;
 mod kind;
 mod large;
 mod name_limit;
@@ -46,6 +49,7 @@ pub(crate) use execute::{
     Context, IDEMPOTENCY_HEADERS, execute, missing_broker_hint, poll, stream,
 };
 pub(crate) use guard::Guard;
+pub(crate) use job_access::JobAccess;
 pub(crate) use kind::CallKind;
 pub(crate) use large::{
     allow_translations, is_large, job_bytes, offload, offload_if_large, reply_bytes,

@@ -15,7 +15,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::rpcs::Input;
-use crate::call::{self, Caller, Guard};
+use super::status::status;
+use crate::call::{self, Caller, Guard, JobAccess};
 use beegate_actors::gateway::{CallScope, Gateway, JobDeliveries, SessionHandle};
 use beegate_config::Compatibility;
 use beegate_model::{DEFAULT_PHYSICAL_TENANT, event};
@@ -74,7 +75,7 @@ impl Renewal {
     pub async fn reopen(
         &mut self,
         expired: &mut JobDeliveries,
-    ) -> Result<Option<JobDeliveries>, Status> {
+    ) -> Result<Option<(JobDeliveries, Box<JobAccess>)>, Status> {
         // It gets no jobs, so it must not hide that their type has no worker.
         expired.unlist();
         let permit = self.session.count_paused_stream();
@@ -91,9 +92,11 @@ impl Renewal {
         let scope = CallScope { expires: caller.expires(), ..self.session.scope().clone() };
         // The client has made no new call, and a refusal would end its stream for good.
         let session = self.session.for_call(scope).without_quotas();
-        let mut renewed = call::stream(input.stream()?, true, &caller, session);
+        let bytes = self.message.len();
+        let opened = call::stream(input.stream()?, bytes, true, &caller, &self.gateway, session);
+        let (mut renewed, access) = opened.map_err(|error| status(&error, compatibility))?;
         renewed.inherit_quota(expired);
-        Ok(Some(renewed))
+        Ok(Some((renewed, access)))
     }
 
     async fn next_caller(&mut self) -> Option<Arc<Caller>> {

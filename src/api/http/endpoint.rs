@@ -10,7 +10,7 @@ use super::plain::Plain;
 use super::problem::Problem;
 use super::request::media::{self, JSON, PLAIN, PROBLEM};
 use crate::call::CallKind;
-use beegate_model::{Command, CommandKind, Reply};
+use beegate_model::{AccessOperation, Command, CommandKind, Reply};
 use beegate_request_log::Operation;
 use beegate_wire::DecodeError;
 
@@ -218,7 +218,17 @@ impl Endpoint {
 
     /// Its operation in the request log.
     pub(super) fn operation(&'static self) -> Operation {
-        self.kind().operation(self.method.as_str(), self.path)
+        let operation = self.kind().operation(self.method.as_str(), self.path);
+        // These do more than their kind says.
+        let access = match self.handler {
+            Handler::Action(Action::JobTypes | Action::Markdown | Action::Spellings) => {
+                AccessOperation::Read
+            }
+            Handler::Action(Action::Refuse(_))
+            | Handler::Page(PageAction::Answer | PageAction::Resolve) => AccessOperation::Operate,
+            _ => return operation,
+        };
+        Operation { access: Some(access), is_exempt: false, ..operation }
     }
 
     /// Where its body has variables, if the gateway parses it as JSON.

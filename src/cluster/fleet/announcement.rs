@@ -2,8 +2,9 @@
 //!
 //! The value is base64 of a version byte followed, in version 1, by the fields of [`Announcement`]
 //! in bincode 2's standard encoding. The number of REST connections follows in four little-endian
-//! bytes, and then the byte 1 if the gateway shares idempotency keys. Both are left out as far as
-//! they are 0. In a fleet with a secret the [seal](super::seal) comes last. Readers ignore
+//! bytes, then a byte that is 1 if the gateway shares idempotency keys, and then the digest of its
+//! access rules in eight little-endian bytes. These are left out as far as they are 0.
+//! In a fleet with a secret the [seal](super::seal) comes last. Readers ignore
 //! appended fields that they do not know, and tell them from seals by being shorter than one.
 //!
 //! Any gossip member can set the property, so it is read in two steps. [`Envelope::open`] checks
@@ -101,6 +102,8 @@ pub struct Announcement {
     pub load: Load,
     /// Whether it honours idempotency keys and shares them; false if its release does not say.
     pub shares_keys: bool,
+    /// The digest of its access rules; 0 if it has none.
+    pub access_rules: u64,
 }
 
 /// Only the fields that every release has.
@@ -127,6 +130,7 @@ impl<Context> Decode<Context> for Announcement {
             draining,
             load,
             shares_keys: false,
+            access_rules: 0,
         })
     }
 }
@@ -174,11 +178,15 @@ impl Announcement {
         let mut bytes = vec![VERSION];
         let body = bincode::encode_to_vec(self, bincode::config::standard());
         bytes.extend(body.map_err(|error| AnnouncementError::Malformed(error.to_string()))?);
-        if self.load.rest_connections > 0 || self.shares_keys {
+        let has_rules = self.access_rules != 0;
+        if self.load.rest_connections > 0 || self.shares_keys || has_rules {
             bytes.extend(self.load.rest_connections.to_le_bytes());
         }
-        if self.shares_keys {
-            bytes.push(1);
+        if self.shares_keys || has_rules {
+            bytes.push(self.shares_keys.into());
+        }
+        if has_rules {
+            bytes.extend(self.access_rules.to_le_bytes());
         }
         secret.seal(context.as_bytes(), &mut bytes, now);
         match bytes.len() {
@@ -267,9 +275,11 @@ impl Envelope {
             })?;
         let appended = body.get(length..).unwrap_or_default();
         let before_seals = &appended[..appended.len() % SEAL];
-        if let Some((count, flags)) = before_seals.split_first_chunk() {
+        if let Some((count, rest)) = before_seals.split_first_chunk() {
             announcement.load.rest_connections = u32::from_le_bytes(*count);
-            announcement.shares_keys = flags.first() == Some(&1);
+            announcement.shares_keys = rest.first() == Some(&1);
+            let digest = rest.get(1..).and_then(<[u8]>::first_chunk);
+            announcement.access_rules = digest.copied().map_or(0, u64::from_le_bytes);
         }
         announcement.check().map_err(Rejection::Invalid)?;
         Ok((announcement, authenticated))
@@ -331,6 +341,7 @@ mod tests {
                 rest_connections: 0,
             },
             shares_keys: false,
+            access_rules: 0,
         }
     }
 
@@ -390,8 +401,15 @@ mod tests {
             STANDARD.decode(announcement().to_property().expect("plain")).expect("base64");
         let one = Secret::new("0123456789abcdef", false);
         for secret in [Secret::none(), one.clone(), one.replacing("fedcba9876543210")] {
-            for (count, shares_keys) in [(0, false), (7, false), (0, true), (7, true)] {
-                let mut sent = Announcement { shares_keys, ..announcement() };
+            for (count, shares_keys, access_rules) in [
+                (0, false, 0),
+                (7, false, 0),
+                (0, true, 0),
+                (7, true, 0),
+                (0, false, 1),
+                (7, true, u64::MAX),
+            ] {
+                let mut sent = Announcement { shares_keys, access_rules, ..announcement() };
                 sent.load.rest_connections = count;
                 let value = sent.to_sealed_property(&secret, "g", Millis(1)).expect("fits");
                 assert!(STANDARD.decode(&value).expect("base64").starts_with(&released));
@@ -444,6 +462,7 @@ mod tests {
             started: i64::MIN,
             sequence: u32::MAX,
             draining: true,
+            access_rules: u64::MAX,
             load: Load {
                 connections: u32::MAX,
                 streams: u32::MAX,
@@ -513,6 +532,7 @@ mod tests {
             port in 1_u16..,
             rest_connections: u32,
             shares_keys: bool,
+            access_rules: u64,
             numbers: (i64, u32, bool, u32, u32, u32, u32),
         ) {
             let (started, sequence, draining, connections, streams, polls, in_flight) = numbers;
@@ -528,6 +548,7 @@ mod tests {
                 draining,
                 load: Load { connections, streams, polls, in_flight, rest_connections },
                 shares_keys,
+                access_rules,
             };
             let value = one.to_property().expect("plain");
             prop_assert_eq!(from_property(&value), Ok(one));

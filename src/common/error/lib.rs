@@ -47,6 +47,9 @@ pub enum GatewayError {
     /// The caller is not authorized for this tenant.
     #[error("{0}")]
     TenantNotAuthorized(String),
+    /// An access rule refuses the call; nothing was sent.
+    #[error("{0}")]
+    AccessDenied(String),
     /// The gateway replaces one from before 8.8 and checks no callers, but the broker is newer.
     #[error(
         "Expected to send a request without credentials, but brokers from 8.8 on have users. Set \
@@ -355,7 +358,9 @@ impl GatewayError {
             Self::Timeout { .. } => ErrorClass::DeadlineExceeded,
             Self::InvalidArgument(_) | Self::IdempotencyKeyReused => ErrorClass::InvalidArgument,
             Self::OutcomeUnknown { .. } => ErrorClass::FailedPrecondition,
-            Self::TenantNotAuthorized(_) | Self::NoAuthenticationMode => ErrorClass::Forbidden,
+            Self::TenantNotAuthorized(_) | Self::AccessDenied(_) | Self::NoAuthenticationMode => {
+                ErrorClass::Forbidden
+            }
             Self::AllPartitionsFailed { .. } | Self::JobsExhausted { .. } => {
                 ErrorClass::ResourceExhausted
             }
@@ -419,7 +424,9 @@ impl GatewayError {
             Self::Timeout { .. } => "java.util.concurrent.TimeoutException",
             Self::InvalidArgument(_) | Self::IdempotencyKeyReused => "INVALID_ARGUMENT",
             Self::OutcomeUnknown { .. } => "INVALID_STATE",
-            Self::TenantNotAuthorized(_) | Self::NoAuthenticationMode => "FORBIDDEN",
+            Self::TenantNotAuthorized(_) | Self::AccessDenied(_) | Self::NoAuthenticationMode => {
+                "FORBIDDEN"
+            }
             Self::PartitionNotFound(_) => {
                 "io.camunda.zeebe.broker.client.api.PartitionNotFoundException"
             }

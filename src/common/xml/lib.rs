@@ -63,7 +63,8 @@ pub fn to_utf8(xml: &[u8]) -> Cow<'_, str> {
 }
 
 /// The encoding that the XML declaration names.
-fn encoding_name(text: &str) -> Option<&str> {
+#[must_use]
+pub fn encoding_name(text: &str) -> Option<&str> {
     let (_, value) = text.strip_prefix("<?xml")?.split('>').next()?.split_once("encoding")?;
     Some(value.split(['"', '\'']).nth(1).unwrap_or_default())
 }

@@ -1,6 +1,7 @@
 //! The configuration types, one file per section. `defaults.toml` documents every key.
 
 pub(crate) mod abuse;
+pub(crate) mod access;
 pub(crate) mod admin;
 pub(crate) mod authentication;
 pub(crate) mod broker;

@@ -3,6 +3,7 @@
 /// Keys whose empty value disables a protection, each with the consequence. Templates expand unset
 /// variables (`${UNSET}`) to empty strings, so only beegate's own file may leave these empty.
 pub(crate) const OPENS: &[(&str, &str)] = &[
+    ("access.rules", "no access rule applies"),
     ("admin.tls.client_certificates", "no client certificate is required"),
     ("admin.tls.client_crl_file", "revoked certificates are accepted"),
     ("admin.token", "no token is required"),

@@ -32,6 +32,10 @@ pub enum Cause {
     Revoked,
     /// Any other refusal of a named caller, including an expired token or a missing permission.
     Refused,
+    /// An access rule has refused a call. The subject is its number.
+    AccessRefused,
+    /// An access rule has reported a call, which went on.
+    AccessReported,
     /// The cluster's REST API could not check credentials.
     RestApi,
     /// The identity provider's keys or tenants are unavailable.

@@ -8,7 +8,7 @@ use super::payload::Payload;
 use super::text::Short;
 use super::trace::{SpanId, Trace};
 use beegate_metrics::grpc::CODES;
-use beegate_model::{DispatchInfo, Frontend, Key, Millis, PartitionId, Principal};
+use beegate_model::{AccessOperation, DispatchInfo, Frontend, Key, Millis, PartitionId, Principal};
 
 /// Maximum stored length of a user agent, in bytes.
 const AGENT_MAX: usize = 200;
@@ -26,6 +26,10 @@ pub struct Operation {
     pub waits: bool,
     /// Whether it changes the cluster's state. Polls and streams do not count.
     pub changes: bool,
+    /// What it does, in the terms of access rules; `None` if it is no call of the API.
+    pub access: Option<AccessOperation>,
+    /// Whether no access rule applies to it.
+    pub is_exempt: bool,
 }
 
 impl Default for Operation {
@@ -38,7 +42,13 @@ impl Operation {
     /// The operation of a request that matches no rpc or route.
     #[must_use]
     pub const fn unknown(verb: &'static str) -> Self {
-        Self { verb, name: "unknown", waits: false, changes: false }
+        Self { verb, name: "unknown", waits: false, changes: false, access: None, is_exempt: true }
+    }
+
+    /// A change that an operator makes on the admin port.
+    #[must_use]
+    pub const fn of_operator(verb: &'static str, name: &'static str) -> Self {
+        Self { name, changes: true, ..Self::unknown(verb) }
     }
 }
 
@@ -241,6 +251,10 @@ pub struct Note {
     pub wants_payload: bool,
     /// The payload, if a tap wants it.
     pub payload: Option<Box<Payload>>,
+    /// The number of the access rule that has refused it.
+    pub refused_by: Option<usize>,
+    /// The numbers of the access rules that have reported it.
+    pub reported_by: Vec<usize>,
     /// The cause, if it fails.
     pub blame: Blame,
     /// The error message. It is in no log, because it may quote variables.
@@ -350,10 +364,9 @@ pub(super) mod tests {
             forwarded_for: Some([198, 51, 100, 7].into()),
             note: Note {
                 operation: Operation {
-                    verb: "",
                     name: "CreateProcessInstance",
-                    waits: false,
                     changes: true,
+                    ..Operation::default()
                 },
                 key: Some(Key::new(PartitionId(2), 5)),
                 about: Some(About::Process(Short::new("order \"1\"\n"))),

@@ -154,6 +154,13 @@ impl Entry {
         if note.more_tenants > 0 {
             visit("more_tenants", Value::Number(note.more_tenants.into()));
         }
+        if let Some(rule) = note.refused_by {
+            visit("refused_by_rule", Value::Number(rule as u64));
+        }
+        if !note.reported_by.is_empty() {
+            let rules: Vec<_> = note.reported_by.iter().map(usize::to_string).collect();
+            visit("reported_by_rules", Value::String(&rules.join(",")));
+        }
         visit("session", Value::Number(client.session));
         if let Some(peer) = client.peer {
             visit("peer", Value::String(&peer.to_string()));

@@ -198,7 +198,7 @@ impl Sinks {
             lines.push(entry.line("access", *format == LogFormat::Json));
         }
         if let Some((lines, format)) = audit
-            && entry.note.operation.changes
+            && (entry.note.operation.changes || entry.note.refused_by.is_some())
         {
             lines.push(entry.line("audit", *format == LogFormat::Json));
         }

@@ -8,7 +8,7 @@ use super::*;
 use beegate_model::Key;
 
 const CREATE: Operation =
-    Operation { verb: "", name: "CreateProcessInstance", waits: false, changes: true };
+    Operation { name: "CreateProcessInstance", changes: true, ..Operation::unknown("") };
 
 fn request_log(threshold: Duration) -> Arc<RequestLog> {
     let mut config = Config::defaults();

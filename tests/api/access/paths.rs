@@ -48,7 +48,7 @@ const GENERAL: &str = "log time frontend method status total_us queue_us broker_
 const POLLS: [&str; 2] = ["POST /v2/jobs/activation", "rpc ActivateJobs"];
 
 /// The operations of the page and the tools that the gateway lists.
-async fn indirect(client: &Client<'_>) -> Vec<Route> {
+pub async fn indirect(client: &Client<'_>) -> Vec<Route> {
     let list = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/list"});
     let listed = client.must("POST /mcp/cluster", list).await;
     let tools = listed["result"]["tools"].as_array().expect("tools").iter().map(|tool| {

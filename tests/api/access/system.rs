@@ -44,6 +44,7 @@ fn load(text: &str, config: &mut Config) {
     let ports = (config.broker.command_port, config.broker.internal_port);
     config.broker = loaded.broker;
     (config.broker.command_port, config.broker.internal_port) = ports;
+    config.access = loaded.access;
     config.idempotency.enabled = loaded.idempotency.enabled;
     (config.quotas, config.workers, config.audit_log) =
         (loaded.quotas, loaded.workers, loaded.audit_log);
@@ -83,6 +84,13 @@ impl System {
     /// A client that sends this `authorization` header, or none if it is empty.
     pub fn with(&self, authorization: String) -> Client<'_> {
         Client { system: self, authorization, idempotency_key: None }
+    }
+
+    /// Replaces the access rules, as a reload does. [`crate::setup::access_rules`] has their form.
+    pub fn set_rules(&self, rules: &[&str]) {
+        let mut config = Config::clone(&self.fixture.gateway.config());
+        config.access = crate::setup::access_rules(rules);
+        self.fixture.gateway.reconfigure(config);
     }
 
     /// Waits until the broker has this many job streams.

@@ -11,9 +11,9 @@ use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, s
 use crate::fixture::{Fixture, creation, empty_process};
 use crate::setup::{DEMO, demo_user};
 
-const SESSION: &str = "theme=dark; camunda-session=1";
+pub(super) const SESSION: &str = "theme=dark; camunda-session=1";
 
-fn guarded(cluster: &Cluster) -> Config {
+pub(super) fn guarded(cluster: &Cluster) -> Config {
     let mut config = forwarding_to(&[cluster.base()]);
     config.rest.forward_paths = prefixes(["/login", "/operate", "/v1"]);
     config.authentication.mode = AuthenticationMode::Basic;
@@ -23,7 +23,7 @@ fn guarded(cluster: &Cluster) -> Config {
 }
 
 /// Accepts any credentials or session, and rejects requests that have neither.
-async fn protected_cluster() -> Cluster {
+pub(super) async fn protected_cluster() -> Cluster {
     const CHALLENGE: &str = "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Bearer realm=cluster\r\n\
                              Connection: close\r\nContent-Length: 0\r\n\r\n";
     Cluster::with(|request| {

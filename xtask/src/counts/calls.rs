@@ -33,6 +33,10 @@ pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
         let secured = Setup { security: Some(&security), ..usual };
         counts.extend(count_calls(binary, &Call::SECURED, secured, suffix)?);
     }
+    let rules = access_rules();
+    let with_rules = Setup { settings: &[&rules], ..usual };
+    let creations = [Call::Create, Call::RestCreate];
+    counts.extend(count_calls(binary, &creations, with_rules, ", 100 access rules")?);
     let upstream = JsonServer::start(search_result())?;
     let forwarding = Setup { settings: &[&upstream.reads_from()], ..usual };
     counts.extend(count_calls(binary, &[Call::Search], forwarding, "")?);
@@ -42,6 +46,16 @@ pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
         counts.extend(all.into_iter().filter(|(name, _)| is_steady(name)));
     }
     Ok(counts)
+}
+
+/// Rules for other processes, and a last one that lets the load's creations pass.
+fn access_rules() -> String {
+    let rule = |effect: &str, name: &str| {
+        format!("{{effect = '{effect}', operations = ['deploy', 'start'], names = ['{name}']}}")
+    };
+    let mut rules: Vec<_> = (1..100).map(|team| rule("deny", &format!("order-{team}-*"))).collect();
+    rules.push(rule("allow", "order*"));
+    format!("access.rules=[{}]", rules.join(", "))
 }
 
 fn count_calls(

@@ -1,7 +1,7 @@
 //! The rules about other gateways.
 
 use super::*;
-use beegate_fleet::{AuthenticationFailure, UnauthenticatedPeer};
+use beegate_fleet::{Announcement, AuthenticationFailure, FleetMember, UnauthenticatedPeer};
 
 impl Stage<'_> {
     fn exclude_peer(&mut self, reason: AuthenticationFailure) {
@@ -11,6 +11,51 @@ impl Stage<'_> {
         let peer = UnauthenticatedPeer { member_id, gossip_id, grpc, reason };
         Arc::make_mut(&mut self.facts.fleet).unauthenticated.push(peer);
     }
+
+    pub(super) fn upgrade(&mut self) {
+        let member = |(name, version): (&str, &str)| FleetMember {
+            announcement: Announcement {
+                member_id: name.into(),
+                version: version.into(),
+                ..Default::default()
+            },
+            gossip_id: MemberId(name.into()),
+            own: false,
+            suspect: false,
+            authenticated: true,
+            updated_at: Millis(0),
+        };
+        Arc::make_mut(&mut self.facts.fleet).members =
+            [("a", "1.0"), ("b", "1.1")].map(member).into();
+    }
+
+    /// One gateway for each of these digests of access rules.
+    pub(super) fn have_rules(&mut self, digests: &[u64]) {
+        self.upgrade();
+        let members = &mut Arc::make_mut(&mut self.facts.fleet).members;
+        *members = vec![members[0].clone(); digests.len()];
+        for (index, member) in members.iter_mut().enumerate() {
+            member.announcement.member_id = format!("g{index}");
+            member.announcement.access_rules = digests[index];
+        }
+    }
+}
+
+#[test]
+fn different_access_rules_are_a_problem_only_if_their_change_stalls() {
+    let mut gateway = Gateway::new();
+    let steps: [Scenario; 3] = [
+        |stage| stage.have_rules(&[2, 1, 1, 1]),
+        |stage| stage.have_rules(&[2, 2, 1, 1]),
+        |stage| stage.have_rules(&[2, 2, 2, 1]),
+    ];
+    for step in steps {
+        assert!(gateway.after(55, step).is_empty());
+    }
+    let stalled = gateway.after(10, steps[2]);
+    assert_eq!(kinds(&stalled), ["access_rules_differ"]);
+    assert_eq!(stalled[0].severity, Severity::Critical);
+    assert!(gateway.after(5, |stage| stage.have_rules(&[2; 4])).is_empty());
 }
 
 #[test]

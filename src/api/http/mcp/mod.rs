@@ -4,6 +4,7 @@
 //! turns a tool call into calls of the REST API, and `schema` derives the tools' parameters from the
 //! OpenAPI document.
 
+pub(super) mod calls;
 mod metadata;
 mod protocol;
 mod schema;

@@ -45,12 +45,10 @@ pub(crate) async fn run(
         tags: plan.tags,
         ..CreateProcessInstanceRequest::default()
     };
-    if client.searches_lag().await {
-        // Brokers learn of a new version before the searches do.
-        (creation.bpmn_process_id, creation.version) = (instance.process_definition_id, -1);
-    } else {
-        creation.process_definition_key = plan.process_definition_key.0;
-    }
+    // Not by its key, which access rules cannot judge.
+    creation.bpmn_process_id = instance.process_definition_id;
+    // Brokers learn of a new version before the searches do.
+    creation.version = if client.searches_lag().await { -1 } else { plan.version };
     let created = run::start(client, creation).await?;
     if !client.json {
         let names = if names.is_empty() { "no variables".to_owned() } else { names.join(", ") };

@@ -99,6 +99,25 @@ impl Lease {
         }
     }
 
+    /// Waits until the cluster's verdict is stale, and returns the lease with the caller's groups
+    /// of that time. If the cluster does not confirm the caller, [`Self::revoked`] ends the call.
+    pub async fn with_next_groups(mut self) -> Self {
+        let clock = self.cluster.clock;
+        tokio::time::sleep(clock.until(self.stale_at)).await;
+        let decision = self.cluster.decide(&self.request, None).await;
+        self.stale_at = decision.stale_at.max(clock.now() + RECHECK_MIN.into());
+        if let Ok(current) = decision.result {
+            self.accepted.groups = current.groups;
+        }
+        self
+    }
+
+    /// The caller's groups; `None` if the cluster has not listed them.
+    #[must_use]
+    pub fn groups(&self) -> Option<&[String]> {
+        self.accepted.groups.as_deref()
+    }
+
     /// The cluster's response to `GET /v2/authentication/me`.
     #[must_use]
     pub fn current_user(&self) -> Bytes {

@@ -83,6 +83,8 @@ pub(super) struct Accepted {
     pub(super) identity: Identity,
     /// The body of the cluster's response.
     pub(super) current_user: Bytes,
+    /// The groups that it lists.
+    pub(super) groups: Option<Arc<[String]>>,
     pub(super) tenant_checks: Option<TenantChecks>,
 }
 
@@ -441,7 +443,7 @@ impl Cluster {
         let subject = subject.into();
         let tenants = Some(tenants.into());
         let identity = Identity { subject, tenants, expires };
-        Ok(Accepted { identity, current_user, tenant_checks })
+        Ok(Accepted { identity, current_user, groups: user.groups.map(Arc::from), tenant_checks })
     }
 }
 
@@ -497,7 +499,12 @@ mod tests {
             let expires = lifetime.map(|millis| clock::wall() + Millis(millis));
             let subject = Subject::user("demo").into();
             let identity = Identity { subject, tenants: None, expires };
-            let result = Ok(Accepted { identity, current_user: Bytes::new(), tenant_checks: None });
+            let result = Ok(Accepted {
+                identity,
+                current_user: Bytes::new(),
+                groups: None,
+                tenant_checks: None,
+            });
             let decision = Decision { result, stale_at: Millis(0), is_kept: false };
             cluster.state.lock().accepted.insert(digest, decision);
         }

@@ -42,7 +42,7 @@ async function hint(definition) {
  * used with `given` variables, or for a start `at` another element.
  */
 export async function openStartDialog(definition, { given = undefined, at = undefined }) {
-  const { processDefinitionKey: key, processDefinitionId: id, name } = definition;
+  const { processDefinitionId: id, version, name } = definition;
   const storageKey = `beegate-variables ${id}`;
   /** @type {{ schema?: any, note?: string }} */
   const { schema, note } =
@@ -54,7 +54,9 @@ export async function openStartDialog(definition, { given = undefined, at = unde
     : jsonField('Variables, as JSON', indented(given?.json ?? sessionStorage.getItem(storageKey) ?? '{}'));
   const remark = make('p', { class: 'muted' }, given?.remark ?? (schema ? '' : await hint(definition)));
   const request = {
-    processDefinitionKey: key,
+    // Not by its key, which access rules cannot judge.
+    processDefinitionId: id,
+    processDefinitionVersion: version,
     startInstructions: at && [{ elementId: at.id }],
     tenantId: definition.tenantId,
     businessId: given?.businessId,

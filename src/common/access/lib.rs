@@ -1,0 +1,15 @@
+//! Access rules: who may do what (`docs/reference/access-rules.md`).
+//!
+//! [`RuleSet::decide`] is the one function that decides, for every frontend. It is sans-IO: the
+//! facts of a call and the time go in. `deployment` finds the names in a deployment, and `live` holds
+//! the rules that are in effect.
+//!
+//! Invariant: a fact that is not known lets `deny` match, and `allow` not.
+
+mod deployment;
+mod live;
+mod rules;
+
+pub use deployment::deployed_ids;
+pub use live::LiveRules;
+pub use rules::{Decision, Doubt, Names, Refusal, Request, RuleSet};

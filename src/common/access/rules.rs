@@ -1,0 +1,227 @@
+//! Decides on a call by the rules, in their order.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use sha2::{Digest as _, Sha256};
+
+use beegate_config::{AccessEffect, AccessRule};
+use beegate_model::{AccessOperation, Millis, NamePattern, RuleIndex, UtcTime};
+
+/// Why a fact of a call is not known, and what its caller can send instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Doubt(pub &'static str);
+
+/// What a call has for one of a rule's lists.
+pub type Names<'a> = Result<Vec<Cow<'a, str>>, Doubt>;
+
+/// The facts of a call, one for each condition of a rule.
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "the conditions of `AccessRule` have the same names")]
+pub struct Request<'a> {
+    pub operation: AccessOperation,
+    pub caller: Names<'a>,
+    pub groups: Names<'a>,
+    pub names: Names<'a>,
+    pub tenants: Names<'a>,
+    pub bytes: Result<u64, Doubt>,
+}
+
+/// What the rules say about a call. They are numbered from 1.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Decision {
+    /// The rules that report it.
+    pub reported_by: Vec<usize>,
+    /// Set if it must not go on.
+    pub refusal: Option<Refusal>,
+}
+
+/// The refusal of a call.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The number of the rule.
+    pub rule: usize,
+    /// What the caller is told.
+    pub message: String,
+}
+
+/// A list of rules, prepared for deciding.
+#[derive(Debug, Default)]
+pub struct RuleSet {
+    rules: Vec<AccessRule>,
+    /// The `from` and `until` of each rule.
+    periods: Vec<std::ops::Range<Millis>>,
+    /// How many calls each rule has refused or reported.
+    counts: Vec<Arc<AtomicU64>>,
+    index: RuleIndex<4>,
+    /// The times at which a rule for `work` begins or ends, in order.
+    work_changes: Vec<Millis>,
+    has_groups: bool,
+    needs_caller: bool,
+    needs_deployed_ids: bool,
+    digest: u64,
+}
+
+impl RuleSet {
+    /// Prepares other rules. One that is unchanged and keeps its number also keeps its count.
+    #[must_use]
+    pub fn replaced_by(&self, rules: &[AccessRule]) -> Self {
+        let mut new = Self { rules: rules.to_vec(), digest: digest(rules), ..Self::default() };
+        for (index, rule) in rules.iter().enumerate() {
+            let is_unchanged = self.rules.get(index) == Some(rule);
+            new.counts.push(if is_unchanged { self.counts[index].clone() } else { Arc::default() });
+            new.index.add(index, rule.lists());
+            let from = rule.from.map(UtcTime::millis);
+            let until = rule.until.map(UtcTime::millis);
+            new.periods.push(from.unwrap_or(Millis(i64::MIN))..until.unwrap_or(Millis(i64::MAX)));
+            if rule.concerns(AccessOperation::Work) {
+                new.work_changes.extend(from.into_iter().chain(until));
+            }
+            new.has_groups |= rule.groups.is_some();
+            new.needs_caller |= new.has_groups || rule.callers.is_some() || rule.tenants.is_some();
+            new.needs_deployed_ids |=
+                rule.names.is_some() && rule.concerns(AccessOperation::Deploy);
+        }
+        new.work_changes.sort_unstable();
+        new
+    }
+
+    /// Applies the rules to a call at this wall-clock time.
+    #[must_use]
+    pub fn decide(&self, request: &Request<'_>, now: Millis) -> Decision {
+        let Request { caller, groups, names, tenants, .. } = request;
+        let values = [caller, groups, names, tenants].map(|names| names.as_deref().ok());
+        let mut decision = Decision::default();
+        // What has kept an `allow` from matching.
+        let mut earlier_doubt = None;
+        for index in self.index.candidates(values) {
+            let rule = &self.rules[index];
+            if !rule.concerns(request.operation) || !self.periods[index].contains(&now) {
+                continue;
+            }
+            match (rule.effect, holds(rule, request)) {
+                (_, Ok(false)) => {}
+                (AccessEffect::Allow, Ok(true)) => break,
+                (AccessEffect::Allow, Err(doubt)) => earlier_doubt = earlier_doubt.or(Some(doubt)),
+                (AccessEffect::Report, _) => decision.reported_by.push(index + 1),
+                (AccessEffect::Deny, held) => {
+                    let doubt = held.err().or(earlier_doubt);
+                    decision.refusal = Some(refusal(index + 1, rule, request.operation, doubt));
+                    break;
+                }
+            }
+        }
+        decision
+    }
+
+    /// The rules, as they were configured.
+    #[must_use]
+    pub fn rules(&self) -> &[AccessRule] {
+        &self.rules
+    }
+
+    /// Counts a call that the rule with this number has refused or reported.
+    pub fn count(&self, rule: usize) {
+        self.counts[rule - 1].fetch_add(1, Relaxed);
+    }
+
+    /// Each rule with its number and its count.
+    pub fn counted(&self) -> impl Iterator<Item = (usize, &AccessRule, u64)> {
+        let counted = self.rules.iter().zip(&self.counts).enumerate();
+        counted.map(|(index, (rule, count))| (index + 1, rule, count.load(Relaxed)))
+    }
+
+    /// The next time at which an open poll or stream may be judged differently.
+    #[must_use]
+    pub fn next_change_for_work(&self, now: Millis) -> Option<Millis> {
+        self.work_changes.get(self.work_changes.partition_point(|at| *at <= now)).copied()
+    }
+
+    /// Whether a rule has `groups`.
+    #[must_use]
+    pub fn has_groups(&self) -> bool {
+        self.has_groups
+    }
+
+    /// Whether a rule depends on who calls.
+    #[must_use]
+    pub fn needs_caller(&self) -> bool {
+        self.needs_caller
+    }
+
+    /// Whether a rule depends on what the files of a deployment contain.
+    #[must_use]
+    pub fn needs_deployed_ids(&self) -> bool {
+        self.needs_deployed_ids
+    }
+
+    /// Equal for gateways with the same rules, and 0 without any.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        self.digest
+    }
+}
+
+/// Whether the rule's lists and size hold. One that fails outweighs the doubt about another.
+fn holds(rule: &AccessRule, request: &Request<'_>) -> Result<bool, Doubt> {
+    let needs_all = rule.effect == AccessEffect::Allow;
+    let mut doubt = None;
+    let mut may_hold = |condition: Result<bool, Doubt>| {
+        doubt = doubt.or(condition.err());
+        condition != Ok(false)
+    };
+    let is_larger = |limit: usize| request.bytes.map(|bytes| bytes > limit as u64);
+    let may_match = may_hold(rule.larger_than.map_or(Ok(true), is_larger))
+        && may_hold(lists(&rule.callers, &request.caller, false))
+        && may_hold(lists(&rule.groups, &request.groups, false))
+        && may_hold(lists(&rule.names, &request.names, needs_all))
+        && may_hold(lists(&rule.tenants, &request.tenants, needs_all));
+    match doubt {
+        Some(doubt) if may_match => Err(doubt),
+        _ => Ok(may_match),
+    }
+}
+
+/// Whether a rule's list has one of a call's names, or all of them. A call without any is in no list.
+fn lists(
+    patterns: &Option<Vec<NamePattern>>,
+    names: &Names<'_>,
+    needs_all: bool,
+) -> Result<bool, Doubt> {
+    let Some(patterns) = patterns else { return Ok(true) };
+    let names = names.as_deref().map_err(|doubt| *doubt)?;
+    let is_listed = |name: &Cow<'_, str>| patterns.iter().any(|pattern| pattern.matches(name));
+    if needs_all {
+        return Ok(!names.is_empty() && names.iter().all(is_listed));
+    }
+    Ok(names.iter().any(is_listed))
+}
+
+fn refusal(
+    number: usize,
+    rule: &AccessRule,
+    operation: AccessOperation,
+    doubt: Option<Doubt>,
+) -> Refusal {
+    let mut message = format!("Access rule {number} denies the operation '{}'", operation.name());
+    if !rule.reason.is_empty() {
+        message += &format!(": {}", rule.reason);
+    }
+    if let Some(Doubt(advice)) = doubt {
+        message += if message.ends_with('.') { " " } else { ". " };
+        message += advice;
+    }
+    Refusal { rule: number, message }
+}
+
+fn digest(rules: &[AccessRule]) -> u64 {
+    if rules.is_empty() {
+        return 0;
+    }
+    let hash = Sha256::digest(serde_json::to_vec(rules).expect("rules have only text and lists"));
+    u64::from_le_bytes(std::array::from_fn(|index| hash[index])).max(1)
+}
+
+#[cfg(test)]
+mod tests;
