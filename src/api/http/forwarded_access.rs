@@ -1,0 +1,245 @@
+//! Applies the access rules to forwarded requests, and to the messages of MCP.
+//!
+//! Invariant: a request whose operation is not certain must pass as each that it may be.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use actix_web::HttpMessage as _;
+use actix_web::http::Method;
+use actix_web::http::header::CONTENT_ENCODING;
+use bytes::Bytes;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::access::{Checked, NO_SIZE, NOT_READ, asker, has_rules, in_query, unread};
+use super::endpoint::MULTIPART;
+use super::exchange::Exchange;
+use super::forward::operation::plainest;
+use super::forward::{MCP, RequestBody, Target};
+use super::mcp::calls;
+use super::request::body::announced_length;
+use super::request::media;
+use super::router::Found;
+use crate::call::access::{Asked, Asker, NO_PROCESS_ID, NO_RESOURCE_ID};
+use crate::call::{CallKind, offload_if_large};
+use crate::physical_tenant;
+use beegate_access::Doubt;
+use beegate_error::GatewayError;
+use beegate_model::AccessOperation::{Deploy, Operate, Read, Start};
+use beegate_model::{CommandKind, DEFAULT_PHYSICAL_TENANT};
+use beegate_request_log::note;
+
+/// A longer batch of MCP is not read, because each of its messages passes all rules.
+const BATCH_MAX: usize = 100;
+
+/// Checks a message for the gateway's MCP server. The calls that a tool makes are checked one by one.
+pub(super) async fn check_own_mcp(exchange: &Exchange<'_>, body: &Bytes) -> Checked {
+    note(|note| note.operation.access = Some(Read));
+    if !has_rules(exchange) {
+        return Ok(());
+    }
+    let copy = body.clone();
+    let read =
+        move || Ok::<_, GatewayError>(matches!(calls::read(&copy).as_deref(), Some([Some(_)])));
+    if offload_if_large(body.len(), read).await? {
+        return Ok(());
+    }
+    asker(exchange).check(Asked::plain(Read, Ok(body.len() as u64)))
+}
+
+/// Whether a forwarded request's body should be read first. Uploads may have any size.
+pub(super) fn needs_body(exchange: &Exchange<'_>, target: &Target) -> bool {
+    let headers = exchange.request.headers();
+    if is_mcp(target) {
+        // The logs name its tool too. For the metrics alone, a body without a length stays streamed.
+        let is_audited = || exchange.frontend.gateway.config().audit_log.enabled;
+        return announced_length(headers).is_some() || has_rules(exchange) || is_audited();
+    }
+    has_rules(exchange)
+        && !target.operation.is_exempt
+        && media::content_type(headers).is_none_or(|given| given != MULTIPART)
+}
+
+/// Checks a request that is forwarded as it is, and logs the tool of a call of MCP.
+pub(super) async fn check_forwarded(
+    exchange: &Exchange<'_>,
+    target: &Target,
+    body: &RequestBody,
+) -> Checked {
+    if !is_mcp(target) && (!has_rules(exchange) || target.operation.is_exempt) {
+        return Ok(());
+    }
+    // Boxed, so that other requests do not carry its state.
+    for asked in Box::pin(asked_of_cluster(exchange, target, body)).await? {
+        let physical_tenant =
+            physical_tenant::named_in(&target.path).unwrap_or(DEFAULT_PHYSICAL_TENANT);
+        Asker { physical_tenant, ..asker(exchange) }.check(asked)?;
+    }
+    Ok(())
+}
+
+/// The MCP server at `/mcp`, or any below it.
+fn is_mcp(target: &Target) -> bool {
+    target.operation.name == "/mcp/**" && target.method == Method::POST
+}
+
+async fn asked_of_cluster(
+    exchange: &Exchange<'_>,
+    target: &Target,
+    body: &RequestBody,
+) -> Result<Vec<Asked<'static>>, GatewayError> {
+    let Exchange { request, frontend, .. } = *exchange;
+    let mut encodings = request.headers().get_all(CONTENT_ENCODING);
+    let is_compressed = encodings.any(|encoding| encoding != "identity");
+    let is_utf8 = request.encoding().is_ok_and(|encoding| encoding.name() == "UTF-8");
+    let (bytes, json) = match body {
+        _ if is_compressed => (Err(NO_SIZE), Bytes::new()),
+        RequestBody::Buffered(body) if is_utf8 => (Ok(body.len() as u64), body.clone()),
+        RequestBody::Buffered(body) => (Ok(body.len() as u64), Bytes::new()),
+        RequestBody::Streamed(_) => {
+            (announced_length(request.headers()).ok_or(NO_SIZE), Bytes::new())
+        }
+    };
+    if is_mcp(target) {
+        let path = physical_tenant::strip_prefix(&target.path).trim_end_matches('/');
+        let is_cluster = path == MCP;
+        return offload_if_large(json.len(), move || Ok(of_mcp(&json, is_cluster, bytes))).await;
+    }
+    let operation = target.operation.access.unwrap_or(Operate);
+    let plain = Asked::plain(operation, bytes);
+    let Some(row) =
+        frontend.router.lookup_relative(&target.method, target.path.trim_end_matches('/'))
+    else {
+        return Ok(of_unknown_route(exchange, target, plain));
+    };
+    if let Some(tenant) = in_path(&row) {
+        return Ok(vec![Asked { tenants: Ok(vec![tenant]), ..plain }]);
+    }
+    let CallKind::Command(kind) = row.endpoint.kind() else { return Ok(vec![plain]) };
+    offload_if_large(json.len(), move || Ok(Vec::from_iter(of_command(kind, &json, plain)))).await
+}
+
+fn in_path(row: &Found<'_>) -> Option<Cow<'static, str>> {
+    let (_, tenant) = row.variables.into_iter().flatten().find(|(name, _)| *name == "tenantId")?;
+    Some(percent_encoding::percent_decode_str(tenant).decode_utf8_lossy().into_owned().into())
+}
+
+fn of_unknown_route(
+    exchange: &Exchange<'_>,
+    target: &Target,
+    plain: Asked<'static>,
+) -> Vec<Asked<'static>> {
+    match plain.operation {
+        Start => {
+            // Tasklist takes an id or a key here, depending on its version. No id begins with a digit.
+            let process = target.path.strip_suffix("/start").and_then(|it| it.rsplit('/').next());
+            let is_id = |id: &&str| id.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+            let id = process.filter(is_id).filter(|id| !id.contains('%'));
+            let names = id.map(|id| vec![id.to_owned().into()]).ok_or(NO_PROCESS_ID);
+            return vec![Asked { names, tenants: in_query(exchange), ..plain }];
+        }
+        Deploy => return vec![Asked { names: Err(NO_RESOURCE_ID), ..plain }],
+        _ if !target.operation.changes => return vec![plain],
+        _ => {}
+    }
+    let path = plainest(&target.path);
+    let in_v2 = path.find("/v2/").map_or("", |start| &path[start..]);
+    let similar = exchange.frontend.router.lookup_relative(&target.method, in_v2);
+    let possible = match similar.and_then(|row| row.endpoint.operation().access) {
+        _ if path.ends_with("/graphql") => vec![Start, Read],
+        Some(operation) if operation != Operate => vec![operation],
+        _ => Vec::new(),
+    };
+    let others = possible.into_iter().map(|operation| unread(operation, plain.bytes));
+    [plain.clone()].into_iter().chain(others).collect()
+}
+
+/// What rules need of a command's JSON. Unlike the cluster's parser, this one refuses a field twice.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Fields {
+    process_definition_id: Option<String>,
+    process_definition_key: Option<IgnoredAny>,
+    name: Option<String>,
+    signal_name: Option<String>,
+    tenant_id: Option<String>,
+    changeset: Option<BTreeMap<String, Option<IgnoredAny>>>,
+}
+
+/// Adds what the body of a command names. `None` if it only changes a job's timeout.
+fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<Asked<'static>> {
+    use CommandKind::{
+        BroadcastSignal, CreateProcessInstance, DeleteResource, EvaluateConditional, UpdateJob,
+    };
+    let fields = serde_json::from_slice::<Fields>(json).ok();
+    if kind == UpdateJob
+        && let Some(Fields { changeset: Some(changes), .. }) = &fields
+        && changes.iter().all(|(name, value)| name == "timeout" || value.is_none())
+    {
+        return None;
+    }
+    if kind == DeleteResource {
+        return Some(Asked { names: Err(NO_RESOURCE_ID), ..plain });
+    }
+    if !kind.names_tenant() {
+        return Some(plain);
+    }
+    let Some(fields) = fields.filter(|_| kind != CommandKind::Deploy) else {
+        return Some(unread(plain.operation, plain.bytes));
+    };
+    let name = match kind {
+        CreateProcessInstance if fields.process_definition_key.is_none() => {
+            fields.process_definition_id.ok_or(NO_PROCESS_ID)
+        }
+        CreateProcessInstance | EvaluateConditional => Err(NO_PROCESS_ID),
+        BroadcastSignal => fields.signal_name.ok_or(NOT_READ),
+        _ => fields.name.ok_or(NOT_READ),
+    };
+    let tenant = fields.tenant_id.unwrap_or_default();
+    Some(Asked {
+        names: name.map(|name| vec![name.into()]),
+        tenants: Ok(vec![tenant.into()]),
+        ..plain
+    })
+}
+
+/// The tools of any other server than the cluster's are processes, unless they are known.
+fn of_mcp(json: &[u8], is_cluster: bool, bytes: Result<u64, Doubt>) -> Vec<Asked<'static>> {
+    let Some(messages) = calls::read(json).filter(|messages| messages.len() <= BATCH_MAX) else {
+        return Vec::from([Operate, Start, Read].map(|operation| unread(operation, bytes)));
+    };
+    let mut asked = Vec::new();
+    let mut tools = Vec::new();
+    for message in messages {
+        let Some(call) = message else {
+            asked.push(Asked::plain(Read, bytes));
+            continue;
+        };
+        match call.operation() {
+            Some((_, true)) => {}
+            Some((Start, _)) if is_cluster => {
+                let arguments = call.arguments.map_or("{}", |arguments| arguments.get());
+                let plain = Asked::plain(Start, bytes);
+                asked.extend(of_command(
+                    CommandKind::CreateProcessInstance,
+                    arguments.as_bytes(),
+                    plain,
+                ));
+            }
+            Some((Read, _)) => asked.push(Asked::plain(Read, bytes)),
+            _ if is_cluster => asked.push(Asked::plain(Operate, bytes)),
+            _ => asked.push(Asked { names: Err(NO_PROCESS_ID), ..Asked::plain(Start, bytes) }),
+        }
+        tools.push(call.name);
+    }
+    let change = asked.iter().map(|it| it.operation).find(|operation| *operation != Read);
+    note(|note| {
+        note.operation.access = Some(change.unwrap_or(Read));
+        note.operation.is_exempt = asked.is_empty();
+        if !tools.is_empty() {
+            note.name("tool", &tools.join(","));
+        }
+    });
+    asked
+}
