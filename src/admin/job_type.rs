@@ -74,8 +74,9 @@ pub(super) async fn details(
     let warning = listing.warning(&name);
     let report = listing.report.job_types.into_iter().find(|report| report.name == name);
     let report = report.unwrap_or(JobTypeReport { name, ..JobTypeReport::default() });
+    let count = backlog.count(&report.name);
     let JobType { report, state, backlog: count, rules } =
-        job_type_of(report, &gateway.workers().rules(), backlog);
+        job_type_of(report, &gateway.workers().rules(), count);
     let count =
         if backlog.omits(&report.name) { backlog.count_alone(&report.name).await } else { count };
     json(&Details {

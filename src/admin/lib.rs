@@ -15,6 +15,7 @@ mod actors;
 mod audit;
 mod auth_metrics;
 mod backlog;
+mod callers;
 mod clock;
 mod cluster;
 mod configprops;
@@ -64,7 +65,7 @@ pub use testing::{BrokerProblem, Pending, TestBroker, Time};
 use beegate_actors::gateway::{Gateway, Reloadable};
 use beegate_api::assets::{self, File};
 use beegate_api::fleet::Fleet;
-use beegate_api::http::{Listening, Miss, monitoring_port_hint};
+use beegate_api::http::{Listening, Miss};
 use beegate_api::lifecycle::Lifecycle;
 use beegate_api::server::handshakes::HttpTls;
 use beegate_api::server::operator_port;
@@ -229,9 +230,7 @@ impl Admin {
                 self.serve(route.endpoint, &variable, request, payload).await
             }
             Resource::Unknown => {
-                let is_exact = self.gateway.config().compatibility.exact;
-                let hint = monitoring_port_hint(request.path()).filter(|_| !is_exact);
-                let detail = hint.unwrap_or("GET / lists the endpoints").to_owned();
+                let detail = "GET / lists the endpoints".to_owned();
                 problem(request.path(), StatusCode::NOT_FOUND, "Not Found", detail)
             }
         }
@@ -269,6 +268,8 @@ impl Admin {
                 job_types::change(request, payload, gateway, backlog, variable).await
             }
             Endpoint::AccessRules => json(&access_rules::all(gateway)),
+            Endpoint::Callers => callers::list(gateway),
+            Endpoint::CallerMetrics => callers::metrics(gateway),
             Endpoint::Quotas => json(&gateway.quotas()),
             Endpoint::Cluster => cluster::respond(gateway),
             Endpoint::Discovery => fleet::gateways(request, &self.fleet),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::backlog::{Backlog, State, state_of};
+use super::backlog::{Backlog, Count, State, state_of};
 use beegate_actors::gateway::{
     EffectFields, Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
 };
@@ -66,16 +66,16 @@ pub(super) fn job_types_of(
     }
     let job_type = |report: JobTypeReport| {
         let own = by_type.remove(&report.name).unwrap_or_default();
-        job_type_of(report, &own, backlog)
+        let count = backlog.count(&report.name);
+        job_type_of(report, &own, count)
     };
     reports.into_iter().map(job_type).collect()
 }
 
-pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], backlog: &Backlog) -> JobType {
+pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], count: Count) -> JobType {
     let rules: Vec<_> = rules.iter().filter(|rule| name_of(rule) == report.name).collect();
     let is_paused =
         rules.iter().any(|rule| rule.kind() == RuleKind::Pause && rule.scope.tenant.is_none());
-    let count = backlog.count(&report.name);
     let state = match state_of(&report, &count, is_paused) {
         State::Paused => State::Paused,
         _ if report.held_ms().is_some() => State::Held,

@@ -40,6 +40,10 @@ pub(super) static ROUTES: &[Route] = &[
         .listed("the open jobs of a type, and its state: ?physical_tenant="),
     any(Rest("/job-types/{type}/…"), Endpoint::ChangeJobRule)
         .listed("POST pause or resume; PUT or DELETE limit: see docs/reference/admin.md"),
+    get(Exact("/callers"), Endpoint::Callers)
+        .listed("requests and bytes by caller, tenant and operation, since the start"),
+    get(Exact("/metrics"), Endpoint::CallerMetrics)
+        .listed("the same for Prometheus; the monitoring port has all other metrics"),
     get(Exact("/quotas"), Endpoint::Quotas)
         .listed("quota usage of clients and tenants, most refused first"),
     get(Exact("/access"), Endpoint::AccessRules)
@@ -88,6 +92,8 @@ pub(super) enum Endpoint {
     JobRules,
     JobType,
     ChangeJobRule,
+    Callers,
+    CallerMetrics,
     Quotas,
     AccessRules,
     Cluster,

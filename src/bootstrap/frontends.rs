@@ -65,8 +65,8 @@ impl Frontends {
         gateway.metrics().add(Arc::new(AuthMetrics::new(authenticator.clone())));
         let ports = Ports { config, live, gateway, development, authenticator, lifecycle };
 
-        let (rest, documents) = ports.open_rest()?.unzip();
         let diagnosis = ports.start_diagnosis();
+        let (rest, documents) = ports.open_rest(&diagnosis)?.unzip();
         let monitoring = ports.open_monitoring(&diagnosis, documents)?;
         let admin = ports.open_admin(&diagnosis)?;
         let grpc_shutdown = CancellationToken::new();
@@ -118,7 +118,10 @@ struct Ports<'a> {
 
 impl Ports<'_> {
     /// Also returns the document store, which a purge of the embedded broker empties.
-    fn open_rest(&self) -> Result<Option<(Http, Arc<DocumentStore>)>, RunError> {
+    fn open_rest(
+        &self,
+        diagnosis: &Arc<Diagnosis>,
+    ) -> Result<Option<(Http, Arc<DocumentStore>)>, RunError> {
         let settings = &self.config.rest;
         if !settings.enabled {
             return Ok(None);
@@ -128,12 +131,13 @@ impl Ports<'_> {
             self.gateway.clone(),
             self.authenticator.clone(),
             self.lifecycle.clone(),
+            Arc::<Diagnosis>::clone(diagnosis),
         )
         .map_err(|cause| http_error("rest", &settings.host, settings.port, cause))?;
         Ok(Some((Http::new(&listening), documents)))
     }
 
-    /// Starts the search for problems, whose result both of the operators' ports show.
+    /// Starts the search for problems, whose result the operators' ports and the REST port show.
     fn start_diagnosis(&self) -> Arc<Diagnosis> {
         let components = Components {
             config: Some(self.live.clone()),

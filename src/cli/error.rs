@@ -42,6 +42,9 @@ pub(crate) enum CallError {
     /// An HTTP error.
     #[error("the gateway returned {status}: {detail}")]
     Status { status: StatusCode, detail: String, cause: Option<ErrorCause> },
+    /// The admin port's address or token is unknown.
+    #[error("{0}")]
+    NoAdminPort(String),
     /// The searches lack something, which a cluster may not have exported yet.
     #[error("{0}")]
     NotExported(String),
@@ -97,6 +100,17 @@ impl CallError {
             self,
             Self::Rejected { code: Code::NotFound, .. }
                 | Self::Status { status: StatusCode::NOT_FOUND, .. }
+        )
+    }
+
+    /// Whether a call has not got past the network, or past the admin port's token.
+    pub(crate) const fn is_out_of_reach(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable { .. }
+                | Self::Timeout { .. }
+                | Self::Protocol { .. }
+                | Self::NoAdminPort(_)
         )
     }
 

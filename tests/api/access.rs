@@ -10,3 +10,4 @@ mod permissions;
 mod rules;
 mod system;
 mod tenants;
+mod usage;

@@ -183,7 +183,6 @@ async fn the_actors_and_the_metrics_are_directed_to_their_ports() {
             (fixture.rest, "/actors", ADMIN),
             (fixture.open_monitoring(), "/actors", ADMIN),
             (fixture.rest, "/metrics", MONITORING),
-            (fixture.open_admin(), "/metrics", MONITORING),
         ] {
             let response = Request::new("GET", path).send(port).await;
             let found = (response.status, detail(&response).ends_with(hint));

@@ -11,6 +11,7 @@ mod routes;
 mod rules;
 mod stalls;
 mod streaming;
+mod usage;
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -105,6 +106,14 @@ async fn read_until(stream: &mut (impl AsyncRead + Unpin), end: &str) -> String 
 async fn read_request(stream: &mut TcpStream) -> String {
     let mut request = read_until(stream, "\r\n\r\n").await;
     let (head, body) = request.split_once("\r\n\r\n").expect("a head");
+    if head.contains("transfer-encoding: chunked") {
+        let is_complete = body.ends_with("0\r\n\r\n");
+        return if is_complete {
+            request
+        } else {
+            request + &read_until(stream, "0\r\n\r\n").await
+        };
+    }
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
     let length: usize = length.map_or(0, |length| length.parse().expect("a number"));
     let mut rest = stream.take((length - body.len()) as u64);

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use beegate::config::{Config, User};
 use beegate_actors::gateway::{Fatal, Gateway, MemberOptions, Shutdown};
+use beegate_admin::{Components, Diagnosis};
 use beegate_api::lifecycle::Lifecycle;
 use beegate_api::server::ServerHandle;
 use beegate_api::{grpc, http};
@@ -156,8 +157,14 @@ impl Frontends {
         let served = served.expect("gRPC listens");
         let grpc = served.address();
         let grpc_ended = served.stopped();
-        let listening =
-            http::serve(config, gateway.clone(), authenticator.clone(), lifecycle.clone());
+        let diagnosis = Diagnosis::new(config, gateway.clone(), Components::default());
+        let listening = http::serve(
+            config,
+            gateway.clone(),
+            authenticator.clone(),
+            lifecycle.clone(),
+            diagnosis,
+        );
         let (listening, _) = listening.expect("REST listens");
         Self {
             grpc,

@@ -178,6 +178,13 @@ impl Process {
         Self::spawn(None, lines, &[]).await.once_ready().await
     }
 
+    /// Like [`Self::embedded`], with settings. It also suits a gateway that demands credentials.
+    pub async fn embedded_with(lines: &str, settings: &[&str]) -> Self {
+        let process = Self::spawn(None, lines, settings).await;
+        process.metrics().show("beegate_partitions_with_leader 3").await;
+        process
+    }
+
     async fn spawn(broker: Option<Arc<Broker>>, lines: &str, settings: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let listeners = listeners();

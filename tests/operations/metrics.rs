@@ -14,6 +14,8 @@ use crate::exposition::{Family, read};
 use crate::process::{Process, Running, creation, logged_url, on_loopback, poll, take};
 use crate::requests::request;
 
+const WITH_CALLERS: &str = "monitoring.caller_metrics=true";
+
 pub fn repository(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
@@ -21,7 +23,7 @@ pub fn repository(path: &str) -> String {
 
 /// A scrape of a gateway with this configuration, after it has served some calls.
 pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
-    let gateway = Process::embedded(config).await;
+    let gateway = Process::embedded_with(config, &[WITH_CALLERS]).await;
     let mut client = gateway.client().await;
     let poll = pb::ActivateJobsRequest { request_timeout: 300, ..poll("some\"type", "w") };
     let mut jobs = client.activate_jobs(poll).await.expect("polls").into_inner();
@@ -153,8 +155,10 @@ async fn with_job_rules() -> Process {
         effect = "deny"
         operations = ["message"]
     "#;
-    let gateway = Process::embedded(rules).await;
+    let gateway = Process::embedded_with(rules, &[WITH_CALLERS]).await;
     gateway.deploy("pay").await;
+    // The pause is a problem of jobs, which has further labels.
+    gateway.admin_json("/problems").await;
     gateway
 }
 

@@ -263,28 +263,34 @@ async fn a_job_type_says_why_its_jobs_wait() {
     let shop = Shop::start();
     let state = async || {
         let response = shop.dev.post("job-types/status", json!({"jobTypes": ["pick"]})).await;
-        text(&response["items"][0]["state"])
+        let status = &response["items"][0];
+        if status["isLimited"] == true && status["state"] != "paused" {
+            return "limited".to_owned();
+        }
+        text(&status["state"])
     };
     let rule = async |method: &str, action: &str, options: Value| {
         let line = format!("{method} /job-types/pick/{action}");
         assert_eq!(shop.send("admin", &line, options).await.0, 200, "{action}");
     };
     shop.order("o-1", json!(["pen", "ink"])).await;
-    assert_eq!(state().await, "NO_WORKER");
+    let mut retry = harness::Retry::default();
+    while state().await != "no_worker" {
+        retry.pause("the jobs are counted").await;
+    }
     let poll = json!({"type": "pick", "timeout": 600_000, "maxJobsToActivate": 1});
     shop.dev.post("jobs/activation", poll.clone()).await;
-    let mut retry = harness::Retry::default();
-    while state().await != "BUSY" {
+    while state().await != "waiting" {
         retry.pause("the poll has ended with a job").await;
     }
     rule("PUT", "limit", json!({"concurrent": 2})).await;
-    assert_eq!(state().await, "BUSY", "the limit is not reached");
+    assert_eq!(state().await, "waiting", "the limit is not reached");
     rule("PUT", "limit", json!({"concurrent": 1})).await;
-    assert_eq!(state().await, "LIMITED");
+    assert_eq!(state().await, "limited");
     rule("POST", "pause", json!({"tenant": "other"})).await;
-    assert_eq!(state().await, "LIMITED");
+    assert_eq!(state().await, "limited");
     rule("POST", "pause", json!({})).await;
-    assert_eq!(state().await, "PAUSED");
+    assert_eq!(state().await, "paused");
 }
 
 #[tokio::test]

@@ -143,7 +143,7 @@ impl Scene {
             assert_eq!(searched["lockedUntil"], Value::Null, "{wait}");
         }
         let status = self.dev.post("job-types/status", json!({"jobTypes": ["a"]})).await;
-        let is_available = wait["needsWorker"] == true && status["items"][0]["state"] != "PAUSED";
+        let is_available = wait["needsWorker"] == true && status["items"][0]["state"] != "paused";
         if self.activate().await {
             assert!(is_available, "{wait}");
             assert_has(&text(&self.wait().await["text"]), "the worker 'w', which has");

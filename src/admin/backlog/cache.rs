@@ -68,6 +68,7 @@ impl Surveys {
             oldest_age_ms: jobs.oldest_age.map(|oldest| (oldest + age).0),
             counted_ms_ago: Some(age.0),
             error,
+            tenants: jobs.tenants,
         }
     }
 
@@ -201,14 +202,30 @@ impl Backlog {
         self.cached(&scope, &name.job_type)
     }
 
-    /// Returns whether the cache can hold this scope. A full one drops outdated single types.
+    /// Counts only one tenant's jobs of each type.
+    pub(crate) async fn count_for_tenant(
+        &self,
+        physical_tenant: &str,
+        tenant: &str,
+        job_types: &[String],
+    ) -> Vec<Count> {
+        let scope = Scope { tenant: Some(tenant.to_owned()), ..all_types(physical_tenant) };
+        if !job_types.is_empty() && self.make_room(&scope) {
+            self.refresh_scopes([scope.clone()]).await;
+        }
+        job_types.iter().map(|job_type| self.cached(&scope, job_type)).collect()
+    }
+
+    /// Returns whether the cache can hold this scope. Types and tenants have a limit each, so that
+    /// neither crowds out the other. At the limit, outdated surveys are dropped.
     fn make_room(&self, scope: &Scope) -> bool {
         let mut cache = self.cache.lock();
         let now = self.clock.now();
-        if cache.len() >= TYPES_MAX {
-            cache.retain(|scope, old| scope.job_type.is_none() || !old.is_due(self.interval, now));
+        let is_alike = |other: &&Scope| other.tenant.is_some() == scope.tenant.is_some();
+        if cache.keys().filter(is_alike).count() >= TYPES_MAX {
+            cache.retain(|scope, old| scope.is_whole() || !old.is_due(self.interval, now));
         }
-        cache.len() < TYPES_MAX || cache.contains_key(scope)
+        cache.keys().filter(is_alike).count() < TYPES_MAX || cache.contains_key(scope)
     }
 
     fn cached(&self, scope: &Scope, job_type: &str) -> Count {
@@ -228,7 +245,7 @@ impl Backlog {
             surveys.error.is_none() && latest.is_some_and(|(it, _)| it.zeros.error.is_none())
         };
         let cache = self.cache.lock();
-        let whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
+        let whole = cache.iter().filter(|(scope, _)| scope.is_whole());
         whole.map(|(scope, surveys)| (scope.physical_tenant.clone(), succeeded(surveys))).collect()
     }
 
@@ -240,7 +257,7 @@ impl Backlog {
     /// Why the last count of all types failed, if it did.
     pub(crate) fn failure(&self) -> Option<String> {
         let cache = self.cache.lock();
-        let mut whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
+        let mut whole = cache.iter().filter(|(scope, _)| scope.is_whole());
         whole.find_map(|(_, surveys)| {
             let unconfirmed = surveys.latest.as_ref().and_then(|(it, _)| it.zeros.error.clone());
             surveys.error.clone().or(unconfirmed).or(surveys.hidden.as_deref().map(hidden_message))
@@ -257,7 +274,7 @@ impl Backlog {
     /// The types that had open jobs in the latest surveys.
     pub(crate) fn types(&self) -> Vec<JobTypeName> {
         let mut names = Vec::new();
-        for (scope, surveys) in self.cache.lock().iter().filter(|(key, _)| key.job_type.is_none()) {
+        for (scope, surveys) in self.cache.lock().iter().filter(|(key, _)| key.is_whole()) {
             names.extend(surveys.types().map(|job_type| JobTypeName {
                 job_type: job_type.clone(),
                 physical_tenant: scope.physical_tenant.clone(),
@@ -269,7 +286,7 @@ impl Backlog {
 }
 
 fn all_types(physical_tenant: &str) -> Scope {
-    Scope { physical_tenant: physical_tenant.to_owned(), job_type: None }
+    Scope { physical_tenant: physical_tenant.to_owned(), job_type: None, tenant: None }
 }
 
 fn record(cache: &Cache, scope: Scope, result: Result<Survey, String>, now: Millis) {

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! `observers` adds the failed calls and logged warnings to the facts.
-//! Only `diagnosis` and `probe` do I/O.
+//! `team_status` applies the rules about jobs to the `team_view` of a client.
+//! Only `diagnosis`, `probe` and `team_status` do I/O.
 
 mod calls;
 mod cluster;
@@ -16,9 +17,13 @@ mod incidents;
 mod jobs;
 mod kinds;
 mod observers;
+mod owners;
 mod probe;
+mod series;
 mod shares;
 mod streams;
+mod team_status;
+mod team_view;
 #[cfg(test)]
 mod tests;
 mod tracker;

@@ -5,6 +5,7 @@ mod evidence;
 mod gateways;
 mod growth;
 mod jobs;
+mod teams;
 
 use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Finding};
 use super::kinds::{Kind, RESTART};
+use super::series::Series;
 use super::{calls, cluster, gateways, incidents, jobs, shares};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
@@ -57,6 +58,12 @@ impl Tracker {
         reported.iter().map(|entry| entry.problem(facts)).collect()
     }
 
+    /// The current problems, for the metric.
+    pub(super) fn series(&self) -> Series {
+        let reported = self.tracked.values().filter(|entry| entry.is_reported);
+        Series::of(reported.map(|entry| &entry.finding))
+    }
+
     fn track(&mut self, found: Vec<Finding>, facts: &Facts) {
         let Facts { now, wall, .. } = *facts;
         let calls_fail = facts.calls.failed > 0
@@ -108,7 +115,7 @@ impl Tracked {
             kind: kind.definition().name.to_owned(),
             severity: self.finding.severity,
             subject: self.finding.subject.clone(),
-            job_type: self.finding.job_type.clone(),
+            job_type: self.finding.job_type.as_ref().map(|name| name.job_type.clone()),
             summary: self.finding.summary.clone(),
             evidence: self.finding.evidence.clone(),
             job_error: self.finding.job_error.clone(),

@@ -16,6 +16,7 @@ use beegate_model::{Command, Key, Reply, Route, ValueType};
 use beegate_request_log::{self as request_log, About, Short, about, note};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
+use beegate_wire::record::{DeploymentRecord, Record as _, ResourceDeletionRecord};
 
 /// Logs what a command is about, and returns the tenant whose quota it uses.
 pub(crate) fn command(
@@ -39,7 +40,8 @@ pub(crate) fn command(
     Ok(Some(Short::new(tenant)))
 }
 
-/// Logs what only a reply has: a new key, and the name of a definition chosen by its key.
+/// Logs what only a reply has: a new key, deployed ids, and the name of a definition chosen by
+/// its key.
 pub(super) fn reply(reply: &Reply) -> Result<(), DecodeError> {
     match reply.value_type {
         ValueType::ProcessInstanceCreation | ValueType::ProcessInstanceResult => {
@@ -47,6 +49,14 @@ pub(super) fn reply(reply: &Reply) -> Result<(), DecodeError> {
             log_name(ValueType::ProcessInstanceCreation, &reply.value)
         }
         ValueType::DecisionEvaluation => log_name(reply.value_type, &reply.value),
+        ValueType::Deployment => log_deployed(&reply.value),
+        ValueType::ResourceDeletion => {
+            let batch = ResourceDeletionRecord::from_bytes(&reply.value)?.batch_operation_key;
+            if batch >= 0 {
+                note(|note| note.name("batchOperationKey", &batch.to_string()));
+            }
+            Ok(())
+        }
         ValueType::Authorization => {
             note(|note| note.key = note.key.or(Some(reply.key)));
             Ok(())
@@ -84,6 +94,20 @@ fn log_name(value_type: ValueType, record: &Bytes) -> Result<(), DecodeError> {
         }
         _ => {}
     }
+    Ok(())
+}
+
+fn log_deployed(record: &Bytes) -> Result<(), DecodeError> {
+    let record = DeploymentRecord::from_bytes(record)?;
+    note(|note| {
+        note.list(
+            "process_ids",
+            record.processes_metadata.into_iter().map(|it| it.bpmn_process_id),
+        );
+        note.list("decision_ids", record.decisions_metadata.into_iter().map(|it| it.decision_id));
+        note.list("form_ids", record.form_metadata.into_iter().map(|it| it.form_id));
+        note.list("resource_ids", record.resource_metadata.into_iter().map(|it| it.resource_id));
+    });
     Ok(())
 }
 

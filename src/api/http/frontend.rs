@@ -13,6 +13,7 @@ use tokio::sync::Semaphore;
 use super::documents::store::Store;
 use super::endpoint::Endpoint;
 use super::forward::{self, Forwarder};
+use super::job_status::JobStatusSource;
 use super::openapi;
 use super::request::body::{self, BodyError};
 use super::request::media;
@@ -46,6 +47,7 @@ pub(super) struct Frontend {
     pub(super) gateway: Gateway,
     pub(super) fleet: Fleet,
     pub(super) lifecycle: Lifecycle,
+    pub(super) job_status: Arc<dyn JobStatusSource>,
     pub(super) router: Router,
     /// The prefix of all paths.
     pub(super) base: BasePath,
@@ -129,6 +131,7 @@ impl Frontend {
         gateway: Gateway,
         authenticator: Option<Authenticator>,
         lifecycle: Lifecycle,
+        job_status: Arc<dyn JobStatusSource>,
     ) -> io::Result<Self> {
         let is_exact = config.compatibility.exact;
         let own_release = config.broker.camunda_version.release();
@@ -146,6 +149,7 @@ impl Frontend {
             gateway,
             forwarder,
             lifecycle,
+            job_status,
             router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), is_exact)
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),

@@ -12,7 +12,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         &["processes", "decisions", "instances", "incidents", "resolve", "events"],
     ),
     ("Drive instances", &["start", "jobs", "tasks", "publish", "broadcast", "timers", "clock"]),
-    ("Operate", &["doctor", "status", "workers", "job-types", "verify", "health"]),
+    ("Operate", &["doctor", "status", "workers", "callers", "job-types", "verify", "health"]),
     ("Set up", &["convert", "hash-password", "completions", "man"]),
 ];
 
@@ -21,7 +21,7 @@ const HEADINGS: [&str; 2] = ["Connection", "Credentials"];
 
 const TOPIC: &str = "The options of every command that calls a gateway.\n\n\
     The addresses come from the first of these that has one: the options, the environment variables \
-    of\nCamunda's clients, the configuration.\n`doctor`, `events`, `workers` and `job-types` call the admin port.";
+    of\nCamunda's clients, the configuration.\n`doctor`, `events`, `workers`, `callers` and `job-types` call the admin port.";
 
 const POINTER: &str =
     "For --address, --timeout, TLS and credentials, see `beegate help connection`.";

@@ -13,9 +13,9 @@ use clap_complete::Shell;
 
 use crate::commands::listing::Listing;
 use crate::commands::{
-    broadcast, check, clock, convert, decisions, definitions, deploy, dev, doctor, evaluate,
-    events, fault, health, incidents, instances, job_types, jobs, password, publish, resolve, run,
-    start, status, tasks, timers, verify, workers,
+    broadcast, callers, check, clock, convert, decisions, definitions, deploy, dev, doctor,
+    evaluate, events, fault, health, incidents, instances, job_types, jobs, password, publish,
+    resolve, run, start, status, tasks, timers, verify, workers,
 };
 use crate::error::CallError;
 use crate::output::print;
@@ -166,6 +166,8 @@ pub enum Task {
     /// Lists the job types and workers of a gateway's fleet.
     #[command(alias = "worker")]
     Workers(workers::WorkersArguments),
+    /// Lists who has called a gateway, with their requests and bytes.
+    Callers(callers::CallersArguments),
     /// Pauses, throttles and protects job types for all workers.
     #[command(alias = "job-type")]
     JobTypes(job_types::JobTypesArguments),
@@ -218,9 +220,10 @@ impl Task {
             Self::Publish(args) => args.gateway.run(loader, args, publish::run),
             Self::Resolve(args) => args.gateway.run(loader, args, resolve::run),
             Self::Events(args) => args.admin.run(loader, (args, loader), events::run),
-            Self::Doctor(args) => args.admin.run(loader, args, doctor::run),
+            Self::Doctor(args) => doctor::run(args, loader),
             Self::Status(args) => args.gateway.run(loader, args, status::run),
-            Self::Workers(args) => args.admin.run(loader, args, workers::run),
+            Self::Workers(args) => workers::run(args, loader),
+            Self::Callers(args) => args.admin.run(loader, (), callers::run),
             Self::JobTypes(args) => args.admin().run(loader, args, job_types::run),
             Self::Verify(args) => args
                 .gateway()

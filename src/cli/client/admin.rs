@@ -32,15 +32,17 @@ impl AdminOptions {
         arguments: A,
         command: impl AsyncFnOnce(A, &AdminClient) -> Result<ExitCode, CallError>,
     ) -> ExitCode {
-        execute(async {
-            command(arguments, &AdminClient::new(self, &Sources::read(loader)?)?).await
-        })
+        execute(async { command(arguments, &self.client(loader)?).await })
+    }
+
+    /// A client of the admin port.
+    pub(crate) fn client(&self, loader: &Loader) -> Result<AdminClient, CallError> {
+        AdminClient::new(self, &Sources::read(loader)?)
     }
 
     /// A client of another admin port, with the same token and TLS settings.
     pub(crate) fn client_at(&self, url: &str, loader: &Loader) -> Result<AdminClient, CallError> {
-        let options = Self { address: Some(url.to_owned()), ..self.clone() };
-        AdminClient::new(&options, &Sources::read(loader)?)
+        Self { address: Some(url.to_owned()), ..self.clone() }.client(loader)
     }
 }
 
@@ -87,7 +89,8 @@ impl AdminClient {
         let url = format!("{}{path}", self.endpoint.url());
         match self.http.json(method, &url, self.authorization.clone(), body).await {
             Err(error @ CallError::Status { status: StatusCode::UNAUTHORIZED, .. }) => {
-                Err(CallError::Failed(format!("{error}\npass the admin token with --token-file")))
+                let advice = "pass the admin token with --token-file";
+                Err(CallError::NoAdminPort(format!("{error}\n{advice}")))
             }
             result => result,
         }

@@ -38,11 +38,12 @@ pub(super) struct Credentials {
 impl Credentials {
     /// The header value, or `None` if no credentials were given.
     pub(super) async fn header(&self, timeout: Duration) -> Result<Option<HeaderValue>, CallError> {
-        let options = &self.options;
+        let options = &self.options.login;
         let value = match self.strategy()? {
             Strategy::None => return Ok(None),
             Strategy::Bearer => {
-                let token = self.secret(&options.token_file, "--token-file", variable::TOKEN)?;
+                let token =
+                    self.secret(&self.options.token_file, "--token-file", variable::TOKEN)?;
                 return bearer(&token).map(Some);
             }
             Strategy::Basic => {
@@ -58,7 +59,8 @@ impl Credentials {
 
     /// Options decide first, then `CAMUNDA_AUTH_STRATEGY`, then the variables that are set.
     fn strategy(&self) -> Result<Strategy, CallError> {
-        let Self { options, environment } = self;
+        let environment = &self.environment;
+        let options = &self.options.login;
         let is_oauth = options.client_id.is_some()
             || options.client_secret_file.is_some()
             || options.token_url.is_some()
@@ -68,7 +70,7 @@ impl Credentials {
         let is_set = |names| environment.get(names).is_some();
         let named = environment.get(variable::AUTH_STRATEGY).map(str::to_ascii_uppercase);
         Ok(match named.as_deref() {
-            _ if options.token_file.is_some() => Strategy::Bearer,
+            _ if self.options.token_file.is_some() => Strategy::Bearer,
             _ if options.user.is_some() || options.password_file.is_some() => Strategy::Basic,
             _ if is_oauth => Strategy::OAuth,
             Some("NONE") => Strategy::None,
@@ -87,7 +89,7 @@ impl Credentials {
     }
 
     async fn fetch_token(&self, timeout: Duration) -> Result<String, CallError> {
-        let options = &self.options;
+        let options = &self.options.login;
         let id = self.required(&options.client_id, "--client-id", variable::CLIENT_ID)?;
         let url = self.required(&options.token_url, "--token-url", variable::TOKEN_URL)?;
         let shown = SecretUrl::from(&url);
@@ -171,7 +173,8 @@ mod tests {
     use super::*;
 
     async fn header(user: Option<&str>, variables: &str) -> String {
-        let options = CredentialOptions { user: user.map(str::to_owned), ..Default::default() };
+        let mut options = CredentialOptions::default();
+        options.login.user = user.map(str::to_owned);
         let credentials = Credentials { options, environment: Environment::of(variables) };
         match credentials.header(Duration::from_secs(60)).await {
             Ok(value) => value.map_or("none".into(), |it| it.to_str().expect("text").to_owned()),

@@ -104,7 +104,7 @@ impl Client {
         Self::new(&options, sources)
     }
 
-    fn new(options: &GatewayOptions, sources: Sources) -> Result<Self, CallError> {
+    pub(super) fn new(options: &GatewayOptions, sources: Sources) -> Result<Self, CallError> {
         Ok(Self {
             json: options.json,
             timeout: options.timeout.unwrap_or(DEFAULT_TIMEOUT),

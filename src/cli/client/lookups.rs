@@ -17,7 +17,8 @@ use beegate_model::UtcTime;
 use beegate_operations::{INSTANCES_MAX, ITEMS_MAX, Rest as _, if_served};
 use beegate_rest_model::explanation::ExpressionResult;
 use beegate_rest_model::items::{Instance, Items, PublishedMessage};
-use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Tree, WaitKind};
+use beegate_rest_model::job_status::{JobTypeStatus, JobTypes};
+use beegate_rest_model::tree::{Tree, WaitKind};
 use beegate_rest_model::{Key, Whole, object};
 
 /// Maximum number of job types in one request for their status.

@@ -15,6 +15,7 @@ mod lookups;
 mod options;
 mod probe;
 mod target;
+mod team;
 
 pub(crate) use admin::AdminClient;
 #[cfg(feature = "broker")]
@@ -27,3 +28,4 @@ pub(crate) use grpc::{Metadata, Transport};
 pub(crate) use http::HttpClient;
 pub(crate) use lookups::{NoSearches, not_ended, open_tasks};
 pub(crate) use options::{AdminOptions, GatewayOptions, TenantOption};
+pub(crate) use team::TeamOptions;

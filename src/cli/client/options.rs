@@ -95,6 +95,13 @@ pub(super) struct CredentialOptions {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "client_id"])]
     pub(super) token_file: Option<PathBuf>,
 
+    #[command(flatten)]
+    pub(super) login: LoginOptions,
+}
+
+/// A user's or an OAuth client's credentials.
+#[derive(Args, Clone, Debug, Default)]
+pub(super) struct LoginOptions {
     /// User name for Basic authentication [default: $CAMUNDA_BASIC_AUTH_USERNAME].
     #[arg(long, value_name = "NAME", conflicts_with = "client_id")]
     pub(super) user: Option<String>,

@@ -194,7 +194,7 @@ impl Sources {
             Ok(port) if shift % OFFSET_STEP == 0 => {
                 Ok(Endpoint { host: known.host, port, ..admin })
             }
-            _ => Err(CallError::Failed(format!(
+            _ => Err(CallError::NoAdminPort(format!(
                 "the admin port of the gateway at {known} is unknown: pass --admin-address or set \
                  BEEGATE_ADMIN_PORT"
             ))),

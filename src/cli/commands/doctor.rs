@@ -7,11 +7,13 @@ use clap::Args;
 use http::Method;
 use serde_json::{Map, Value, json};
 
+use super::team::Command;
 use super::workers::Selection;
-use crate::client::{AdminClient, AdminOptions};
+use crate::client::{AdminClient, AdminOptions, TeamOptions};
 use crate::error::CallError;
 use crate::output::workers::duration;
 use crate::output::{counted, json, print_result, printable};
+use beegate_config::Loader;
 use beegate_rest_model::problems::{Problem, Problems, Severity};
 
 /// The admin paths in a report. `/config` masks secrets, and none has variables.
@@ -49,7 +51,10 @@ pub struct DoctorArguments {
     report: Option<PathBuf>,
 
     #[command(flatten)]
-    pub(crate) admin: AdminOptions,
+    admin: AdminOptions,
+
+    #[command(flatten)]
+    team: TeamOptions,
 }
 
 fn severity(name: &str) -> Result<Severity, &'static str> {
@@ -58,7 +63,14 @@ fn severity(name: &str) -> Result<Severity, &'static str> {
 }
 
 /// Prints the problems, and fails if one is severe enough.
-pub(crate) async fn run(
+pub(crate) fn run(arguments: &DoctorArguments, loader: &Loader) -> ExitCode {
+    let DoctorArguments { selection, fail_on, report, admin, team } = arguments;
+    let job_type = selection.type_in_fleet().filter(|_| report.is_none());
+    let command = Command { admin, team, job_type, fail_on: Some(*fail_on) };
+    command.run(loader, async |client| as_operator(arguments, client).await)
+}
+
+async fn as_operator(
     arguments: &DoctorArguments,
     client: &AdminClient,
 ) -> Result<ExitCode, CallError> {

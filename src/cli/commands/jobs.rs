@@ -27,9 +27,9 @@ use beegate_proto::gateway::{
     ActivateJobsRequest, ActivatedJob, CompleteJobRequest, FailJobRequest, FailJobResponse,
     ThrowErrorRequest,
 };
+use beegate_rest_model::admin::State;
 use beegate_rest_model::items::{Found, Incident, Job};
 use beegate_rest_model::plans::{Answer, ToolCall};
-use beegate_rest_model::tree::Supply;
 use beegate_rest_model::{Json, Key, Object, Whole, object};
 use beegate_runtime::clock::{wall, whole_millis};
 
@@ -401,7 +401,7 @@ async fn why_none(
     let statuses = client.job_statuses(&[job_type], &oldest.tenant_id).await;
     let rule = statuses
         .iter()
-        .find(|rule| matches!(rule.state, Supply::Paused | Supply::Held | Supply::Limited));
+        .find(|rule| rule.is_limited || matches!(rule.state, State::Paused | State::Held));
     let Job { job_key: key, process_instance_key: instance, .. } = oldest.known;
     let [worker, deadline] = [&oldest.worker, &oldest.deadline].map(cell);
     let reason = match rule {

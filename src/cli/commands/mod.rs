@@ -1,6 +1,7 @@
 //! The commands. Each has its arguments and a `run` function.
 
 pub mod broadcast;
+pub mod callers;
 pub mod check;
 pub mod clock;
 pub mod convert;
@@ -31,6 +32,7 @@ mod run_events;
 pub mod start;
 pub mod status;
 pub mod tasks;
+mod team;
 #[cfg(feature = "broker")]
 pub mod test;
 pub mod timers;

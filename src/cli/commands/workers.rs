@@ -8,11 +8,13 @@ use clap::builder::NonEmptyStringValueParser;
 use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::client::{AdminClient, AdminOptions};
+use super::team::Command;
+use crate::client::{AdminClient, AdminOptions, TeamOptions};
 use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
 use crate::output::workers::{confirmed, text, warn_about};
 use crate::output::{cell, print_result, warn};
+use beegate_config::Loader;
 use beegate_rest_model::admin::{Disconnection, JobType, Workers};
 
 #[derive(Args, Debug)]
@@ -29,6 +31,11 @@ pub(crate) struct Selection {
 impl Selection {
     const fn scope(&self) -> &'static str {
         if self.local { "local" } else { "fleet" }
+    }
+
+    /// The job type, if the REST port can show what is selected.
+    pub(crate) fn type_in_fleet(&self) -> Option<&str> {
+        self.job_type.as_deref().filter(|_| !self.local)
     }
 
     pub(crate) fn query(&self) -> String {
@@ -80,11 +87,21 @@ pub struct WorkersArguments {
     disconnect: Option<String>,
 
     #[command(flatten)]
-    pub(crate) admin: AdminOptions,
+    admin: AdminOptions,
+
+    #[command(flatten)]
+    team: TeamOptions,
 }
 
 /// Prints the job types and their workers.
-pub(crate) async fn run(
+pub(crate) fn run(arguments: &WorkersArguments, loader: &Loader) -> ExitCode {
+    let WorkersArguments { selection, disconnect, admin, team } = arguments;
+    let job_type = selection.type_in_fleet().filter(|_| disconnect.is_none());
+    let command = Command { admin, team, job_type, fail_on: None };
+    command.run(loader, async |client| as_operator(arguments, client).await)
+}
+
+async fn as_operator(
     arguments: &WorkersArguments,
     client: &AdminClient,
 ) -> Result<ExitCode, CallError> {

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use super::explanation;
 use super::terminal::{cell, shortened, table};
+use beegate_rest_model::admin::State;
 use beegate_rest_model::items::Job;
-use beegate_rest_model::tree::{Iteration, JobTypeStatus, Node, Supply, TimerWait, Tree, WaitKind};
+use beegate_rest_model::job_status::JobTypeStatus;
+use beegate_rest_model::tree::{Iteration, Node, TimerWait, Tree, WaitKind};
 use beegate_rest_model::{Key, object};
 
 /// Maximum number of characters of an iteration's item.
@@ -71,9 +73,8 @@ fn waits(tree: &Tree, node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String
         if let WaitKind::Job { job_type, needs_worker, locked_until: None, .. } = &wait.kind {
             let status = statuses.iter().find(|status| status.job_type == *job_type);
             let obstacle = status.filter(|status| match status.state {
-                Supply::Ready => false,
-                Supply::Paused | Supply::Held => true,
-                _ => *needs_worker,
+                State::Paused | State::Held => true,
+                _ => *needs_worker && status.has_obstacle(),
             });
             lines.extend(obstacle.map(|status| format!("  {}", cell(&status.reason))));
         }

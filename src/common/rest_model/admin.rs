@@ -1,5 +1,8 @@
 //! The responses of `/workers` and `/job-types` on the admin port.
 
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::workers::{JobTypeName, JobTypeReport, Limits};
@@ -47,9 +50,11 @@ impl JobType {
     }
 }
 
-/// The state of a job type. `docs/concepts/workers.md` explains them to operators.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+/// The state of a job type.
+// `docs/concepts/workers.md` explains them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "JobTypeState")]
 pub enum State {
     Paused,
     /// A circuit breaker is open.
@@ -85,6 +90,9 @@ pub struct Count {
     pub counted_ms_ago: Option<i64>,
     /// Why it is unknown or stale.
     pub error: Option<String>,
+    /// The tenants of the oldest open jobs.
+    #[serde(skip)]
+    pub tenants: BTreeSet<String>,
 }
 
 impl Count {

@@ -7,9 +7,11 @@
 )]
 
 pub mod admin;
+pub mod callers;
 pub mod error_message;
 pub mod explanation;
 pub mod items;
+pub mod job_status;
 mod json;
 mod key;
 pub mod plans;

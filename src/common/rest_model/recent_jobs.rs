@@ -1,6 +1,7 @@
 //! What recently became of a worker's jobs.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +9,8 @@ use crate::error_message::without_ids;
 
 /// How many different error messages are counted.
 const ERRORS_MAX: usize = 4;
+/// For how many tenants the failures are counted separately.
+const TENANTS_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -20,6 +23,16 @@ pub struct RecentJobs {
     pub timed_out: u64,
     /// Error messages with an upper bound of their number, the most common first.
     pub job_errors: Vec<(String, u64)>,
+    /// The failures by tenant, because teams share worker names such as `default`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tenants: BTreeMap<String, TenantFailures>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TenantFailures {
+    pub failed: u64,
+    pub incidents: u64,
 }
 
 impl RecentJobs {
@@ -29,6 +42,28 @@ impl RecentJobs {
         self.incidents += other.incidents;
         self.timed_out += other.timed_out;
         other.job_errors.iter().for_each(|(message, count)| self.count_error(message, *count));
+        other.tenants.iter().for_each(|(tenant, counts)| self.count_for_tenant(tenant, *counts));
+    }
+
+    pub fn count_for_tenant(&mut self, tenant: &str, counts: TenantFailures) {
+        if let Some(total) = self.tenants.get_mut(tenant) {
+            total.failed += counts.failed;
+            total.incidents += counts.incidents;
+        } else if self.tenants.len() < TENANTS_MAX {
+            self.tenants.insert(tenant.to_owned(), counts);
+        }
+    }
+
+    /// The same with only one tenant's failures, as far as they are known.
+    #[must_use]
+    pub fn for_tenant(&self, tenant: &str) -> Self {
+        let is_complete = (1..TENANTS_MAX).contains(&self.tenants.len());
+        match self.tenants.get(tenant).copied().or(is_complete.then(TenantFailures::default)) {
+            Some(TenantFailures { failed, incidents }) => {
+                Self { failed, incidents, ..self.clone() }
+            }
+            None => self.clone(),
+        }
     }
 
     /// Messages that differ only in their ids count as one. In a full list, a new one inherits

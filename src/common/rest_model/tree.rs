@@ -1,4 +1,4 @@
-//! The tree of a process instance, what its nodes wait for, and why jobs wait.
+//! The tree of a process instance, and what its nodes wait for.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -227,35 +227,4 @@ pub struct TimerWait {
     pub timer_key: Option<Key>,
     pub due_date: Option<String>,
     pub repetitions: Option<i64>,
-}
-
-#[derive(Debug, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct JobTypes {
-    /// At most 200.
-    pub job_types: Vec<String>,
-    pub tenant_id: Option<String>,
-}
-
-/// Why the jobs of a type wait.
-#[derive(Debug, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct JobTypeStatus {
-    pub job_type: String,
-    pub state: Supply,
-    pub reason: String,
-}
-
-/// Whether workers get the jobs of a type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub enum Supply {
-    Paused,
-    NoWorker,
-    Held,
-    Limited,
-    Busy,
-    Ready,
-    #[serde(other)]
-    Unknown,
 }

@@ -114,6 +114,16 @@ pub struct Client {
     pub tenants: Vec<String>,
 }
 
+impl Client {
+    /// Maximum number of tenants that are listed.
+    pub const TENANTS_MAX: usize = 16;
+
+    /// Whether it asks for those that are assigned to it, or for more than are listed.
+    pub fn may_have_unlisted_tenants(&self) -> bool {
+        self.tenants.is_empty() || self.tenants.len() >= Self::TENANTS_MAX
+    }
+}
+
 /// A client at one gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientReport {
@@ -276,7 +286,9 @@ impl JobTypeReport {
         self.breaker_open_ms.values().copied().max()
     }
 
-    fn summed(mut self) -> Self {
+    /// Adds its workers' jobs to its own, and joins the entries that have the same name.
+    #[must_use]
+    pub fn summed(mut self) -> Self {
         Retrying::add_up(&mut self.retrying);
         self.without_worker =
             is_without_worker(&self.name, self.announced_ms_ago, self.asked_ms_ago);

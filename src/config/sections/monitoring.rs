@@ -24,5 +24,6 @@ pub struct Monitoring {
     pub leaders_max_downtime: Duration,
     pub memory_threshold: f64,
     pub created_series: bool,
+    pub caller_metrics: bool,
     pub tls: ServerTls,
 }

@@ -11,12 +11,14 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rand::RngExt as _;
 
 use super::entry::{About, Client, Entry, Note, Operation, Status};
 use super::sinks::Sinks;
 use super::text::Short;
 use super::trace::{SpanId, Trace, TraceContext};
+use super::usage::{Counts, Table};
 use beegate_metrics::Local;
 use beegate_model::{Frontend, Millis};
 use beegate_runtime::clock::{instant, wall};
@@ -24,6 +26,8 @@ use beegate_runtime::random;
 
 /// Maximum length of a `tracestate` header that is exported, in bytes.
 const STATE_MAX: usize = 512;
+/// The bytes of a response that may stay uncounted until its call ends. A job stream lasts for days.
+const UNCOUNTED_MAX: u64 = 16 * 1024;
 
 /// The raw request headers that the request log uses.
 #[derive(Clone, Copy, Debug, Default)]
@@ -93,6 +97,30 @@ pub(super) struct Writer {
     pub sinks: Arc<Sinks>,
     pub calls: AtomicU64,
     pub outages: AtomicU64,
+    /// Only a scrape locks it from another thread.
+    pub usage: Mutex<Table>,
+}
+
+impl Writer {
+    fn count(&self, entry: &Entry, is_served: bool, add: impl FnOnce(&mut Counts)) {
+        if let Some(counts) = self.usage.lock().counts(entry, is_served, &self.sinks.places) {
+            add(counts);
+        }
+    }
+}
+
+/// Counts the bytes of a response that is still being sent after its call has ended.
+#[derive(Debug)]
+pub struct Meter {
+    writer: Local<Writer>,
+    entry: Entry,
+}
+
+impl Meter {
+    /// Adds to the usage of the call's caller.
+    pub fn add_response_bytes(&self, bytes: usize) {
+        self.writer.count(&self.entry, false, |counts| counts.response_bytes += bytes as u64);
+    }
 }
 
 /// A call in progress.
@@ -102,6 +130,8 @@ pub struct Call {
     /// Moved to the thread-local while the call's future is polled.
     entry: Option<Box<Entry>>,
     started_at: Instant,
+    /// The bytes of the response that are not in its caller's usage yet.
+    uncounted_bytes: u64,
     ended: bool,
 }
 
@@ -143,7 +173,13 @@ impl Call {
             total: Duration::ZERO,
             response_bytes: 0,
         };
-        Self { writer, entry: Some(Box::new(entry)), started_at: began, ended: false }
+        Self {
+            writer,
+            entry: Some(Box::new(entry)),
+            started_at: began,
+            uncounted_bytes: 0,
+            ended: false,
+        }
     }
 
     /// Wraps a future so that it runs with this call as the current one.
@@ -163,6 +199,18 @@ impl Call {
     /// Adds to the size of the response.
     pub fn add_response_bytes(&mut self, bytes: usize) {
         self.entry().response_bytes += bytes as u64;
+        self.uncounted_bytes += bytes as u64;
+        if self.uncounted_bytes > UNCOUNTED_MAX
+            && let Some(entry) = &self.entry
+        {
+            let bytes = std::mem::take(&mut self.uncounted_bytes);
+            self.writer.count(entry, true, |counts| counts.response_bytes += bytes);
+        }
+    }
+
+    /// A meter for what is sent after the call's end.
+    pub fn meter(&mut self) -> Meter {
+        Meter { writer: Arc::clone(&self.writer), entry: self.entry().clone() }
     }
 
     /// Finishes the call.
@@ -180,6 +228,13 @@ impl Call {
         if status.is_outage() {
             self.writer.outages.fetch_add(1, Relaxed);
         }
+        self.writer.count(entry, status.is_success(), |counts| {
+            if !entry.note.has_parts {
+                counts.add_request(status);
+            }
+            counts.request_bytes += entry.note.request_bytes;
+            counts.response_bytes += self.uncounted_bytes;
+        });
         self.writer.sinks.ended(entry);
     }
 }

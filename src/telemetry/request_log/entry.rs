@@ -241,6 +241,8 @@ pub struct Note {
     pub request_bytes: u64,
     /// Whether it awaits a process result, which the operation alone does not reveal.
     pub waits: bool,
+    /// Whether it has made changes with entries of their own, which count as its requests.
+    pub has_parts: bool,
     /// The start time, if the call is sampled for tracing.
     pub traced_since: Option<Instant>,
     /// The id of its span, if that was passed on as the parent of others.
@@ -277,6 +279,14 @@ impl Note {
         }
         self.names.retain(|(other, _)| *other != snake_case);
         self.names.push((snake_case, stored));
+    }
+
+    /// Names several things, however many. Ids have no commas.
+    pub fn list(&mut self, field: &str, names: impl Iterator<Item = String>) {
+        let names = Vec::from_iter(names);
+        if !names.is_empty() {
+            self.names.push((field.to_owned(), names.join(",")));
+        }
     }
 
     /// Keeps the first error, which is the most specific.

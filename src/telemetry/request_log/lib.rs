@@ -1,9 +1,9 @@
 //! The request log. Every gRPC or REST call produces exactly one entry, however it ends, and the
 //! entry is passed to the sinks: the slow log, the access and audit logs, taps and the span
-//! exporter.
+//! exporter. It is also counted for its caller (`usage`).
 //!
 //! The code that serves a call fills in the entry as it goes. When no sink wants the entry,
-//! finishing a call costs a few comparisons and no allocation.
+//! finishing a call costs a few comparisons, one lookup and no allocation.
 
 mod call;
 mod entry;
@@ -17,12 +17,15 @@ mod slow;
 mod tap;
 mod text;
 mod trace;
+mod usage;
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-pub use call::{Call, Detached, During, Headers, about, current, note, tenant, trace_context};
+pub use call::{
+    Call, Detached, During, Headers, Meter, about, current, note, tenant, trace_context,
+};
 pub use entry::{About, Blame, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
 pub use lines::Lines;
@@ -34,12 +37,13 @@ pub use text::Short;
 pub use trace::{SpanId, Trace, TraceContext, TraceId};
 
 use call::Writer;
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 use sinks::Sinks;
 
 use beegate_config::{Config, Tracing};
 use beegate_metrics::{Exposition, Kind, PerThread, Source};
 use beegate_model::Frontend;
+use beegate_rest_model::callers::Usage;
 use beegate_runtime::clock::{Clock, wall};
 
 /// Creates an entry for each call and passes it to the sinks.
@@ -77,6 +81,7 @@ impl RequestLog {
             sinks: Arc::clone(&self.sinks),
             calls: AtomicU64::new(0),
             outages: AtomicU64::new(0),
+            usage: Mutex::default(),
         };
         let writer = Arc::clone(self.writers.local_or(new));
         Call::new(writer, Arc::clone(client), frontend, operation, headers)
@@ -86,6 +91,12 @@ impl RequestLog {
     #[must_use]
     pub fn totals(&self) -> (u64, u64) {
         (self.writers.sum(|writer| &writer.calls), self.writers.sum(|writer| &writer.outages))
+    }
+
+    /// What each caller has used since the start, ordered by caller, tenant and operation.
+    #[must_use]
+    pub fn usage(&self) -> Vec<Usage> {
+        usage::sum(self.writers.iter().map(|writer| &writer.usage))
     }
 
     /// Waits a few seconds at most for queued lines to be written.

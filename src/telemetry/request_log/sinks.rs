@@ -17,6 +17,7 @@ use super::sample::Sample;
 use super::slow::SlowCalls;
 use super::tap::Taps;
 use super::trace::{Trace, TraceId};
+use super::usage::Places;
 use beegate_config::{Config, LogFormat, Tracing};
 use beegate_model::{Millis, event};
 use beegate_runtime::clock::{Clock, wall};
@@ -31,6 +32,7 @@ type Sink = Box<dyn Fn(&Entry) + Send + Sync>;
 pub(super) struct Sinks {
     pub clock: Clock,
     pub taps: Arc<Taps>,
+    pub places: Places,
     /// The slow log's threshold; `Duration::MAX` if it is disabled.
     slow_threshold: Duration,
     slow_is_logged: bool,
@@ -73,6 +75,7 @@ impl Sinks {
         Self {
             clock,
             taps: Arc::default(),
+            places: Places::default(),
             slow_threshold: if slow.enabled { slow.threshold } else { Duration::MAX },
             slow_is_logged: slow.log,
             slow: Mutex::new(SlowCalls::new(slow.threshold, slow.keep)),

@@ -97,7 +97,9 @@ async fn every_path_meets_the_quotas_of_its_caller_and_its_tenant() {
     let calls = async {
         let asked = json!({"jobTypes": ["none"], "tenantId": "b"});
         let mut retry = Retry::default();
-        while busy.must("POST /v2/job-types/status", &asked).await["items"][0]["state"] != "READY" {
+        while busy.must("POST /v2/job-types/status", &asked).await["items"][0]["connectedWorkers"]
+            != 1
+        {
             retry.pause("the poll is open").await;
         }
         for (client, tenant) in [(&busy, "a"), (&neighbour, "b")] {
@@ -169,7 +171,10 @@ fn names_object(route: &Route, entry: &Value, values: &Values) -> bool {
     fields.retain(|field, _| !GENERAL.split(' ').any(|general| general == field));
     let has = |variable: &str| fields.values().any(|name| *name == values.fill(variable));
     let is_batch = route.text().contains(r#""filter""#);
-    if is_batch || WITHOUT_OBJECT.contains(&route.name.as_str()) {
+    if is_batch {
+        return (entry["status"] == "200") == fields.contains_key("batch_operation_key");
+    }
+    if WITHOUT_OBJECT.contains(&route.name.as_str()) {
         return fields.is_empty();
     }
     let is_creation =

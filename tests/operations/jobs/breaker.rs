@@ -57,7 +57,7 @@ async fn jobs_outlast_an_outage_although_their_results_pass_another_gateway() {
         let listed = printed(streaming, "workers");
         assert!(listed.contains("pay protected (after=1 rate=50); HELD for "), "{listed}");
         let (_, status) = post(streaming, "job-types/status", json!({"jobTypes": ["pay"]})).await;
-        assert_eq!(status["items"][0]["state"], "HELD");
+        assert_eq!(status["items"][0]["state"], "held");
         until(other, "/problems", |body| {
             let mut problems = body["problems"].as_array().into_iter().flatten();
             problems

@@ -223,13 +223,17 @@ async fn the_status_of_a_job_type_is_unknown_while_a_gateway_does_not_respond() 
         let (_, body) =
             post(&gateways[0], "job-types/status", json!({"jobTypes": ["near", "far", "none"]}))
                 .await;
-        [0, 1, 2].map(|index| body["items"][index]["state"].clone())
+        [0, 1, 2].map(|index| {
+            let reason = body["items"][index]["reason"].as_str().expect("a reason");
+            Vec::from_iter(reason.split(' ').take(4)).join(" ")
+        })
     };
-    assert_eq!(states().await, ["READY", "READY", "NO_WORKER"]);
+    let served = "A worker is connected";
+    assert_eq!(states().await, [served, served, "No worker is asking"]);
     gateways[1].freeze().await;
     // Longer than a report is used.
     tokio::time::sleep(QUIET).await;
-    assert_eq!(states().await, ["READY", "UNKNOWN", "UNKNOWN"]);
+    assert_eq!(states().await, [served, "No worker is known", "No worker is known"]);
     let (status, body) = admin(&gateways[0], "DELETE /workers/w?job_type=far", json!({})).await;
     assert_ne!(status, 404, "the frozen gateway may have that worker: {body}");
 }

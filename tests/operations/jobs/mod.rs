@@ -9,4 +9,5 @@ mod listing;
 mod problems;
 mod rules;
 mod support;
+mod teams;
 mod trace;

@@ -62,10 +62,8 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     let second = member(&broker, "second").await;
     let line = second.logged("event=problem_began kind=jobs_failing subject=pay ").await;
     assert!(line.contains("severity=critical evidence=") && !line.contains("private"), "{line}");
-    assert_eq!(
-        second.metric("beegate_problems{kind=\"jobs_failing\",severity=\"critical\"}").await,
-        1
-    );
+    let labels = r#"kind="jobs_failing",severity="critical",type="pay",tenant="<default>""#;
+    assert_eq!(second.metric(&format!("beegate_problems{{{labels}}}")).await, 1);
     assert_eq!(second.admin_json("/job-types/pay").await["state"], "failing");
     reports(&second, "http1_on_grpc_port", "[\"first\"]").await;
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -88,7 +86,7 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     let _worker = Worker::polling(&first, poll("pay", "w")).await;
     clears(&second, "jobs_failing").await;
     second.logged("event=problem_ended kind=jobs_failing subject=\"pay\" lasted_ms=").await;
-    second.metrics().show(r#"beegate_problems{kind="jobs_failing",severity="critical"} 0"#).await;
+    assert!(!second.get(&second.monitoring, "/metrics").await.contains(labels));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -61,6 +61,10 @@ spec:
             {{- end }}
             - name: BEEGATE_AUTHENTICATION_MODE
               value: {{ .Values.authentication.mode | quote }}
+            {{- if .Values.callerMetrics }}
+            - name: BEEGATE_MONITORING_CALLER_METRICS
+              value: "true"
+            {{- end }}
             # Brokers probe this member and push jobs to it, so it advertises the pod's address.
             - name: BEEGATE_CLUSTER_ADVERTISED_HOST
               valueFrom: {fieldRef: {fieldPath: status.podIP}}

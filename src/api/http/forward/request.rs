@@ -170,13 +170,14 @@ pub(super) enum UploadError {
 }
 
 /// Copies the client's body into the pipe, as fast as the upstream reads it. Both timeouts limit
-/// pauses, because a large document on a slow link may take any time.
+/// pauses, because a large document on a slow link may take any time. Returns its size.
 pub(super) async fn upload(
     mut payload: Peekable<Payload>,
     sender: Sender,
     body_timeout: Duration,
     stall_timeout: Duration,
-) -> Result<(), UploadError> {
+) -> Result<u64, UploadError> {
+    let mut bytes = 0;
     let pause_max = if body_timeout.is_zero() { Duration::MAX } else { body_timeout };
     let copy = async {
         loop {
@@ -184,6 +185,7 @@ pub(super) async fn upload(
             let chunk = next.map_err(|_| UploadError::Client(BodyError::TooSlow))?.transpose();
             let chunk = chunk.map_err(|_| UploadError::Client(BodyError::Broken))?;
             let last = chunk.is_none();
+            bytes += chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
             let sent = timeout(stall_timeout, sender.send(chunk)).await;
             if sent.map_err(|_| UploadError::Stalled)?.is_err() || last {
                 return Ok(());
@@ -191,8 +193,9 @@ pub(super) async fn upload(
         }
     };
     tokio::select! {
-        copied = copy => copied,
+        copied = copy => copied?,
         // The exchange is over; the upstream needed no more of the body.
-        () = sender.closed() => Ok(()),
+        () = sender.closed() => {}
     }
+    Ok(bytes)
 }

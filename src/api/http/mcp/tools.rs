@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::super::internal::{Api, Outcome};
 use super::super::problem::Problem;
 use beegate_operations::{Rest as _, incidents};
+use beegate_request_log::note;
 use beegate_rest_model::{Json, Key, Object, object};
 
 /// A tool and its REST operation.
@@ -88,6 +89,7 @@ impl Tool {
 
     /// Calls the tool. An error is a result too, so that the model can react to it.
     pub(super) async fn call(&self, api: &Api<'_>, arguments: Object) -> Object {
+        note(|note| note.name("tool", self.name));
         // Models send null for parameters that they do not use.
         let done = self.run(api, arguments.without_nulls()).await;
         let is_error = done.is_err();

@@ -10,7 +10,7 @@ use super::super::v2::ENDPOINTS;
 use super::paths::{paths, reference};
 use beegate_config::BasePath;
 use beegate_rest_model::items::Items;
-use beegate_rest_model::{plans, schema, tree};
+use beegate_rest_model::{job_status, plans, schema, tree};
 
 const COMPONENTS: &str = include_str!("components.json");
 
@@ -39,8 +39,8 @@ fn add_schemas(endpoint: &Endpoint, schemas: &mut Json) {
 pub(super) fn generate(base_path: &str) -> Json {
     let mut components: Json = serde_json::from_str(COMPONENTS).expect("the tests parse this file");
     for (name, mut derived) in [
-        ("JobTypes", schema::<tree::JobTypes>()),
-        ("JobTypeStatuses", schema::<Items<tree::JobTypeStatus>>()),
+        ("JobTypes", schema::<job_status::JobTypes>()),
+        ("JobTypeStatuses", schema::<Items<job_status::JobTypeStatus>>()),
         ("Markdown", schema::<plans::Markdown>()),
         ("TypedValue", schema::<plans::TypedValue>()),
         ("Spellings", schema::<plans::Spellings>()),

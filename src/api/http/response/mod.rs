@@ -4,6 +4,7 @@ pub(super) mod evictable;
 pub(super) mod fallback;
 pub(super) mod jobs_body;
 pub(super) mod members;
+pub(super) mod metered;
 pub(super) mod rejection;
 pub(super) mod repetition;
 pub(super) mod unauthenticated;

@@ -105,9 +105,9 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
             .outcome("The fleet as this gateway sees it.")),
     extra(Method::POST, "/v2/job-types/status", Body::Required, action(Action::JobTypes),
         doc("getJobTypeStatus",
-            "Get the reason why jobs of these types wait: a pause, a limit or their workers.")
+            "Get the state of these job types for a tenant, and the likely cause of a problem.")
             .tag("jobs").takes("JobTypes").returns("JobTypeStatuses")
-            .outcome("The status of each type, as this gateway's fleet sees it.")),
+            .outcome("The status of each type that the caller may work on, in the whole fleet.")),
     extra(Method::GET, "/v2/authentication/me", Body::None, action(Action::CurrentUser),
         doc("getAuthentication", "Get the current user.").tag("cluster").returns("Myself")
             .outcome("The caller; `anonymous` without authentication.")),

@@ -14,11 +14,9 @@ use super::table::id;
 use super::watch::Watch;
 use beegate_model::text::shortened;
 use beegate_model::{Frontend, Key, Millis};
-use beegate_rest_model::recent_jobs::RecentJobs;
+use beegate_rest_model::recent_jobs::{RecentJobs, TenantFailures};
 use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
-/// Maximum number of tenants that are listed for a client.
-const TENANTS_MAX: usize = 16;
 /// Maximum number of names of each kind, and of jobs, between two collections.
 const NAMES_MAX: usize = 20_000;
 pub(super) const JOBS_MAX: usize = 100_000;
@@ -66,7 +64,12 @@ impl ClientRef<'_> {
             address: self.address,
             caller: self.caller.map(shortened),
             library: self.library.map(shortened),
-            tenants: self.tenants.iter().take(TENANTS_MAX).map(|one| shortened(one)).collect(),
+            tenants: self
+                .tenants
+                .iter()
+                .take(Client::TENANTS_MAX)
+                .map(|one| shortened(one))
+                .collect(),
         }
     }
 }
@@ -425,9 +428,18 @@ impl Observations {
     }
 
     /// Records why a worker failed a job. Lines after the first are usually a stack trace.
-    pub fn failed(&mut self, worker: WorkerRef<'_>, error: &str, retries: i32, now: Millis) {
+    pub fn failed(
+        &mut self,
+        worker: WorkerRef<'_>,
+        tenant: &str,
+        error: &str,
+        retries: i32,
+        now: Millis,
+    ) {
         let Some(Activity { failures, .. }) = self.activity(worker, now) else { return };
-        failures.incidents += u64::from(retries <= 0);
+        let incidents = u64::from(retries <= 0);
+        failures.incidents += incidents;
+        failures.count_for_tenant(tenant, TenantFailures { failed: 1, incidents });
         if let Some(line) = error.trim_start().lines().next() {
             failures.count_error(&shortened(line), 1);
         }

@@ -311,7 +311,7 @@ fn the_most_common_error_survives_rare_ones_and_ends_after_a_minute() {
     gateway.activate("w", &[1], 0);
     for (number, rare) in ('a'..='z').enumerate() {
         for error in [rare.to_string(), format!("no order 100{number}\n  at {rare}")] {
-            gateway.seen.failed(worker("t", "w"), &error, 0, Millis(0));
+            gateway.seen.failed(worker("t", "w"), "a", &error, 0, Millis(0));
         }
     }
     let mut report = |now| gateway.report(now).job_types.remove(0).workers.remove(0);

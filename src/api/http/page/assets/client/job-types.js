@@ -10,7 +10,14 @@ export const USER_TASK_TYPE = 'io.camunda.zeebe:userTask';
 
 /** Maximum number of job types in one request. */
 const TYPES_MAX = 200;
-const TONES = { PAUSED: 'warn', HELD: 'warn', LIMITED: 'warn', NO_WORKER: 'bad', BUSY: 'warn', READY: 'good' };
+
+/** The tone of a status' reason. */
+function toneOf({ state, isServed, isLimited, connectedWorkers, jobsInProgress }) {
+  if (state === 'paused') return 'warn';
+  if (!isServed || ['failing', 'stalled'].includes(state)) return 'bad';
+  const isBusy = connectedWorkers === 0 && jobsInProgress !== 0;
+  return state === 'held' || isLimited || isBusy ? 'warn' : 'good';
+}
 
 /** Whether its search proves that a worker has a job. In other states, the deadline may be that of a failed attempt. */
 export const isActivated = ({ state, deadline }) =>
@@ -27,6 +34,6 @@ export async function statusOf(jobs, signal) {
   const tenants = new Map(await Promise.all([...Map.groupBy(jobs, (job) => job.tenantId)].map(ofTenant)));
   return ({ type, tenantId }) => {
     const status = tenants.get(tenantId)?.find((one) => one.jobType === type);
-    return status && { ...status, tone: TONES[status.state] ?? 'idle' };
+    return status && { ...status, tone: toneOf(status) };
   };
 }

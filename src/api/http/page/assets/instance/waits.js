@@ -61,7 +61,7 @@ const jobOf = ({ wait, node }) => ({ type: wait.jobType, tenantId: node.tenantId
 function description({ wait, node }, status, isClockStopped) {
   const incident = node.incidents.find((one) => one.incidentKey === wait.incidentKey);
   const item = lineage(node).map(itemOf).find(Boolean);
-  const isRelevant = status && (wait.needsWorker || (wait.retryAt && ['PAUSED', 'HELD'].includes(status.state)));
+  const isRelevant = status && (wait.needsWorker || (wait.retryAt && ['paused', 'held'].includes(status.state)));
   return [
     wait.text,
     schedule(wait, isClockStopped),

@@ -1,0 +1,48 @@
+//! The usage by caller, as `/callers` and as metrics.
+
+use actix_web::HttpResponse;
+
+use super::responses::json;
+use beegate_actors::gateway::Gateway;
+use beegate_metrics::{Exposition, Kind, text};
+use beegate_rest_model::callers::{Callers, Usage};
+
+const REQUESTS: &str = "beegate_caller_requests_total";
+const BYTES: &str = "beegate_caller_bytes_total";
+
+pub(super) fn list(gateway: &Gateway) -> HttpResponse {
+    json(&Callers { callers: gateway.request_log().usage() })
+}
+
+/// The admin port's `/metrics`. It has no others, so that scraping both ports counts nothing twice.
+pub(super) fn metrics(gateway: &Gateway) -> HttpResponse {
+    let mut out = Exposition::default();
+    expose(gateway, &mut out);
+    HttpResponse::Ok().content_type(text::MEDIA_TYPE).body(out.finish())
+}
+
+pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
+    let rows = gateway.request_log().usage();
+    out.family(REQUESTS, Kind::Counter, "Finished requests, by caller.");
+    for row in &rows {
+        let outcomes = [
+            ("ok", row.ok),
+            ("denied", row.denied),
+            ("rejected", row.rejected),
+            ("failed", row.failed),
+            ("cancelled", row.cancelled),
+        ];
+        for (outcome, count) in outcomes.into_iter().filter(|(_, count)| *count > 0) {
+            out.sample(REQUESTS, &labels(row, ("outcome", outcome)), count);
+        }
+    }
+    out.family(BYTES, Kind::Counter, "Bytes of requests and responses, by caller.");
+    for row in &rows {
+        out.sample(BYTES, &labels(row, ("direction", "request")), row.request_bytes);
+        out.sample(BYTES, &labels(row, ("direction", "response")), row.response_bytes);
+    }
+}
+
+fn labels<'a>(row: &'a Usage, last: (&'a str, &'a str)) -> [(&'a str, &'a str); 4] {
+    [("caller", &row.caller), ("tenant", &row.tenant), ("operation", &row.operation), last]
+}

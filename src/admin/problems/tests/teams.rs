@@ -1,0 +1,128 @@
+//! What a team learns about a job type that others use too, and whom a problem's series names.
+
+use serde_json::Value;
+
+use super::super::team_status::{outage, status};
+use super::super::team_view::TeamView;
+use super::*;
+use beegate_api::http::Viewer;
+use beegate_metrics::Exposition;
+use beegate_rest_model::admin::Count;
+use beegate_rest_model::workers::JobTypeReport;
+
+fn client(caller: &str, tenants: &[&str]) -> Value {
+    json!({"mode": "polling", "protocol": "grpc", "address": format!("10.0.0.{}", caller.len()),
+        "caller": caller, "tenants": tenants, "gateway": "g", "open_calls": 1, "last_seen_ms_ago": 0})
+}
+
+/// A worker that holds 11 jobs, and has turned 77 into incidents.
+fn failing(name: &str, clients: &[Value]) -> Value {
+    json!({"name": name, "clients": clients, "jobs": {"in_progress": 11},
+        "last_minute": {"failed": 77, "incidents": 77, "job_errors": [["secret", 77]]}})
+}
+
+/// The status for `ann`, who may work for the tenants `a` and `a2`. `a` has three old jobs.
+fn seen_by_ann(workers: &[Value]) -> Value {
+    let report = json!({"job_type": "pay", "physical_tenant": "default", "asked_ms_ago": 0,
+        "finished_ms_ago": 100_000, "workers": workers, "breaker_open_ms": {"b": 9_000}});
+    let report: JobTypeReport = serde_json::from_value(report).unwrap();
+    let viewer = Viewer {
+        name: Some("ann"),
+        physical_tenant: "default",
+        tenant: "a",
+        has_multi_tenancy: true,
+        may_work: &|_, tenant| ["a", "a2"].contains(&tenant),
+    };
+    let oldest_age_ms = Some(400_000);
+    let count = Count { open: Some(3), oldest_age_ms, counted_ms_ago: Some(0), ..Count::default() };
+    json!(status(&TeamView::new(report, &[], count, viewer), None, &Facts::default()))
+}
+
+fn assert_lacks(status: &Value, words: &[&str]) {
+    let text = status.to_string();
+    assert!(words.iter().all(|word| !text.contains(word)), "{text}");
+}
+
+#[test]
+fn a_worker_without_permission_is_stalled_whatever_other_tenants_do() {
+    let own = json!({"name": "mine", "clients": [client("ann", &["a"])]});
+    let status = seen_by_ann(&[own, failing("theirs", &[client("robert", &["b"])])]);
+    assert_eq!([&status["state"], &status["likelyCause"]["kind"]], ["stalled", "jobs_stalled"]);
+    let evidence = "Waiting jobs: 3. None was finished in the last minute; 'mine' at 10.0.0.3 holds 0. \
+        Without the permission UPDATE_PROCESS_INSTANCE, ann would get no jobs and no error.";
+    assert_eq!(status["likelyCause"]["evidence"], evidence);
+    assert_eq!([&status["connectedWorkers"], &status["jobsInProgress"]], [1, 0]);
+}
+
+#[test]
+fn a_worker_name_that_serves_a_foreign_tenant_shows_no_count_and_no_error() {
+    let many = Vec::from_iter((0..16).map(|_| "b"));
+    for clients in [
+        vec![client("ann", &["a"]), client("robert", &["b"])],
+        vec![client("robert", &["a", "b"])],
+        vec![client("robert", &[])],
+        vec![client("robert", &many)],
+    ] {
+        let status = seen_by_ann(&[failing("default", &clients)]);
+        assert_eq!([&status["state"], &status["likelyCause"]["kind"]], ["failing", "jobs_failing"]);
+        assert_lacks(&status, &["77", "11", "secret", "robert", "10.0.0."]);
+    }
+}
+
+#[test]
+fn the_callers_own_worker_for_several_of_its_tenants_shows_everything() {
+    for tenants in [&["a", "a2"][..], &[]] {
+        let status = seen_by_ann(&[failing("mine", &[client("ann", tenants)])]);
+        assert_eq!(status["likelyCause"]["jobError"], "secret");
+        assert_eq!(status["jobsInProgress"], 11);
+    }
+}
+
+#[test]
+fn an_outage_is_the_likely_cause_but_names_no_broker() {
+    let problems = Gateway::new().after(30, |stage| stage.freeze_broker());
+    let cause = json!(outage(&problems));
+    assert_eq!(cause["kind"], "broker_unresponsive");
+    assert_lacks(&cause, &["broker-0"]);
+    assert!(outage(&Gateway::new().after(60, |stage| stage.upgrade())).is_none());
+}
+
+/// The series that have a problem.
+fn series(scenario: Scenario) -> Vec<String> {
+    let mut gateway = Gateway::new();
+    gateway.after(30, scenario);
+    let mut out = Exposition::default();
+    gateway.tracker.series().expose(&mut out);
+    let text = out.finish();
+    text.lines()
+        .filter(|it| !it.starts_with('#') && !it.ends_with(" 0"))
+        .map(String::from)
+        .collect()
+}
+
+#[test]
+fn a_backlog_names_the_tenant_of_its_jobs_and_not_that_of_another_worker() {
+    let lines = series(|stage| {
+        stage.backlog(State::NoWorker, 5);
+        stage.worker().clients = vec![serde_json::from_value(client("robert", &["b"])).unwrap()];
+        stage.facts.job_types[0].backlog.tenants = ["a".to_owned()].into();
+    });
+    let expected =
+        r#"beegate_problems{kind="no_worker",severity="notice",type="pay",tenant="a"} 1"#;
+    assert_eq!(lines, [expected]);
+}
+
+#[test]
+fn at_most_200_series_name_a_job_type() {
+    let lines = series(|stage| {
+        let job_type = |number| {
+            let workers = [failing("w", &[client("ann", &["a"])])];
+            let report = json!({"job_type": format!("t{number}"), "physical_tenant": "default",
+                "state": "failing", "workers": workers});
+            serde_json::from_value(report).unwrap()
+        };
+        stage.facts.job_types = (0..205).map(job_type).collect();
+    });
+    assert_eq!(lines.len(), 201);
+    assert!(lines.iter().any(|line| line.ends_with(r#"type="other",tenant="other"} 5"#)));
+}

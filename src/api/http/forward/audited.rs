@@ -1,0 +1,52 @@
+//! Adds to a log entry what only the cluster's response names: a batch's key, and deployed ids.
+
+use serde_json::Value;
+
+use beegate_request_log::{current, note};
+use beegate_rest_model::Key;
+
+/// The last segments of the routes whose response names a new batch operation, or what was deployed.
+const NAMED_BY_RESPONSE: [&str; 9] = [
+    "batch-update",
+    "cancellation",
+    "deletion",
+    "deployments",
+    "incident-resolution",
+    "migration",
+    "modification",
+    "resumption",
+    "suspension",
+];
+
+/// The entry's field for the ids of a deployment, and where each item of the response has one.
+const DEPLOYED: [(&str, &str); 4] = [
+    ("process_ids", "/processDefinition/processDefinitionId"),
+    ("decision_ids", "/decisionDefinition/decisionDefinitionId"),
+    ("form_ids", "/form/formId"),
+    ("resource_ids", "/resource/resourceId"),
+];
+
+/// Whether only the cluster's response names what the current call has changed.
+pub(super) fn needs_response() -> bool {
+    let Some(operation) = current(|entry| Some(entry?.note.operation)) else { return false };
+    let last = operation.name.rsplit('/').next().unwrap_or_default();
+    operation.changes && NAMED_BY_RESPONSE.contains(&last)
+}
+
+/// Logs the key of a new batch operation, or the deployed ids.
+pub(super) fn log(body: &[u8]) {
+    // Its client reports that it is unreadable.
+    let Ok(body) = serde_json::from_slice::<Value>(body) else { return };
+    let batch = body.get("batchOperationKey").or(body.pointer("/batchOperation/batchOperationKey"));
+    let batch = batch.and_then(|key| serde_json::from_value::<Key>(key.clone()).ok());
+    note(|note| {
+        if let Some(key) = batch {
+            note.name("batchOperationKey", &key.to_string());
+        }
+        for (field, pointer) in DEPLOYED {
+            let items = body["deployments"].as_array().into_iter().flatten();
+            let ids = items.filter_map(|item| item.pointer(pointer)?.as_str());
+            note.list(field, ids.map(str::to_owned));
+        }
+    });
+}
