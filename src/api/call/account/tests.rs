@@ -4,7 +4,7 @@ use super::super::tests::{self as fixtures, granted, logged, names};
 use super::*;
 use beegate_config::{Config, MultiTenancy};
 use beegate_model::{CommandKind as Kind, DEFAULT_TENANT, Frontend, PartitionId};
-use beegate_wire::record::{DeploymentRecord as _, from_properties, property_bytes};
+use beegate_wire::record::{DeploymentRecord, from_properties, property_bytes};
 
 const FOREIGN: [&str; 8] = ["c", "A", "ab", "a ", "a,b", "*", "", DEFAULT_TENANT];
 
