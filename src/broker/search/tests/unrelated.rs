@@ -80,6 +80,7 @@ async fn reads(fixture: &Fixture) -> Vec<(String, Json)> {
     let call = key(&call, "elementInstanceKey");
     let job = fixture.first("jobs", json!({"processInstanceKey": called.0})).await;
     let task = fixture.first("user-tasks", json!({})).await;
+    let incident = fixture.first("incidents", json!({})).await;
     let evaluation = fixture.first("decision-instances", json!({})).await;
     let evaluation = key(&evaluation, "decisionEvaluationKey");
     let definition = key(&mine, "processDefinitionKey");
@@ -139,6 +140,11 @@ async fn reads(fixture: &Fixture) -> Vec<(String, Json)> {
             json!({"parentProcessInstanceKey": root.0, "processDefinitionId": "all", "tenantId": DEFAULT_TENANT}),
         ),
         ("element-instances", json!({"elementInstanceScopeKey": root.0})),
+        ("element-instances", json!({"incidentKey": incident["incidentKey"]})),
+        ("element-instances/wait-states", json!({"rootProcessInstanceKey": root.0})),
+        ("element-instances/wait-states", json!({"elementInstanceKey": job["elementInstanceKey"]})),
+        ("timers", json!({"elementInstanceKey": job["elementInstanceKey"]})),
+        ("correlated-message-subscriptions", json!({"elementInstanceKey": call.0})),
         ("jobs", json!({"elementInstanceKey": {"$in": [job["elementInstanceKey"]]}})),
         ("jobs", json!({"processInstanceKey": called.0, "type": "work", "endTime": open})),
         ("jobs", json!({"type": "rare", "state": "COMPLETED"})),
@@ -195,6 +201,33 @@ async fn other_instances_and_messages_slow_no_read_of_one_instance() {
         }
     }
     assert!(slower.is_empty(), "{slower:#?}");
+}
+
+#[tokio::test]
+async fn a_key_without_an_index_finds_all_its_rows() {
+    let mut fixture = deployed();
+    fixture.start_with_order("mine", "k");
+    fixture.start_with_order("caller", "other");
+    fixture.send_message("paid", "other");
+    fixture.fail_jobs("closed").await;
+    for (table, field) in [
+        ("element-instances", "incidentKey"),
+        ("element-instances/wait-states", "rootProcessInstanceKey"),
+        ("element-instances/wait-states", "elementInstanceKey"),
+        ("timers", "elementInstanceKey"),
+        ("correlated-message-subscriptions", "elementInstanceKey"),
+    ] {
+        let path = format!("{table}/search");
+        let mut all = fixture.items(&path, json!({})).await;
+        all.retain(|item| item[field].is_string());
+        assert!(!all.is_empty(), "{table}");
+        for item in &all {
+            let mut expected = all.clone();
+            expected.retain(|other| other[field] == item[field]);
+            let found = fixture.items(&path, json!({"filter": {field: item[field]}})).await;
+            assert_eq!(found, expected, "{table} by {field}");
+        }
+    }
 }
 
 #[tokio::test]
