@@ -66,7 +66,8 @@ pub struct Reservation(OwnedSemaphorePermit);
 impl Reservation {
     /// Shrinks to the size of a response's body, and ends when that has been sent.
     pub fn attach_to(mut self, body: Bytes) -> Bytes {
-        let unused = RESERVED_MIB.saturating_sub(body.len() >> 20);
+        // Escapes can make a body larger than any page. Its reader must still not delay the next.
+        let unused = RESERVED_MIB - PAGE_MIB.min(body.len() >> 20);
         drop(self.0.split(unused));
         Bytes::from_owner(ReservedBody { body, _reservation: self })
     }
@@ -100,6 +101,14 @@ mod tests {
         let _second = reserve().unwrap().attach_to(body);
         assert!(reserve().is_none());
         drop(first);
+        assert!(reserve().is_some());
+    }
+
+    #[tokio::test]
+    async fn one_unsent_page_of_any_size_does_not_delay_the_next() {
+        let memory = PageMemory::default();
+        let reserve = || memory.reserve().now_or_never().flatten();
+        let _unsent = reserve().unwrap().attach_to(Bytes::from(vec![0; 150 << 20]));
         assert!(reserve().is_some());
     }
 }
