@@ -59,7 +59,7 @@ impl fmt::Display for ErrorCause {
 pub enum EmbeddedError {
     /// The partition's variables are at their limit.
     VariablesFull,
-    /// An awaited instance has started, and was cancelled.
+    /// A command was executed, but returns no result: its instance was cancelled, or it is too large.
     ResultCancelled,
 }
 

@@ -3,7 +3,7 @@
 use super::process::{deploy, document, try_at};
 use super::siblings::create;
 use super::*;
-use beegate_model::CommandKind;
+use beegate_model::{CommandKind, EmbeddedError};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, ExpressionRecord, ProcessInstanceCreationRecord,
     Record as _,
@@ -75,6 +75,8 @@ async fn a_response_that_exceeds_a_frame_is_rejected() {
     let end = " bytes, and the limit is 7168. The instance has completed. Select fewer variables \
                with 'fetchVariables'";
     assert!(reason.ends_with(end), "{reason}");
+    // That keeps its idempotency key.
+    assert_eq!(EmbeddedError::of(&reason), Some(EmbeddedError::ResultCancelled));
 
     let expression = "=for i in 1..5000 return i".to_owned();
     let record = ExpressionRecord { expression, ..ExpressionRecord::default() };

@@ -15,7 +15,9 @@ use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use crate::variables::Caches;
 use beegate_feel::{Budget, FeelError, Value};
-use beegate_model::{CommandKind, Key, Millis, PartitionId, RejectionType, ValueType};
+use beegate_model::{
+    CommandKind, EmbeddedError, Key, Millis, PartitionId, RejectionType, ValueType,
+};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
@@ -313,13 +315,14 @@ fn within_limit(response: Response, limit: usize) -> Response {
     match response {
         Response::Event { key, value_type, intent, value } if value.len() > limit => {
             let size = format!("it has {} bytes, and the limit is {limit}", value.len());
+            let start = EmbeddedError::ResultCancelled.marker();
             let reason = if value_type == ValueType::ProcessInstanceResult {
                 format!(
-                    "Expected to return the result of process instance '{key}', but {size}. The \
-                     instance has completed. Select fewer variables with 'fetchVariables'"
+                    "{start} of process instance '{key}', but {size}. The instance has completed. \
+                     Select fewer variables with 'fetchVariables'"
                 )
             } else {
-                format!("Expected to return the result of the executed command, but {size}")
+                format!("{start} of the executed command, but {size}")
             };
             let rejection = RejectionType::InvalidState;
             let value = Document::empty().as_msgpack().clone();
