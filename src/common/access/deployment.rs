@@ -14,6 +14,8 @@ const UNREADABLE: Doubt = Doubt(
 /// In other encodings, the decoders of Java may find markup where ours find none.
 const ENCODINGS: [&str; 5] = ["utf-8", "utf-16", "us-ascii", "iso-8859-1", "windows-1252"];
 
+const BPMN_NAMESPACE: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
+
 /// The ids of the processes, decisions or forms in a file. Any other file has its name as its id.
 ///
 /// # Errors
@@ -28,10 +30,17 @@ pub fn deployed_ids(file_name: &str, content: &[u8]) -> Result<Vec<String>, Doub
     if ids.iter().any(|id| id.trim() != id) {
         return Err(UNREADABLE);
     }
-    if ids.is_empty() {
+    if ids.is_empty() || may_be_plain_xml(file_name, content) {
         ids.push(file_name.to_owned());
     }
     Ok(ids)
+}
+
+/// From 8.10 on, brokers deploy such a file under its name, whatever elements it has.
+fn may_be_plain_xml(file_name: &str, content: &[u8]) -> bool {
+    file_name.ends_with(".xml")
+        && !file_name.ends_with(".bpmn20.xml")
+        && !String::from_utf8_lossy(content).contains(BPMN_NAMESPACE)
 }
 
 /// Takes every namespace, because parsers differ in those that they accept.
@@ -96,6 +105,13 @@ mod tests {
         assert_eq!(ids("a.rpa", r#"{"id": "robot"}"#).unwrap(), "robot");
         assert_eq!(ids("prompt.md", &two).unwrap(), "prompt.md");
         assert_eq!(ids("data.xml", "<data/>").unwrap(), "data.xml");
+    }
+
+    #[test]
+    fn xml_that_is_no_bpmn_keeps_its_file_name_among_its_ids() {
+        assert_eq!(ids("b.xml", "<data><process id='a'/></data>").unwrap(), "a b.xml");
+        let bpmn = format!("<definitions xmlns='{BPMN_NAMESPACE}'><process id='a'/></definitions>");
+        assert_eq!(ids("b.xml", bpmn).unwrap(), "a");
     }
 
     #[test]
