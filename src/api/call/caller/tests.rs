@@ -258,3 +258,17 @@ fn the_filter_for_assigned_tenants_replaces_the_named_ones() {
     }
     assert_eq!(sent(&Caller::anonymous(Frontend::Grpc, true), &[], true), None);
 }
+
+#[test]
+fn groups_that_a_token_only_refers_to_are_not_known() {
+    let count = |groups: &[&str], claim: &str| {
+        let mut subject = Subject { groups: Some(names(groups)), ..Subject::user("demo") };
+        subject.token.insert(claim.to_owned(), serde_json::json!({"groups": "src1"}));
+        let identity = Identity { subject: subject.into(), tenants: None, expires: None };
+        let caller = Caller::new(Frontend::Rest, false, identity);
+        caller.groups().map(<[String]>::len)
+    };
+    assert_eq!(count(&[], "_claim_names"), None);
+    assert_eq!(count(&[], "other"), Some(0));
+    assert_eq!(count(&["sales"], "_claim_names"), Some(1));
+}
