@@ -229,7 +229,13 @@ fn of_mcp(json: &[u8], is_cluster: bool, bytes: Result<u64, Doubt>) -> Vec<Asked
             }
             Some((Read, _)) => asked.push(Asked::plain(Read, bytes)),
             _ if is_cluster => asked.push(Asked::plain(Operate, bytes)),
-            _ => asked.push(Asked { names: Err(NO_PROCESS_ID), ..Asked::plain(Start, bytes) }),
+            known => {
+                // The server may have this tool too, or a process with its name.
+                if known == Some((Operate, false)) {
+                    asked.push(Asked::plain(Operate, bytes));
+                }
+                asked.push(Asked { names: Err(NO_PROCESS_ID), ..Asked::plain(Start, bytes) });
+            }
         }
         tools.push(call.name);
     }

@@ -140,6 +140,7 @@ async fn each_message_of_mcp_has_the_operation_of_its_tool() {
         ("cluster", tool("newTool", json!({})).to_string(), "operate"),
         ("cluster", twice.to_owned(), "operate"),
         ("processes", search.to_string(), "passes"),
+        ("processes", tool("resolveIncident", json!({})).to_string(), "operate"),
         ("processes", create("a-order").to_string(), "start"),
         ("processes", tool("a-order", json!({})).to_string(), "start"),
     ] {
