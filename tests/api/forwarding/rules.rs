@@ -22,7 +22,8 @@ impl Fenced {
     async fn by(rules: &[&str]) -> Self {
         let cluster = protected_cluster().await;
         let mut config = guarded(&cluster);
-        config.rest.forward_paths = prefixes(["/login", "/operate", "/v1", "/api", "/graphql"]);
+        config.rest.forward_paths =
+            prefixes(["/login", "/operate", "/v1", "/api", "/graphql", "/actuator"]);
         config.access = access_rules(rules);
         Self { fixture: gateway(config), cluster }
     }
@@ -74,6 +75,9 @@ async fn a_path_says_what_a_request_does() {
         ("GET /v2/license", "passes"),
         ("GET /cluster/v2/status", "passes"),
         ("GET /.well-known/oauth-protected-resource", "passes"),
+        ("GET /.well-known/oauth-protected-resource/mcp/cluster", "passes"),
+        ("GET /actuator/health/readiness", "passes"),
+        ("GET /actuator/env", "read"),
     ] {
         assert_eq!(fenced.verdict(of_demo(line)).await, expected, "{line}");
     }

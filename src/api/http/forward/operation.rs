@@ -37,6 +37,9 @@ pub(super) fn classify(
         _ if !is_api && (method.is_safe() || is_login) => (Read, true),
         ["api", "login" | "logout"] | [_, "api", "login" | "logout"] => (Read, true),
         ["cluster", "v2", "status" | "topology"] if method.is_safe() => (Read, true),
+        // A login begins with this metadata, whose path ends with that of an API.
+        [".well-known", ..] if method.is_safe() => (Read, true),
+        ["actuator", "health", ..] if method.is_safe() => (Read, true),
         _ if method.is_safe() => return,
         // Tasklist starts processes, and Operate deletes definitions.
         [.., "process" | "processes", _, "start"] => (Start, false),
