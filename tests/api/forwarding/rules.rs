@@ -166,6 +166,16 @@ async fn credentials_that_the_cluster_checks_are_identified_and_a_session_is_not
 }
 
 #[actix_rt::test]
+async fn a_refused_caller_without_credentials_is_asked_to_log_in() {
+    let fenced = Fenced::by(&["effect = 'deny', callers = ['team-*']"]).await;
+    for line in ["POST /mcp/cluster", "POST /v1/tasks/search"] {
+        let response = request(line).json("{}").send(fenced.fixture.rest).await;
+        assert_eq!(response.status, 401, "{line}");
+    }
+    assert_eq!(fenced.cluster.count(), 0);
+}
+
+#[actix_rt::test]
 async fn a_physical_tenant_precedes_its_tenants_and_a_size_needs_plain_bytes() {
     let fenced = Fenced::by(&[
         "effect = 'deny', tenants = ['a/blue']",
