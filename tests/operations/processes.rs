@@ -56,6 +56,18 @@ async fn run_follows_an_instance_to_its_end() {
 }
 
 #[test]
+fn run_passes_an_access_rule_that_stops_another_process() {
+    let folder = Folder::new();
+    let rule = "[[access.rules]]\neffect = 'deny'\noperations = ['start']\nnames = ['b']\n";
+    let config = folder.write("rules.toml", rule);
+    let dev = Dev::start(&["--config", &config]);
+    dev.ok(&format!("run {}", folder.write("a.bpmn", &script("a", "1"))));
+    let stopped = folder.write("b.bpmn", &script("b", "1"));
+    let (code, _, err) = run(&mut dev.command(&format!("run {stopped}")));
+    assert!(code == 2 && err.contains("Access rule 1 denies"), "{err}");
+}
+
+#[test]
 fn waiting_too_long_is_not_a_connection_error() {
     let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
     for arguments in ["start a --wait".to_owned(), format!("run {}", folder.path())] {

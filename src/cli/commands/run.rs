@@ -100,9 +100,11 @@ pub(crate) async fn run(
     if !client.json {
         deploy::report(client, &deployment);
     }
-    let process_definition_key = choose(arguments, &models, &deployment)?.process_definition_key;
+    let process = choose(arguments, &models, &deployment)?;
+    // Not by its key, which access rules cannot judge.
     let creation = CreateProcessInstanceRequest {
-        process_definition_key,
+        bpmn_process_id: process.bpmn_process_id.clone(),
+        version: process.version,
         variables,
         tenant_id,
         ..CreateProcessInstanceRequest::default()
