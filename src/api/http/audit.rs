@@ -71,11 +71,10 @@ pub(super) fn id_fields(operation: Operation, frontend: &Frontend) -> &'static [
     if frontend.gateway.config().audit_log.enabled { fields } else { &[] }
 }
 
-/// Logs these fields of a JSON body.
-pub(super) async fn body(fields: &'static [&str], body: Bytes) -> Result<(), Problem> {
+/// Logs these fields of a JSON body, and returns whether it is readable.
+pub(super) async fn body(fields: &'static [&str], body: Bytes) -> Result<bool, Problem> {
     offload_if_large(body.len(), move || {
-        // Whoever executes the request reports that it is unreadable.
-        let _ = for_each_field(&body, |field, json| {
+        let read = for_each_field(&body, |field, json| {
             if fields.contains(&field)
                 && let Ok(Some(name)) = Option::<String>::from_json(json)
             {
@@ -83,7 +82,7 @@ pub(super) async fn body(fields: &'static [&str], body: Bytes) -> Result<(), Pro
             }
             Ok(())
         });
-        Ok(())
+        Ok(read.is_ok())
     })
     .await
 }

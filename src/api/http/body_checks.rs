@@ -42,7 +42,13 @@ pub(super) async fn check(
     let id_fields = audit::id_fields(operation, frontend);
     if !id_fields.is_empty() {
         // A body for a cluster is still in its client's encoding.
-        Box::pin(audit::body(id_fields, charset::decode(request, body.clone()))).await?;
+        let text = charset::decode(request, body.clone());
+        let is_readable = Box::pin(audit::body(id_fields, text)).await?;
+        // A cluster refuses other unreadable bodies itself. But it guesses UTF-16 and UTF-32, and
+        // would make a change whose entry does not name its object.
+        if !is_readable && body.contains(&0) {
+            return Err(Problem::invalid("The body is not JSON in UTF-8: send it as UTF-8"));
+        }
     }
     if let Some(variables) = variables
         && items::may_be_too_many(body)

@@ -198,6 +198,29 @@ async fn a_forwarded_change_is_audited_with_its_names_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_in_utf_16_is_audited_with_its_names_or_refused() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let file = log.path().display().to_string();
+    let cluster = protected(|it| (it.audit_log.enabled, it.audit_log.file) = (true, file)).await;
+    let post = |media_type: &str, body: Vec<u8>| {
+        let request = Request::new("POST", "/v2/users");
+        request.header("Authorization", "Basic YW5uOmFubg==").body(media_type, body)
+    };
+    let text = r#"{"username": "clerk", "password": "s3cret"}"#;
+    let little = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let big = Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
+
+    let declared = post("application/json; charset=UTF-16LE", little.clone());
+    assert_eq!(declared.send(cluster.fixture.rest).await.status, FORWARDED);
+    assert_eq!(audited(log.path(), "ann", 1).await[0]["username"], "clerk");
+
+    for request in [post("application/json", little), post("application/json; charset=UTF-16", big)]
+    {
+        assert_eq!(request.send(cluster.fixture.rest).await.status, 400);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_forwarded_creation_may_await_its_result_for_its_request_timeout() {
     let slow = |config: &mut Config| {
         transparent(config);
