@@ -138,7 +138,8 @@ pub fn revocation_lists(
 /// [`PemError`].
 pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
     for block in blocks(text)? {
-        if block.tag() == "ENCRYPTED PRIVATE KEY" {
+        // PKCS#8 marks encryption in its label, the older formats in a header.
+        if block.tag() == "ENCRYPTED PRIVATE KEY" || block.headers().get("DEK-Info").is_some() {
             return Err(PemError::Encrypted);
         }
         if PRIVATE_KEYS.contains(&block.tag()) {
@@ -162,11 +163,12 @@ fn blocks(bytes: &[u8]) -> Result<Vec<Pem>, PemError> {
         if line.contains("-----BEGIN ") && !line.starts_with("-----") {
             return Err(PemError::Damaged("a line has text before -----BEGIN"));
         }
-        text.extend([line, "\n"]);
+        // An empty line ends a block's headers, and only an encrypted key has any.
+        let end = if line.starts_with("DEK-Info:") { "\n\n" } else { "\n" };
+        text.extend([line, end]);
     }
     // The library's messages may quote a key.
     let blocks = pem::parse_many(&text).map_err(|error| match error {
-        _ if text.contains("Proc-Type: 4,ENCRYPTED") => PemError::Encrypted,
         pem::PemError::InvalidData(_) => PemError::Damaged("a section is not base64"),
         _ => UNPAIRED,
     })?;

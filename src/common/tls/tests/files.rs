@@ -22,8 +22,11 @@ fn every_block_is_read_or_is_an_error() {
     let second = valid().chain;
     let labelled = |label| second.replace("CERTIFICATE", label);
     let prefixed = |prefix| second.lines().map(|line| format!("\n{prefix}{line}")).collect();
+    let encrypted_key = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\
+                         DEK-Info: AES-256-CBC,00\n\nMAA=\n-----END RSA PRIVATE KEY-----\n";
     for (appended, expected) in [
         (second.clone(), Ok(2)),
+        (format!("{encrypted_key}{second}"), Ok(2)),
         (prefixed("  "), Ok(2)),
         (prefixed("# "), Ok(1)),
         (format!("\n; {second}"), Err("text before -----BEGIN")),
