@@ -45,6 +45,14 @@ fn every_option_is_a_key_or_has_a_reason() {
     }
 }
 
+/// A warning would fail `beegate check --strict`.
+#[test]
+fn min_empty_responses_is_accepted_without_a_warning() {
+    let loaded = load(&[("ZEEBE_GATEWAY_LONGPOLLING_MINEMPTYRESPONSES", "5")]).expect("valid");
+    assert_eq!(loaded.warnings, loaded.config.cautions());
+    assert_eq!(names::jvm("camunda.api.long-polling.min-empty-responses"), Some(JvmName::Needless));
+}
+
 #[test]
 fn every_option_changes_something_warns_once_or_is_refused() {
     for (name, value) in options() {
@@ -57,6 +65,9 @@ fn every_option_changes_something_warns_once_or_is_refused() {
             }
             (Some(JvmName::Ignored { why }), Ok(loaded)) => {
                 assert_eq!(loaded.warnings, [format!("{spelled} has no effect: {why}")]);
+                assert_eq!(loaded.config, Config::defaults(), "{name}");
+            }
+            (Some(JvmName::Needless), Ok(loaded)) => {
                 assert_eq!(loaded.config, Config::defaults(), "{name}");
             }
             (Some(JvmName::Refused { .. }), Err(error)) => {
