@@ -70,8 +70,16 @@ pub struct ListedStream {
 
 impl ListedStream {
     pub(super) fn new(stream: StreamInfo<'_>) -> Self {
-        let StreamInfo { id, params, clients, confirmed_by, polled, worker_polls, blocked_since } =
-            stream;
+        let StreamInfo {
+            id,
+            params,
+            clients,
+            confirmed_by,
+            polled,
+            worker_polls,
+            blocked_since,
+            limit,
+        } = stream;
         Self {
             id: id.to_string(),
             job_type: params.job_type.clone(),
@@ -84,7 +92,7 @@ impl ListedStream {
             confirmed_by: confirmed_by.into_iter().cloned().collect(),
             polled,
             worker_polls,
-            backlog_blocked_by: blocked_since.map(|_| "limits.polled_jobs"),
+            backlog_blocked_by: blocked_since.map(|_| limit),
         }
     }
 }

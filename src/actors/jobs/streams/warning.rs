@@ -27,7 +27,7 @@ impl Warning {
                 "job_stream_backlog_blocked",
                 type = escaped(&params.job_type),
                 worker = escaped(&params.worker),
-                limit = "limits.polled_jobs"
+                limit = stream.limit
             ),
         }
     }

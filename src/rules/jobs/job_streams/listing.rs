@@ -21,8 +21,10 @@ pub struct StreamInfo<'a> {
     pub polled: bool,
     /// Whether its worker was seen to poll for itself.
     pub worker_polls: bool,
-    /// Since when `limits.polled_jobs` has prevented a poll, although jobs may be waiting.
+    /// Since when `limit` has prevented a poll, although jobs may be waiting.
     pub blocked_since: Option<Millis>,
+    /// The setting that limits the polls for it.
+    pub limit: &'static str,
 }
 
 impl<J> JobStreams<J> {
@@ -37,6 +39,11 @@ impl<J> JobStreams<J> {
                 (1..=client.in_progress).contains(&stream.poll_limit(client, self.polled_jobs))
             });
             let is_blocked = is_full && !worker_polls && stream.may_have_backlog;
+            let has_library_limit = stream.coverage == Coverage::None
+                && self.polled_jobs.library < self.polled_jobs.any
+                && stream.clients.values().all(|client| client.library_polls);
+            let limit =
+                if has_library_limit { "limits.library_polled_jobs" } else { "limits.polled_jobs" };
             StreamInfo {
                 id: *id,
                 params: &stream.params,
@@ -48,6 +55,7 @@ impl<J> JobStreams<J> {
                     Poll::NotBefore(since) if is_blocked => Some(since),
                     _ => None,
                 },
+                limit,
             }
         })
     }

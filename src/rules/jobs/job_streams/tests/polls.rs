@@ -121,6 +121,17 @@ fn a_library_whose_workers_poll_gets_one_job_at_a_time() {
 }
 
 #[test]
+fn a_stream_names_the_setting_that_limits_its_polls() {
+    let mut rig = Rig::new();
+    rig.library_polls = true;
+    rig.join(true);
+    assert_eq!(rig.info().limit, "limits.library_polled_jobs");
+    rig.library_polls = false;
+    rig.join(true);
+    assert_eq!(rig.info().limit, "limits.polled_jobs");
+}
+
+#[test]
 fn after_a_timeout_a_client_gets_one_job_at_a_time() {
     let mut rig = Rig::new();
     let client = rig.join(true);
