@@ -11,7 +11,7 @@ import { brokerLanes, clientLanes, counted, perSecond } from './map-lanes.js';
  * @import { Lane } from './map-lanes.js'
  * @typedef {{ kind: string, labels: Record<string, string>, state: string, stalled: boolean, depth: number,
  *   messages_in: number, idle_ms: number, restarts: { panic: number, error: number }, last_panic: string | null,
- *   age_ms: number }} Actor
+ *   age_ms: number, observed: { commands?: number } | null }} Actor
  * @typedef {{ member_id: string, own: boolean, load: { connections: number, rest_connections: number } }} Member
  * @typedef {{ members: Member[], vanished: { member_id: string, age_ms: number }[] }} Fleet
  */
@@ -166,6 +166,7 @@ function facts(group) {
     ['Mailbox', `${count(sum(group, (one) => one.depth))} waiting`],
     ['Handled', count(sum(group, (one) => one.messages_in))],
     ['Restarts', count(sum(group, restarted))],
+    ['Commands', group[0].kind === 'session' && count(sum(group, (one) => one.observed?.commands ?? 0))],
     ['Idle', span(Math.min(...group.map((one) => one.idle_ms)))],
     ['Threads', group.length > 1 && count(group.length)],
     ['Last panic', group.find((one) => one.last_panic)?.last_panic],

@@ -81,7 +81,8 @@ def actors(page: Page) -> None:
         (("TAB", "TAB", "TAB", RIGHT), "Leader connection of partition 2"),
     ):
         page.browser.press(*keys, "ENTER")
-        shows(page, "map-actor", name + facts)
+        commands = r"\s+Commands\s+[\d,]+" if name.startswith("Session") else r"\s+Idle"
+        shows(page, "map-actor", name + facts + commands)
     legible(page, "healthy")
 
 
