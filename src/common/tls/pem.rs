@@ -153,7 +153,9 @@ pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
 /// Every block of a file that is not commented out with `#`.
 fn blocks(bytes: &[u8]) -> Result<Vec<Pem>, PemError> {
     // Not `decode`: a chain that was joined from several files may have several encodings.
-    let legible = beegate_config::legible(bytes);
+    let mut legible = beegate_config::legible(bytes);
+    // Text that was copied from a web page may have invisible characters.
+    legible.retain(|c| c.is_ascii());
     let mut text = String::new();
     for line in legible.split(['\r', '\n']).map(str::trim) {
         if line.is_empty() || line.starts_with('#') {

@@ -28,6 +28,7 @@ fn every_block_is_read_or_is_an_error() {
         (second.clone(), Ok(2)),
         (format!("{encrypted_key}{second}"), Ok(2)),
         (prefixed("  "), Ok(2)),
+        (prefixed("\u{200b}"), Ok(2)),
         (prefixed("# "), Ok(1)),
         (format!("\n; {second}"), Err("text before -----BEGIN")),
         (labelled("TRUSTED CERTIFICATE"), Ok(2)),
