@@ -46,6 +46,15 @@ pub(super) fn read(bytes: &[u8]) -> Read {
     if !begins(&SIGNATURE) && !begins(PREFIX) {
         return Read::Absent;
     }
+    // The family of a health check (LOCAL) must be ignored, but the library demands its addresses.
+    if let Some(&[0x20, _, high, low]) =
+        bytes.strip_prefix(&SIGNATURE[..]).and_then(|it| it.get(..4))
+    {
+        let length = FIXED + usize::from(u16::from_be_bytes([high, low]));
+        if bytes.len() >= length {
+            return Read::Complete { length, client: None };
+        }
+    }
     match ProxyHeader::parse(bytes, ParseConfig::default()) {
         Ok((header, length)) => {
             let source = header.proxied_address().map(|address| address.source);
@@ -137,6 +146,7 @@ mod tests {
         let with_tlv = [&[192, 0, 2, 7, 10, 0, 0, 1, 0, 9, 0, 1][..], &[4, 0, 1, 0]].concat();
         assert_eq!(read(&version_2(1, 0x11, &with_tlv)), complete(32, "192.0.2.7:9"));
         assert_eq!(read(&version_2(0, 0x11, &[1; 12])), complete(28, ""));
+        assert_eq!(read(&version_2(0, 0x11, &[])), complete(16, ""));
         let short = [&version_2(1, 0x11, &[0; 11])[..], b"GET"].concat();
         assert_eq!(read(&short), Read::Invalid, "too short for addresses");
         assert_eq!(read(&version_2(2, 0x11, &[0; 12])), Read::Invalid, "no such command");
