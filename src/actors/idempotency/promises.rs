@@ -16,7 +16,7 @@ use beegate_fleet::promises::{GivenPromises, HeldPromises, TERM};
 use beegate_fleet::{FleetView, Rank};
 use beegate_model::Millis;
 use beegate_routing::idempotency::IdempotencyKey;
-use beegate_runtime::clock::Clock;
+use beegate_runtime::clock::{Clock, wall};
 use beegate_runtime::task;
 use beegate_wire::Address;
 
@@ -73,8 +73,9 @@ impl Promises {
         }
         let view = self.peers.fleet.view();
         let rank = Rank::new(own_name(&view), key.bytes());
-        let held = self.held.lock();
+        let mut held = self.held.lock();
         let now = self.clock.now();
+        held.set_wall_clock(wall(), now);
         others.retain(|(there, _)| !held.excludes(there, &rank, now));
         others
     }

@@ -27,6 +27,8 @@ use beegate_model::Millis;
 pub const TERM: Millis = Millis(800);
 /// How long its holder relies on it, which allows for clocks of different speeds.
 const RELIED_ON: Millis = Millis(720);
+/// If the wall clock gains this much on the monotonic one, the machine may have been suspended.
+const SUSPENSION_MIN: Millis = Millis(40);
 /// How often a busy holder renews it.
 const RENEWAL: Millis = Millis(400);
 /// After a withdrawal, the giver refuses that holder for this long. More such keys usually follow,
@@ -60,15 +62,29 @@ struct Held {
 pub struct HeldPromises<A> {
     by_giver: BTreeMap<A, Held>,
     last_key_at: Option<Millis>,
+    /// How far the wall clock was last ahead of the monotonic one.
+    wall_offset: Option<Millis>,
 }
 
 impl<A> Default for HeldPromises<A> {
     fn default() -> Self {
-        Self { by_giver: BTreeMap::new(), last_key_at: None }
+        Self { by_giver: BTreeMap::new(), last_key_at: None, wall_offset: None }
     }
 }
 
 impl<A: Ord + Clone> HeldPromises<A> {
+    /// Records what the wall clock shows at `now`. The monotonic clock stops while a machine is
+    /// suspended, but the givers' terms run on. So after a suspension, each promise needs a renewal.
+    pub fn set_wall_clock(&mut self, wall: Millis, now: Millis) {
+        let offset = wall - now;
+        if self.wall_offset.replace(offset).is_some_and(|last| offset - last >= SUSPENSION_MIN) {
+            for held in self.by_giver.values_mut() {
+                held.until = now;
+                held.is_awaited = false;
+            }
+        }
+    }
+
     /// Whether this peer has promised that it does not have the key.
     #[must_use]
     pub fn excludes(&self, peer: &A, rank: &Rank<'_>, now: Millis) -> bool {

@@ -118,6 +118,24 @@ fn requests_are_paced_and_rare_keys_cause_none() {
     assert_eq!(pair.request(4_000), None, "a frozen peer gets one at a time");
 }
 
+#[test]
+fn a_suspended_holder_relies_on_no_promise_until_it_has_renewed_it() {
+    let key = key_of(HOLDER, GIVER, &mut StdRng::seed_from_u64(4));
+    let mut pair = Pair::default();
+    pair.held.set_wall_clock(Millis(50_000), Millis(0));
+    pair.renew(0);
+    pair.held.set_wall_clock(Millis(50_402), Millis(400));
+    assert!(pair.skips(&key, 400), "the clocks are not read at the same moment");
+
+    let known = pair.request(400).expect("a request is due");
+    let response = pair.respond(known, 400);
+    pair.held.set_wall_clock(Millis(55_000), Millis(410));
+    pair.held.responded(&GIVER, Millis(400), response);
+    assert!(!pair.skips(&key, 410));
+    pair.renew(800);
+    assert!(pair.skips(&key, 800));
+}
+
 enum Message {
     Request { asked_at: Millis, known: Option<i64> },
     Response { asked_at: Millis, promise: Option<Promise> },
