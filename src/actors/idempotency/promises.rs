@@ -27,7 +27,7 @@ pub(super) const WITHDRAW: &str = "beegate-withdraw-promise";
 /// Longer than a promise, because a late filter still makes the next request cheap.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The promises of all idempotency actors of a partition group. Cheap to clone.
+/// The promises of all idempotency actors of a physical tenant. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct Promises {
     peers: Peers,
