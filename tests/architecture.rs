@@ -191,6 +191,7 @@ fn crates_import_only_the_facades_of_other_crates() {
 #[test]
 fn crate_dependencies_match_the_manual() {
     let manual = include_str!("../docs/development/architecture.md");
+    let (_, manual) = manual.split_once("\n## Crates\n").expect("the section");
     for folder in sources().iter().filter_map(|(file, _)| file.strip_suffix("/lib.rs")) {
         let manifest = fs::read_to_string(format!("src/{folder}/Cargo.toml")).expect("a manifest");
         let shipped = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
