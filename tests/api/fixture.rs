@@ -98,7 +98,7 @@ impl Fixture {
         Self { broker: Some(broker), ..fixture }
     }
 
-    fn open(config: Config, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
+    pub fn open(config: Config, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
         let shutdown = shutdown.into();
         let _panics = PanicCheck::start();
         gateway.request_log().open_logs(&config).expect("the logs open");

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use beegate::config::{Config, Keys};
+use beegate_actors::Gateway;
 use beegate_model::{BrokerId, ValueType};
 use beegate_net::Handlers;
 use beegate_wire::msgpack::{Kind, Reader};
@@ -45,6 +46,15 @@ pub struct Cluster {
 impl Cluster {
     /// Starts a broker of this version that leads three partitions, and a gateway with tenants.
     pub async fn start(version: &str, change: impl FnOnce(&mut Config)) -> Self {
+        Self::prepared(version, change, |_| {}).await
+    }
+
+    /// Like [`Self::start`]. `prepare` gets the gateway before its ports open.
+    pub async fn prepared(
+        version: &str,
+        change: impl FnOnce(&mut Config),
+        prepare: impl FnOnce(&Gateway),
+    ) -> Self {
         let received = Arc::default();
         let broker = start_broker(&received).await;
         let mut config = crate::setup::config();
@@ -58,7 +68,9 @@ impl Cluster {
         let mut view = harness::views::one_broker(3, &broker.address.to_string());
         version.clone_into(&mut view.brokers[0].version);
         view.brokers[0].internal_address = broker.address.to_string();
-        let fixture = Fixture::detached(config, view);
+        let (gateway, shutdown) = crate::setup::detached_gateway(&config, view);
+        prepare(&gateway);
+        let fixture = Fixture::open(config, (gateway, shutdown));
         fixture.gateway.announce_broker(BrokerId(0));
         Self { fixture, received, _broker: broker }
     }

@@ -65,18 +65,21 @@ pub fn with_cluster_users(config: &mut Config) {
 
 impl Stage {
     pub async fn start(frontend: Frontend, change: fn(&mut Config)) -> Self {
-        let cluster = Cluster::start("8.10.0", |config| {
+        let configure = |config: &mut Config| {
             config.multi_tenancy.open = false;
             config.idempotency.enabled = true;
             config.limits.name_length = NAME_LENGTH;
             (config.quotas.client.concurrency, config.quotas.tenant.concurrency) = (100, 100);
             config.quotas.tenants = vec!["full concurrency=1".to_owned()];
             change(config);
+        };
+        let (log, entries) = unbounded_channel();
+        // The log has one observer, which would otherwise be the diagnosis.
+        let cluster = Cluster::prepared("8.10.0", configure, |gateway| {
+            // Calls that are still open outlive the receiver.
+            gateway.request_log().observe(move |entry| _ = log.send(entry.clone()));
         })
         .await;
-        let (log, entries) = unbounded_channel();
-        // Calls that are still open outlive the receiver.
-        cluster.fixture.gateway.request_log().observe(move |entry| _ = log.send(entry.clone()));
         Self { channel: cluster.fixture.channel().await, cluster, frontend, entries }
     }
 
