@@ -38,7 +38,7 @@ pub(crate) enum CallError {
     Protocol { address: String, found: Protocol },
     /// A gRPC error.
     #[error("the gateway returned {code:?}: {message}")]
-    Rejected { code: Code, message: String },
+    Rejected { code: Code, message: String, cause: Option<ErrorCause> },
     /// An HTTP error.
     #[error("the gateway returned {status}: {detail}")]
     Status { status: StatusCode, detail: String, cause: Option<ErrorCause> },
@@ -124,7 +124,10 @@ impl CallError {
 
     /// The cause that the gateway has named.
     pub(crate) const fn cause(&self) -> Option<ErrorCause> {
-        if let Self::Status { cause, .. } = self { *cause } else { None }
+        match self {
+            Self::Rejected { cause, .. } | Self::Status { cause, .. } => *cause,
+            _ => None,
+        }
     }
 
     /// The next step after a common error.
@@ -172,8 +175,15 @@ impl CallError {
 
 impl From<tonic::Status> for CallError {
     fn from(status: tonic::Status) -> Self {
-        Self::Rejected { code: status.code(), message: status.message().to_owned() }
+        let cause = cause_of(&status);
+        Self::Rejected { code: status.code(), message: status.message().to_owned(), cause }
     }
+}
+
+/// The cause that the gateway has sent with a gRPC error.
+pub(crate) fn cause_of(status: &tonic::Status) -> Option<ErrorCause> {
+    let value = status.metadata().get(ErrorCause::HEADER)?;
+    ErrorCause::parse(value.to_str().ok()?)
 }
 
 impl beegate_operations::Failure for CallError {

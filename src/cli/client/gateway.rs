@@ -378,7 +378,7 @@ impl Rest for Client {
 /// Whether a quota or backpressure has refused a gRPC call. A message that is too large gets the
 /// same code, and only the text of gRPC for Java distinguishes them.
 fn is_exhausted<T>(result: &Result<T, CallError>) -> bool {
-    let Err(CallError::Rejected { code: Code::ResourceExhausted, message }) = result else {
+    let Err(CallError::Rejected { code: Code::ResourceExhausted, message, .. }) = result else {
         return false;
     };
     !message.contains("exceeds maximum size")

@@ -44,7 +44,7 @@ pub(crate) async fn run(
                 report(client, &response);
                 Ok(())
             }
-            Err(CallError::Rejected { code: Code::InvalidArgument, message }) => {
+            Err(CallError::Rejected { code: Code::InvalidArgument, message, .. }) => {
                 Err(DeployError::Rejected(message))
             }
             Err(error) => Err(DeployError::Unavailable(error.to_string())),
@@ -71,8 +71,8 @@ pub(crate) async fn deploy(
     tenant: &str,
 ) -> Result<DeployResourceResponse, CallError> {
     send(client, models, tenant).await.map_err(|error| match error {
-        CallError::Rejected { code, message } => {
-            CallError::Rejected { code, message: models::locate(&message, models) }
+        CallError::Rejected { code, message, cause } => {
+            CallError::Rejected { code, message: models::locate(&message, models), cause }
         }
         other => other,
     })

@@ -216,7 +216,7 @@ impl<'a> Suite<'a> {
                 return Ok(());
             }
             let reason = match deploy::send(&self.broker.client, &models, "").await {
-                Err(CallError::Rejected { code: Code::InvalidArgument, message }) => message,
+                Err(CallError::Rejected { code: Code::InvalidArgument, message, .. }) => message,
                 other => return other.map(drop),
             };
             let located = models::locate(&reason, &models);

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
-use tonic::{Code, Status};
+use tonic::Code;
 
 use super::compare::Envelope;
-use super::gateway::{Gateway, grpc_failure, rest_failure, status_of};
+use super::gateway::{Gateway, grpc_rejection, rest_failure, status_of};
 use super::report::Finding;
 use super::table::pattern::{Fields, text};
 use super::table::{Rejection, TABLE};
@@ -151,7 +151,9 @@ fn has(error: &CallError, grpc: Code, http: u16) -> bool {
 
 pub(super) fn failure(call: &str, error: &CallError) -> Finding {
     match error {
-        CallError::Rejected { code, message } => grpc_failure(call, &Status::new(*code, message)),
+        CallError::Rejected { code, message, cause } => {
+            grpc_rejection(call, *code, message, *cause)
+        }
         _ => rest_failure(call, error),
     }
 }
@@ -162,7 +164,7 @@ mod tests {
 
     #[test]
     fn only_a_lost_response_leaves_doubt() {
-        let grpc = |code| is_in_doubt(&Status::new(code, "").into());
+        let grpc = |code| is_in_doubt(&tonic::Status::new(code, "").into());
         assert!(grpc(Code::Aborted) && grpc(Code::DeadlineExceeded));
         assert!(!grpc(Code::PermissionDenied) && !grpc(Code::ResourceExhausted));
         let rest = |status: u16| {

@@ -186,9 +186,17 @@ pub(super) fn status_of(error: &CallError) -> Option<u16> {
 
 /// The failure for a gRPC error.
 pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
-    let cause = status.metadata().get(ErrorCause::HEADER);
-    let cause = cause.and_then(|value| ErrorCause::parse(value.to_str().ok()?));
-    let cure = match status.code() {
+    grpc_rejection(rpc, status.code(), status.message(), crate::error::cause_of(status))
+}
+
+/// Like [`grpc_failure`], from the parts of a status.
+pub(super) fn grpc_rejection(
+    rpc: &str,
+    code: Code,
+    message: &str,
+    cause: Option<ErrorCause>,
+) -> Finding {
+    let cure = match code {
         Code::Unauthenticated => CREDENTIALS,
         Code::PermissionDenied => PERMISSIONS,
         Code::ResourceExhausted => {
@@ -205,13 +213,13 @@ pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
             "check that every partition has a leader and that the gateway reaches the brokers' ports \
              26501 and 26502; raise --timeout if the cluster is only slow"
         }
-        Code::InvalidArgument if status.message().contains("tenant") => {
+        Code::InvalidArgument if message.contains("tenant") => {
             "pass one of the caller's tenants with --tenant if multi-tenancy is enabled, and omit it \
              otherwise"
         }
         _ => LOGS,
     };
-    fail(format!("{rpc} returned {:?}: {}", status.code(), status.message()), cure)
+    fail(format!("{rpc} returned {code:?}: {message}"), cure)
 }
 
 /// The failure for a REST error.

@@ -27,7 +27,6 @@ use std::cell::Cell;
 use std::process::ExitCode;
 
 use http::HeaderValue;
-use tonic::Status;
 
 use crate::client::{AdminClient, Client, caller_in};
 use crate::error::{CALL_FAILED, CallError};
@@ -38,7 +37,7 @@ use beegate_model::Release;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
 use beegate_rest_model::workers::VERIFY;
 use cleanup::Cleanup;
-use gateway::{Gateway, grpc_failure};
+use gateway::{Gateway, grpc_failure, grpc_rejection};
 use interruption::Interruption;
 use process::Run;
 use read_only::predates;
@@ -272,8 +271,8 @@ async fn connect(
     let error = match Gateway::connect(arguments, client, authorization).await {
         Ok(gateway) => match topology(client, &gateway).await {
             Ok(topology) => return Ok((gateway, Ok(topology))),
-            Err(CallError::Rejected { code, message }) => {
-                return Ok((gateway, Err(grpc_failure("Topology", &Status::new(code, message)))));
+            Err(CallError::Rejected { code, message, cause }) => {
+                return Ok((gateway, Err(grpc_rejection("Topology", code, &message, cause))));
             }
             Err(error) => error,
         },
