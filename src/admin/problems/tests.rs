@@ -65,6 +65,7 @@ fn healthy(now: Millis) -> Facts {
     let job_type = json!({
         "job_type": "pay", "physical_tenant": "default", "state": "ok",
         "asked_ms_ago": 0, "finished_ms_ago": 0,
+        "backlog": { "capped": false, "stale": false }, "rules": [],
         "workers": [{ "name": "billing", "last_minute": { "finished": 600, "failed": 30 } }],
     });
     let member = |name: &str| MemberOutcome { member_id: name.into(), ..Default::default() };
