@@ -367,7 +367,9 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
         for uptime in [0, 600] {
             let mut gateway = Gateway::new();
             assert!(gateway.after(uptime, |_| {}).is_empty());
-            let problems = gateway.after(50, *scenario);
+            // A change of the rules gets a whole minute to reach the next gateway.
+            let seconds = if *kind == "access_rules_differ" { 65 } else { 50 };
+            let problems = gateway.after(seconds, *scenario);
             assert_eq!(kinds(&problems), [*kind]);
             let Problem { summary, evidence, since, .. } = &problems[0];
             assert!(summary.contains(text) || evidence.contains(text), "{problems:?}");

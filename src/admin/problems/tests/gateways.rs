@@ -55,7 +55,8 @@ fn different_access_rules_are_a_problem_only_if_their_change_stalls() {
     let stalled = gateway.after(10, steps[2]);
     assert_eq!(kinds(&stalled), ["access_rules_differ"]);
     assert_eq!(stalled[0].severity, Severity::Critical);
-    assert!(gateway.after(5, |stage| stage.have_rules(&[2; 4])).is_empty());
+    // Some calls fail in this scene, so a critical problem outlasts its cause by 15 s.
+    assert!(gateway.after(20, |stage| stage.have_rules(&[2; 4])).is_empty());
 }
 
 #[test]

@@ -118,7 +118,8 @@ fn at_most_200_series_name_a_job_type() {
         let job_type = |number| {
             let workers = [failing("w", &[client("ann", &["a"])])];
             let report = json!({"job_type": format!("t{number}"), "physical_tenant": "default",
-                "state": "failing", "workers": workers});
+                "state": "failing", "workers": workers,
+                "backlog": {"capped": false, "stale": false}, "rules": []});
             serde_json::from_value(report).unwrap()
         };
         stage.facts.job_types = (0..205).map(job_type).collect();
