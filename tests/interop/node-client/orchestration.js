@@ -12,7 +12,7 @@ const { createCamundaClient } = require('@camunda8/orchestration-cluster-api');
 const { dependencies } = require('./package.json');
 const tap = require('./tap');
 
-const ORDER = join('src', 'tools', 'cli', 'order.bpmn');
+const ORDER = join('src', 'cli', 'arguments', 'order.bpmn');
 
 async function main() {
   const library = '@camunda8/orchestration-cluster-api';

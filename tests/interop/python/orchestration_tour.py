@@ -48,7 +48,7 @@ def take(client: CamundaClient, job_type: str) -> list:
 
 
 def order(client: CamundaClient) -> None:
-    deployed = client.deploy_resources_from_files([str(ROOT / "src" / "tools" / "cli" / "order.bpmn")])
+    deployed = client.deploy_resources_from_files([str(ROOT / "src" / "cli" / "arguments" / "order.bpmn")])
     check(is_key(deployed.deployment_key), "a deployment")
     check(is_key(deployed.processes[0].process_definition_key), "its process")
     number = f"order-{uuid.uuid4()}"

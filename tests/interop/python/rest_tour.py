@@ -55,7 +55,7 @@ def deploy_and_topology() -> None:
     check(all(b["partitions"] for b in topology["brokers"]), "every broker has partitions")
     status, _, deployed = curl(
         "-X", "POST", f"{REST}/v2/deployments",
-        "-F", f"resources=@{ROOT / 'src' / 'tools' / 'cli' / 'order.bpmn'}",
+        "-F", f"resources=@{ROOT / 'src' / 'cli' / 'arguments' / 'order.bpmn'}",
         "-F", f"resources=@{ROOT / 'tests' / 'interop' / 'resources' / 'one_task.bpmn'}",
     )
     check(status == 200 and len(deployed["deployments"]) == 2, "a multipart deployment of two files")

@@ -103,7 +103,7 @@ async def topology_and_deployment(client: ZeebeClient, stub: GatewayStub) -> Non
     health = await client.healthcheck()
     check(health.status == 1, "the health service reports SERVING")
     deployed = await client.deploy_resource(
-        ROOT / "src" / "tools" / "cli" / "order.bpmn",
+        ROOT / "src" / "cli" / "arguments" / "order.bpmn",
         RESOURCES / "one_task.bpmn",
         RESOURCES / "parallel.bpmn",
     )
