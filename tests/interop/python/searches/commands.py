@@ -211,8 +211,8 @@ def counts_jobs(cluster: Cluster) -> None:
     # Earlier steps and a busy machine may have left other problems.
     diagnosis = cluster.run("doctor", "on 1 gateway", code=None)
     check("backlog_not_counted" not in diagnosis, "jobs are counted again", diagnosis)
-    for action in ["pause", "resume", "limit 1", "unlimit", "protect", "unprotect"]:
-        cluster.run(f"job-types {action} wrap", "wrap")
+    for action in ["pause wrap", "resume wrap", "limit wrap 1", "unlimit wrap", "protect wrap", "unprotect wrap"]:
+        cluster.run(f"job-types {action}", "wrap")
     cluster.run("job-types list")
 
 
