@@ -17,7 +17,7 @@ from .relay import Relay, relay
 from .release import Json, Release
 
 MODELS = Path(__file__).resolve().parents[2] / "resources" / "page"
-ADMIN_COMMANDS = ("workers", "doctor", "job-types", "events")
+ADMIN_COMMANDS = ("callers", "workers", "doctor", "job-types", "events")
 # An instance of shipment.bpmn with these variables waits at the job `post`.
 LETTER = {"parcels": [], "weight": 3, "customer": {"name": "Cy"}}
 

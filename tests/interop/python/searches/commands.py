@@ -214,6 +214,7 @@ def counts_jobs(cluster: Cluster) -> None:
     for action in ["pause wrap", "resume wrap", "limit wrap 1", "unlimit wrap", "protect wrap", "unprotect wrap"]:
         cluster.run(f"job-types {action}", "wrap")
     cluster.run("job-types list")
+    cluster.run("callers", "anonymous")
 
 
 def verifies(cluster: Cluster) -> None:
