@@ -15,7 +15,7 @@ pub fn json_string(bytes: &Bytes) -> String {
     msgpack_to_json(bytes).unwrap_or_else(|_| "null".to_owned())
 }
 
-/// The member `variables` for a MsgPack map. It is JSON text until [`line`] writes the record,
+/// The member `variables` for a MsgPack map. It is JSON text until [`line()`] writes the record,
 /// because variables may nest deeper than a [`Value`] can.
 pub fn variables_text(bytes: &Bytes) -> Value {
     json_string(bytes).into()
