@@ -1,6 +1,6 @@
 //! Promises between gateways, which spare the owner of a new idempotency key its lookups.
 //!
-//! Of any two gateways, one [ranks higher](super::ownership) for a key. The lower one always looks
+//! Of any two gateways, one ranks higher for a key (`ownership`). The lower one always looks
 //! the key up at the higher one. The higher one skips its lookup while it holds this promise of the
 //! lower one:
 //!
