@@ -27,7 +27,9 @@ pub fn run(shape: Shape) -> Result<()> {
     let points = cluster.shape.contact_points();
     let log = cache()?.join("interop-cluster.log");
     let member = format!("cluster.member_id={MEMBER}");
-    let gateway = Gateway::start(&gateway_only, Backend::Cluster(&points), &[&member], log)?;
+    // In front of a cluster, a gateway stores documents only if a setting says so.
+    let settings = [member.as_str(), "documents.store=in-memory"];
+    let gateway = Gateway::start(&gateway_only, Backend::Cluster(&points), &settings, log)?;
     let join = gateway.ready_after;
     println!("joined and ready after {:.1} ms", join.as_secs_f64() * 1000.0);
     ensure!(join < JOIN_LIMIT, "joining took {join:?}, more than {JOIN_LIMIT:?}");
