@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::command::CommandKind;
 
-/// The index tells patterns apart by this many leading bytes.
+/// The index distinguishes patterns by this many leading bytes.
 const PREFIX_MAX: usize = 64;
 
 /// What a call does, as access rules and the usage by caller name it.

@@ -1,4 +1,4 @@
-//! Tells a client the state of its job types and the likely cause, by the rules of the admin port.
+//! Reports the state of a client's job types and the likely cause, by the rules of the admin port.
 
 use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;

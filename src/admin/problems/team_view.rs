@@ -57,7 +57,7 @@ fn has_foreign_tenant(client: &Client, job_type: &str, viewer: Viewer<'_>) -> bo
         || client.tenants.iter().any(|tenant| !(viewer.may_work)(job_type, tenant))
 }
 
-/// Anonymous callers cannot be told apart, so none of them owns a client.
+/// Anonymous callers cannot be distinguished, so none of them owns a client.
 fn is_own(client: &Client, viewer: Viewer<'_>) -> bool {
     viewer.name.is_some() && client.caller.as_deref() == viewer.name
 }

@@ -29,7 +29,7 @@ impl LiveRules {
         }
     }
 
-    /// Replaces the rules, and then tells the subscribers.
+    /// Replaces the rules, and then notifies the subscribers.
     pub fn reconfigure(&self, rules: &[AccessRule]) {
         let old = self.current.load_full();
         if old.rules() != rules {

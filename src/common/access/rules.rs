@@ -42,7 +42,7 @@ pub struct Decision {
 pub struct Refusal {
     /// The number of the rule.
     pub rule: usize,
-    /// What the caller is told.
+    /// The error message for the caller.
     pub message: String,
 }
 

@@ -34,7 +34,7 @@ const RENEWAL: Millis = Millis(400);
 /// After a withdrawal, the giver refuses that holder for this long. More such keys usually follow,
 /// and each would need another withdrawal and another filter.
 const PAUSE: Millis = Millis(2_000);
-/// Both sides forget a promise that is not renewed for this long.
+/// Both sides drop a promise that is not renewed for this long.
 const FORGOTTEN_AFTER: Millis = Millis(60_000);
 
 /// A promise, or its renewal.

@@ -181,7 +181,7 @@ impl Claims {
                 now,
             );
         }
-        // The round in which the last claim ends still tells the peers.
+        // The round in which the last claim ends is still sent to the peers.
         if was_idle && self.is_idle(now) {
             self.awaited.clear();
         }
