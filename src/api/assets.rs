@@ -35,8 +35,10 @@ macro_rules! files {
 }
 pub use files;
 
-const SHARED: &[File] =
-    files!("assets": "dom.js", "format.js", "icon.svg", "page.css", "theme.js", "token.js");
+const SHARED: &[File] = files!(
+    "assets": "action.js", "dom.js", "format.js", "icon.svg", "newest.js", "page.css", "theme.js",
+    "token.js",
+);
 
 /// The files of a page. The first is its HTML document.
 #[derive(Debug)]

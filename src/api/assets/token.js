@@ -1,8 +1,11 @@
-// The login form. The user enters credentials once, and they are stored until the tab is closed.
+// The login form. The user enters credentials once, and they are stored until the tab is closed
+// or the user signs out.
 
-import { $, text } from './dom.js';
+import { $, make, text } from './dom.js';
 
 const STORAGE_KEY = 'beegate-token';
+
+const signOut = make('button', { id: 'sign-out', type: 'button' }, 'Sign out');
 
 const isPassword = (entered) => 'passwords' in $('token').dataset && entered.includes(':');
 
@@ -22,13 +25,25 @@ export function showLogin() {
   const refused = sessionStorage.getItem(STORAGE_KEY);
   if (refused) text($('login-why'), `The gateway did not accept this ${isPassword(refused) ? 'password' : 'token'}.`);
   sessionStorage.removeItem(STORAGE_KEY);
+  signOut.hidden = true;
   if (isLoginVisible()) return;
   $('login').hidden = false;
   $('token').focus();
 }
 
-/** Connects the form with the id `login-form`. `then` is called after it is submitted. */
+/** Forgets the credentials and the inputs that the tab remembers. The reload removes the data that it shows. */
+function forget() {
+  for (const key of Object.keys(sessionStorage)) {
+    if (key.startsWith('beegate-')) sessionStorage.removeItem(key);
+  }
+  location.reload();
+}
+
+/** Connects the form with the id `login-form`, and adds "Sign out" to the header. `then` is called after a login. */
 export function login(then) {
+  signOut.hidden = !sessionStorage.getItem(STORAGE_KEY);
+  signOut.addEventListener('click', forget);
+  document.querySelector('header .controls').append(signOut);
   $('login-form').addEventListener('submit', (event) => {
     event.preventDefault();
     const entered = $('token').value;
@@ -38,6 +53,7 @@ export function login(then) {
     sessionStorage.setItem(STORAGE_KEY, value);
     $('token').value = '';
     $('login').hidden = true;
+    signOut.hidden = false;
     then();
   });
 }
