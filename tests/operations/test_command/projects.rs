@@ -208,14 +208,30 @@ fn line_endings_and_mocked_processes_cause_no_tie() {
 }
 
 #[test]
-fn an_unknown_field_of_a_case_is_a_warning() {
+fn an_unknown_field_of_a_case_is_a_warning_unless_it_has_assertions() {
     let folder = project("10");
     let steps = [create("p"), has_result(10)];
-    let case = json!({"name": "a", "description": "", "instructions": steps, "assertions": []});
-    folder.write("test/p.json", &json!({"testCases": [case]}).to_string());
-    let (code, all) = report(folder.path(), &[]);
+    let run_with = |field: &str, value| {
+        let case = json!({"name": "a", "description": "", "instructions": steps, field: value});
+        folder.write("test/p.json", &json!({"testCases": [case]}).to_string());
+        report(folder.path(), &[])
+    };
+    let (code, all) = run_with("tags", json!([{"type": "smoke"}]));
     assert_eq!((code, &all["warnings"]), (0, &json!(1)), "{all:#}");
-    assert_has(&all.to_string(), &["`assertions` is ignored"]);
+    assert_has(&all.to_string(), &["`tags` is ignored"]);
+    let (code, all) = run_with("assertions", json!([has_result(11)]));
+    assert_eq!(code, 1, "{all:#}");
+    assert_has(&all.to_string(), &["the assertions in `assertions` never run"]);
+}
+
+#[test]
+fn a_named_file_of_cases_runs_whatever_its_ending() {
+    let folder = project("10");
+    folder.write("test/p.json", &case("right", &[create("p"), has_result(10)]));
+    folder.write("more.jsonc", &case("wrong", &[create("p"), has_result(11)]));
+    folder.write("notes.txt", "no cases");
+    let (code, all) = report(folder.path(), &[".", "more.jsonc", "notes.txt"]);
+    assert_eq!((code, &all["passed"], &all["failed"]), (1, &json!(1), &json!(1)), "{all:#}");
 }
 
 #[test]

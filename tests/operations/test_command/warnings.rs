@@ -13,7 +13,11 @@ fn project() -> Folder {
     folder.write("stuck.bpmn", &failing("stuck"));
     folder.write("charge.bpmn", &service("charge"));
     let table = std::fs::read_to_string(format!("{CASES}/fee.dmn")).expect("a table");
-    folder.write("fee.dmn", &table.replace("FIRST", "UNIQUE").replace("(100", "[100"));
+    let table = table.replace("FIRST", "UNIQUE").replace("(100", "[100");
+    folder.write("fee.dmn", &table);
+    folder.write("toll.dmn", &table.replace("fee", "toll"));
+    let call = r#"<zeebe:calledDecision decisionId="fee" resultVariable="fee"/>"#;
+    folder.write("bill.bpmn", &model("bill", "businessRuleTask", call));
     folder
 }
 
@@ -58,6 +62,7 @@ fn an_assertion_that_proves_nothing_fails_its_case() {
         ("`output: null`", decided(1, "output", Value::Null)),
         ("no rule 4", decided(1, "notMatchedRules", json!([4]))),
         ("no rule 5", by_name),
+        ("UNIQUE", decided(100, "matchedRules", json!([1]))),
     ];
     let sound = [
         never(json!([{"elementId": "end"}])),
@@ -78,23 +83,36 @@ fn an_assertion_that_proves_nothing_fails_its_case() {
 }
 
 #[test]
+fn an_assertion_that_misses_a_steps_evaluation_fails_its_case() {
+    let folder = project();
+    let low = decided(1, "matchedRules", json!([1]));
+    let wrong = decided(500, "matchedRules", json!([1]));
+    folder.write("a.json", &case("two steps", &[low.clone(), wrong].concat()));
+    let mut bill = create("bill");
+    bill["variables"] = json!({"amount": 1});
+    folder.write("b.json", &case("two instances", &[bill.clone(), bill, low[1].clone()]));
+    let (code, report) = report(folder.path(), &[]);
+    assert_eq!((code, &report["passed"]), (1, &json!(1)), "{report:#}");
+    let failure = &cases(&report)[0]["failure"];
+    assert_eq!(failure["step"]["number"], 4);
+    assert_has(&failure["actual"].to_string(), &["only the first evaluation of `fee`"]);
+}
+
+#[test]
 fn each_warning_is_in_every_report_and_fails_a_strict_run() {
     let folder = project();
     let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
-    let mut misspelt = create("p");
-    misspelt["varaibles"] = json!({});
+    let low = decided(1, "matchedRules", json!([1]));
+    let mut toll = decided(100, "matchedRules", json!([1])).remove(0);
+    toll["decisionDefinitionSelector"]["decisionDefinitionId"] = json!("toll");
     let expected = [
-        ("step 1, line 1: the field `varaibles` is ignored", vec![misspelt, active.clone()]),
         ("first of 2 instances", vec![create("p"), create("p"), active.clone()]),
-        (
-            "first of 2 evaluations",
-            [1, 500].map(|it| decided(it, "matchedRules", json!([1]))).concat(),
-        ),
-        ("UNIQUE", decided(100, "matchedRules", json!([1]))),
+        ("first of 2 evaluations", [&low[..], &low[..1]].concat()),
+        ("UNIQUE", [vec![toll], low].concat()),
         ("no assertion", vec![]),
         ("an incident is left open at `step`", vec![create("stuck")]),
         (
-            "`a` is never used",
+            "step 1, line 1: the mock of `a` is never used",
             vec![json!({"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": "a"})],
         ),
         (

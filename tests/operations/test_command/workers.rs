@@ -79,6 +79,21 @@ fn a_worker_that_ends_or_hangs_is_named() {
 }
 
 #[test]
+fn a_denial_fails_if_a_worker_ends_without_doing_its_job() {
+    let folder = project();
+    let healthy = assertion("PROCESS_INSTANCE", json!({"hasActiveIncidents": false}));
+    folder.write("a.json", &case("denial", &[create("p"), healthy]));
+    let after_poll = |work: &str| {
+        run(&mut test_in(folder.path(), &["--worker", &format!("{PRELUDE} poll; {work}")]))
+    };
+    let (code, out, _) = after_poll("exit 3");
+    assert_eq!(code, 1, "{out}");
+    assert_has(&out, &["a job of type 'p' is open, but the worker", "exit status: 3"]);
+    let (code, out, err) = after_poll(r#"post "$key/completion" {}"#);
+    assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
 fn a_step_is_repeated_until_a_late_worker_has_acted() {
     let folder = project();
     let worker = PRELUDE.to_owned()

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::instruction::{Assertion, Behavior, Instruction};
+use super::instruction::{Behavior, Instruction};
 use crate::features::did_you_mean;
 use beegate_rest_model::{Json, Object, object};
 
 /// The fields of `ASSERT_VARIABLE` that need a language model.
 const MODEL_FIELDS: [&str; 2] = ["satisfiesJudge", "similarTo"];
-/// The fields of a case or an assertion that are only for people and for Modeler.
+/// The fields of a case or a step that are only for people and for Modeler.
 const REMARKS: [&str; 2] = ["description", "metadata"];
 /// The fields of selectors.
 const SELECTING: [&str; 8] = [
@@ -54,8 +54,8 @@ pub(super) struct Case {
     pub(super) steps: Vec<Json>,
     /// The line on which each step starts.
     pub(super) lines: Vec<usize>,
-    /// Its unknown fields.
-    pub(super) ignored: Vec<String>,
+    /// Its unknown fields, which the schema allows.
+    pub(super) ignored: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
@@ -72,7 +72,7 @@ struct CaseFields<'a> {
     #[serde(borrow)]
     instructions: Vec<&'a RawValue>,
     #[serde(flatten)]
-    others: BTreeMap<String, IgnoredAny>,
+    others: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
@@ -124,11 +124,24 @@ fn parse_cases(text: &str) -> Result<Vec<Case>, String> {
     let line = |step: &&RawValue| breaks.partition_point(|end| *end < step.get().as_ptr()) + 1;
     let case = |CaseFields { name, instructions, others }| Case {
         name,
-        ignored: others.into_keys().filter(|field| !REMARKS.contains(&field.as_str())).collect(),
+        ignored: others.into_iter().filter(|(field, _)| !is_remark(field)).collect(),
         steps: instructions.iter().map(Json::of).collect(),
         lines: instructions.iter().map(line).collect(),
     };
     Ok(content.test_cases.into_iter().map(case).collect())
+}
+
+fn is_remark(field: &str) -> bool {
+    REMARKS.contains(&field)
+}
+
+/// Whether a value has an assertion at any depth.
+pub(super) fn has_assertion(value: &Value) -> bool {
+    names(&[Json::of(value)]).iter().any(|(field, name)| *field == "type" && is_assertion(name))
+}
+
+fn is_assertion(kind: &str) -> bool {
+    kind.starts_with("ASSERT_")
 }
 
 /// The types of steps, and the names in them, each with its field in the outline of a model.
@@ -166,9 +179,9 @@ pub(super) fn kind(step: &Json) -> String {
     step.read::<Object>().unwrap_or_default().member("type").unwrap_or_default()
 }
 
-/// Reads a step. The unknown fields of an action go to `ignored`. In an assertion they are errors,
-/// because it would pass without checking them.
-pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Instruction, String> {
+/// Reads a step. As in the schema, an unknown field is an error: without it, the case would test
+/// something other than it says.
+pub(super) fn instruction(step: &Json) -> Result<Instruction, String> {
     let kind = &kind(step);
     let Some(fields) = step.read::<Object>().ok().filter(|_| !kind.is_empty()) else {
         return Err("an instruction needs a `type`".to_owned());
@@ -179,8 +192,7 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
              Camunda Process Test"
         ));
     }
-    let is_assertion = kind.starts_with("ASSERT_");
-    if is_assertion
+    if is_assertion(kind)
         && let Some((name, _)) = fields.0.iter().find(|(_, value)| value.read::<()>().is_ok())
     {
         return Err(format!("`{name}: null` checks nothing; remove it, or give it a value"));
@@ -198,13 +210,13 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
         }
     }
     if kind == "CONDITIONAL_BEHAVIOR" {
-        return behavior(read(fields, ignored)?, ignored).map(Instruction::Behavior);
+        return behavior(read(fields)?).map(Instruction::Behavior);
     }
     let tagged = object! {kind: fields};
-    let instruction = if is_assertion {
-        assertion(tagged).map(Instruction::Assert)
+    let instruction = if is_assertion(kind) {
+        read(tagged).map(Instruction::Assert)
     } else {
-        read(tagged, ignored).map(Instruction::Act)
+        read(tagged).map(Instruction::Act)
     };
     instruction.map_err(|error| {
         let Some((_, known)) = error.split_once(&format!("unknown variant `{kind}`")) else {
@@ -213,15 +225,6 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
         let known = Vec::from_iter(known.split('`').map(str::to_owned));
         format!("beegate does not know the instruction {kind}{}", did_you_mean(kind, &known))
     })
-}
-
-fn assertion(tagged: Object) -> Result<Assertion, String> {
-    let mut unknown = Vec::new();
-    let assertion = read(tagged, &mut unknown)?;
-    match unknown.iter().find(|field| !REMARKS.contains(&field.as_str())) {
-        Some(field) => Err(format!("the assertion has the unknown field `{field}`")),
-        None => Ok(assertion),
-    }
 }
 
 /// Drops nulls, and converts strings, numbers and booleans as the Java library does.
@@ -255,16 +258,16 @@ fn selects(selector: &Json) -> bool {
     SELECTING.iter().any(|field| selector.member::<String>(field).is_some())
 }
 
-fn behavior(fields: BehaviorFields, ignored: &mut Vec<String>) -> Result<Behavior, String> {
+fn behavior(fields: BehaviorFields) -> Result<Behavior, String> {
     let mut behavior = Behavior { conditions: Vec::new(), actions: Vec::new() };
     for step in &fields.conditions {
-        let Instruction::Assert(assertion) = instruction(step, ignored)? else {
+        let Instruction::Assert(assertion) = instruction(step)? else {
             return Err(format!("the condition {} is not an assertion", kind(step)));
         };
         behavior.conditions.push(assertion);
     }
     for step in &fields.actions {
-        let Instruction::Act(action) = instruction(step, ignored)? else {
+        let Instruction::Act(action) = instruction(step)? else {
             return Err(format!("{} is not an action", kind(step)));
         };
         behavior.actions.push(action);
@@ -275,15 +278,16 @@ fn behavior(fields: BehaviorFields, ignored: &mut Vec<String>) -> Result<Behavio
     Ok(behavior)
 }
 
-fn read<T: DeserializeOwned>(value: Object, ignored: &mut Vec<String>) -> Result<T, String> {
+fn read<T: DeserializeOwned>(value: Object) -> Result<T, String> {
+    let mut unknown = Vec::new();
     let note = |path: serde_ignored::Path<'_>| {
         if let serde_ignored::Path::Map { key, .. } = path {
-            ignored.push(key);
+            unknown.push(key);
         }
     };
     let text = Json::of(&value).to_string();
     let read = serde_ignored::deserialize(&mut serde_json::Deserializer::from_str(&text), note);
-    read.map_err(|error| {
+    let read = read.map_err(|error| {
         // The position is not that in the file, but it lies just behind the field.
         let reason =
             error.to_string().replace(&format!(" at line 1 column {}", error.column()), "");
@@ -292,7 +296,13 @@ fn read<T: DeserializeOwned>(value: Object, ignored: &mut Vec<String>) -> Result
             Some(field) if !reason.starts_with("missing field") => format!("`{field}`: {reason}"),
             _ => reason,
         }
-    })
+    })?;
+    match unknown.iter().find(|field| !is_remark(field)) {
+        Some(field) => Err(format!(
+            "the step has the unknown field `{field}`; a remark belongs in `description`"
+        )),
+        None => Ok(read),
+    }
 }
 
 #[cfg(test)]
@@ -325,6 +335,14 @@ mod tests {
             ),
             (json!(7), "needs a `type`"),
             (
+                json!({"type": "PUBLISH_MESSAGE", "name": "a", "correlationkey": "1"}),
+                "the unknown field `correlationkey`",
+            ),
+            (
+                json!({"type": "COMPLETE_JOB", "jobSelector": {"jobType": "a", "elementID": "b"}}),
+                "the unknown field `elementID`",
+            ),
+            (
                 json!({"type": "CONDITIONAL_BEHAVIOR", "actions": [create], "conditions": [
                     {"type": "ASSERT_USER_TASK", "userTaskSelector": {"elementId": "a", "task": "b"}},
                 ]}),
@@ -339,18 +357,18 @@ mod tests {
                 "CREATE_PROCESS_INSTANCE is not an assertion",
             ),
         ] {
-            let error = instruction(&Json::of(&step), &mut Vec::new()).expect_err(expected);
+            let error = instruction(&Json::of(&step)).expect_err(expected);
             assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
-    fn unknown_fields_are_noted() {
-        let selector = json!({"jobType": "a", "elementID": "b"});
-        let step = json!({"type": "COMPLETE_JOB", "jobSelector": selector, "varaibles": {}});
-        let mut ignored = Vec::new();
-        instruction(&Json::of(&step), &mut ignored).expect("valid");
-        assert_eq!(ignored, ["elementID", "varaibles"]);
+    fn remarks_and_variables_are_no_unknown_fields() {
+        let step = json!({
+            "type": "COMPLETE_JOB", "jobSelector": {"jobType": "a"}, "variables": {"any": 1},
+            "description": "the card is charged", "metadata": {"any": 1},
+        });
+        assert!(matches!(instruction(&Json::of(&step)), Ok(Instruction::Act(_))));
     }
 
     #[test]

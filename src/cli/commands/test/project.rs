@@ -84,10 +84,10 @@ impl Project {
     /// missing, and always those that compete for an id.
     pub(super) fn read(paths: &[PathBuf], excluded: &Gitignore) -> Result<Self, CallError> {
         let mut project = Self { searched: paths.to_vec(), ..Self::default() };
-        for file in
-            models::find_sources(paths, is_json)?.into_iter().filter(|file| is_json(&file.0))
-        {
-            let is_named = paths.contains(&file.0);
+        // This also has the named files, whatever their endings.
+        let found = models::find_sources(paths, is_json)?;
+        for file in found.into_iter().filter(|file| !models::has_model_ending(&file.0)) {
+            let is_named = is_json(&file.0) && paths.contains(&file.0);
             let Model { path, content, .. } = read(file)?;
             let file = CaseFile::parse(path, &content, is_named);
             project
@@ -195,10 +195,11 @@ impl Project {
 
     fn add_models(&mut self, excluded: &Gitignore, search: Search) -> Result<(), CallError> {
         let known = BTreeSet::from_iter(self.models.iter().map(|file| file.location.clone()));
+        let with_cases = BTreeSet::from_iter(self.files.iter().map(|file| resolved(&file.path)));
         // One search of all paths gives each file a resource name of its own.
         for file in models::find_sources(&self.searched, models::has_model_ending)? {
             let location = resolved(&file.0);
-            if is_json(&file.0) || known.contains(&location) {
+            if is_json(&file.0) || known.contains(&location) || with_cases.contains(&location) {
                 continue;
             }
             let model = read(file)?;

@@ -55,7 +55,10 @@ impl<'a> Runner<'a> {
         for (index, step) in steps.iter().enumerate() {
             self.step(index, step).await.map_err(|failure| (index, failure))?;
         }
-        Ok(())
+        match self.workers.as_mut().and_then(|workers| workers.abandoned.take()) {
+            Some(reason) => Err((steps.len().saturating_sub(1), Failure::Error(reason))),
+            None => Ok(()),
+        }
     }
 
     /// The warning about a step, once all have run.

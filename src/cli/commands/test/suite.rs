@@ -235,17 +235,18 @@ fn rejection(file: &ModelFile) -> String {
     format!("{} was rejected, and is not deployed", file.model.file())
 }
 
-/// Reads all steps before the first one runs, and warns of the fields that have no effect.
+/// Reads all steps before the first one runs, and warns of the case's fields that have no effect.
 fn read(case: &Case, warnings: &mut Vec<String>) -> Result<Vec<Instruction>, Explained> {
-    warnings
-        .extend(case.ignored.iter().map(|field| format!("the case's field `{field}` is ignored")));
-    let read = |(index, json)| {
-        let mut ignored = Vec::new();
-        let instruction = cases::instruction(json, &mut ignored);
-        for field in ignored {
-            warnings.push(located(case, index, &format!("the field `{field}` is ignored")));
+    for (field, value) in &case.ignored {
+        if cases::has_assertion(value) {
+            let error =
+                format!("the assertions in `{field}` never run; move them to `instructions`");
+            return Err(Explained::error(error));
         }
-        instruction
+        warnings.push(format!("the case's field `{field}` is ignored"));
+    }
+    let read = |(index, json)| {
+        cases::instruction(json)
             .map_err(|error| Explained { step: step(case, index), ..Explained::error(error) })
     };
     case.steps.iter().enumerate().map(read).collect()

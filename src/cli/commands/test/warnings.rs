@@ -8,8 +8,8 @@ use serde_json::json;
 use super::broker::{Broker, SHORT_PAGE};
 use super::failure::{Failure, listed};
 use super::instruction::{
-    Action, Assertion, ElementSelector, ExpectedElements, ExpectedSubscription, Instruction,
-    ProcessSelector, TaskExpectation,
+    Action, Assertion, DecisionSelector, ElementSelector, ExpectedElements, ExpectedSubscription,
+    Instruction, ProcessSelector, TaskExpectation,
 };
 use super::project::ModelFile;
 use super::{assertions, cases, select};
@@ -46,8 +46,46 @@ pub(super) async fn why_vain(
     if let Assertion::Variable { variable_name, satisfies_expression: Some(feel), .. } = assertion {
         return unknown_variable(broker, variable_name, feel).await;
     }
-    let reason = unknown_name(assertion, models);
-    Ok(reason.map(|reason| format!("the assertion cannot fail: {reason}")))
+    if let Some(reason) = unknown_name(assertion, models) {
+        return Ok(Some(format!("the assertion cannot fail: {reason}")));
+    }
+    match assertion {
+        Assertion::Decision(expected) => {
+            wrong_evaluation(broker, &expected.decision_selector).await
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Why the evaluation that a selector finds, which is the first, cannot be what a case means.
+async fn wrong_evaluation(
+    broker: &Broker,
+    selector: &DecisionSelector,
+) -> Result<Option<String>, CallError> {
+    let filter = json!({
+        "decisionDefinitionId": selector.decision_definition_id,
+        "decisionDefinitionName": selector.decision_definition_name,
+    });
+    let Some(first) = broker.client.first::<Evaluation>(filter.clone()).await? else {
+        return Ok(None);
+    };
+    let decision = broker.evaluation(&first).await?;
+    if let Some(failure) = decision.evaluation_failure {
+        return Ok(Some(format!("the decision has failed: {failure}")));
+    }
+    // A process may well evaluate it again, but a step does that only to check the result.
+    let is_of_later_step = |other: &Evaluation| {
+        other.decision_evaluation_key != first.decision_evaluation_key
+            && other.process_instance_key.filter(Key::is_set).is_none()
+    };
+    let all: Vec<Evaluation> = broker.client.all(filter).await?;
+    Ok(all.iter().any(is_of_later_step).then(|| {
+        format!(
+            "the assertion sees only the first evaluation of `{}`; give each EVALUATE_DECISION a \
+             case of its own",
+            decision.decision_definition_id
+        )
+    }))
 }
 
 /// Why a step of a case that has ended had no effect.

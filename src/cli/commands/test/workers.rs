@@ -37,6 +37,8 @@ pub(super) struct Workers {
     asked: BTreeSet<String>,
     /// The jobs of the current case that have outlasted [`JOB_WAIT`].
     kept: BTreeSet<Key>,
+    /// Why the current case did not wait for an open job. What it denies may then be untrue.
+    pub(super) abandoned: Option<String>,
 }
 
 impl Drop for Workers {
@@ -60,7 +62,8 @@ impl Workers {
         let token = &loaded.config.admin.token;
         let authorization = if token.is_empty() { None } else { Some(bearer(token)?) };
         let (commands, paused, asked, kept) = Default::default();
-        let mut workers = Self { commands, timeout, authorization, paused, asked, kept };
+        let mut workers =
+            Self { commands, timeout, authorization, paused, asked, kept, abandoned: None };
         for line in lines {
             let shell = Shell::start(line, |shell| {
                 environment::connect(shell, &broker.addresses, &broker.addresses.monitoring);
@@ -103,6 +106,7 @@ impl Workers {
         }
         self.paused = named;
         self.kept.clear();
+        self.abandoned = None;
         Ok(())
     }
 
@@ -112,7 +116,9 @@ impl Workers {
         let started = Instant::now();
         let mut finished = None;
         loop {
-            let is_over = self.obstacle(started)?.is_some() || started.elapsed() > JOB_WAIT;
+            // Read first, so that the jobs show all that a worker did before it ended.
+            let ending = self.ending()?;
+            let is_over = ending.is_some() || started.elapsed() > JOB_WAIT.min(self.timeout);
             self.note_asked(broker).await?;
             let types = &self.asked - &self.paused;
             let engine = broker.idle().await?;
@@ -122,6 +128,10 @@ impl Workers {
                 let is_open = select::OPEN.contains(&&*job.state) && job.state != "FAILED";
                 is_open && types.contains(&job.r#type) && !self.kept.contains(&job.job_key)
             });
+            if let Some((ending, job)) = ending.zip(jobs.first()) {
+                let job_type = &job.r#type;
+                self.abandoned = Some(format!("a job of type '{job_type}' is open, but {ending}"));
+            }
             // The engine stays idle only if no worker had a job both before and after it was asked.
             if is_over
                 || !engine.idle
@@ -147,13 +157,20 @@ impl Workers {
 
     /// Why a wait for the workers must end.
     pub(super) fn obstacle(&mut self, since: Instant) -> Result<Option<String>, CallError> {
+        let timeout = self.timeout;
+        let is_late = since.elapsed() > timeout;
+        let late = is_late.then(|| format!("--worker-timeout {timeout:?} has passed"));
+        Ok(self.ending()?.or(late))
+    }
+
+    /// Names a worker that has ended.
+    fn ending(&mut self) -> Result<Option<String>, CallError> {
         for (line, Shell { child, .. }) in &mut self.commands {
             if let Some(status) = child.try_wait()? {
                 return Ok(Some(format!("the worker `{line}` has ended with {status}")));
             }
         }
-        let timeout = self.timeout;
-        Ok((since.elapsed() > timeout).then(|| format!("--worker-timeout {timeout:?} has passed")))
+        Ok(None)
     }
 
     async fn note_asked(&mut self, broker: &Broker) -> Result<(), CallError> {
