@@ -279,14 +279,16 @@ async fn missing_permissions_skip_steps_and_a_caller_without_any_is_denied() {
     ] {
         gateway.grant(resource, permissions.split(' ')).await;
     }
-    for (scenario, status, detail) in [
-        ("jobs", "pass", ""),
-        ("modification", "skip", "MODIFY_PROCESS_INSTANCE"),
-        ("user-tasks", "skip", "UPDATE_USER_TASK"),
-        ("decisions", "skip", "DELETE_DRD"),
+    let only = |scenario: &str| {
+        verify(&format!("{} --only {scenario}", admin.replace("demo", "script")), "right")
+    };
+    only("jobs").exits(0).has("jobs", "pass", "", "");
+    for (scenario, detail) in [
+        ("modification", "MODIFY_PROCESS_INSTANCE"),
+        ("user-tasks", "UPDATE_USER_TASK"),
+        ("decisions", "DELETE_DRD"),
     ] {
-        let arguments = format!("{} --only {scenario}", admin.replace("demo", "script"));
-        verify(&arguments, "right").exits(0).has(scenario, status, detail, "");
+        only(scenario).exits(1).has(scenario, "skip", detail, "").has("run", "fail", scenario, "");
     }
 
     let with_caller = |credentials: &str| {

@@ -66,9 +66,10 @@ async fn no_missing_permission_leaves_an_instance() {
     let run_without = async |(missing, (gateway, target)): ((&str, &str), (Secured, String))| {
         let verified = verify(&target, "--run-process").await;
         match missing.1 {
-            "CANCEL_PROCESS_INSTANCE" => {
-                verified.exits(0).has("cancellation", "skip", missing.1, "")
-            }
+            "CANCEL_PROCESS_INSTANCE" => verified
+                .exits(1)
+                .has("cancellation", "skip", missing.1, "")
+                .has("run", "fail", "skipped", ""),
             "DELETE_PROCESS" => {
                 verified.exits(1).has("cleanup", "fail", missing.1, "DeleteResource")
             }

@@ -69,6 +69,11 @@ pub(crate) async fn run(
         } else {
             &["cleanup"]
         });
+        let wanted = arguments.only.as_deref().unwrap_or("completion");
+        if report.ok && report.has_skipped(wanted) {
+            let cause = format!("the run was meant to check `{wanted}`, which was skipped");
+            report.record("run", Err(fail(cause, "the skipped checks say what it needs")));
+        }
     }
     report.finish();
     Ok(match (reached, report.ok) {

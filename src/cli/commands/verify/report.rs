@@ -89,6 +89,10 @@ impl Report {
         self.checks.iter().any(|check| check.name == name && check.finding.status == Verdict::Pass)
     }
 
+    pub(super) fn has_skipped(&self, name: &str) -> bool {
+        self.checks.iter().any(|check| check.name == name && check.finding.status == Verdict::Skip)
+    }
+
     /// Records those of `names` that have not run as skipped.
     pub(super) fn skip_remaining(&mut self, names: &[&'static str]) {
         for name in names {
