@@ -1,8 +1,9 @@
 //! How `check`, `test` and `dev` find the release that a project names.
 
 use std::path::Path;
+use std::process::Command;
 
-use crate::dev_process::{Folder, model, script};
+use crate::dev_process::{Dev, Folder, model, script};
 use crate::process::{beegate, run};
 
 const V8_8: &str = "[broker]\ncamunda_version = '8.8'";
@@ -300,4 +301,32 @@ fn settings_that_change_a_result_need_no_release() {
             assert!(printed.contains(expected), "{option}: {printed}");
         }
     }
+}
+
+#[test]
+fn a_faulty_configuration_sends_no_command_to_the_default_address() {
+    let dev = Dev::start(&[]);
+    let address = dev.address("grpc");
+    let (_, port) = address.rsplit_once(':').expect("a port");
+    let folder = Folder::new();
+    let status = || {
+        let mut command = beegate();
+        command.current_dir(folder.path()).args(["status", "--timeout", "60s"]);
+        command
+    };
+    folder.write("config.toml", &format!("grpc.port = {port}\nbroker.partitons = 1"));
+    let (code, _, err) = run(&mut status());
+    assert!(code == 78 && err.contains("`broker.partitons`"), "{err}");
+
+    let runs_with_a_warning = |command: &mut Command| {
+        let (code, _, err) = run(command);
+        assert!(code == 0 && err.contains("invalid settings are ignored"), "{err}");
+    };
+    runs_with_a_warning(status().args(["--address", address]));
+    runs_with_a_warning(status().env("ZEEBE_ADDRESS", address));
+    // Another program's faulty settings leave ours in force.
+    folder.write("config.toml", SITE);
+    runs_with_a_warning(status().env("BEEGATE_GRPC_PORT", port));
+    folder.write("config.toml", &format!("grpc.port = {port}"));
+    runs_with_a_warning(status().env("SPRING_CONFIG_LOCATION", "classpath:/worker.yaml"));
 }

@@ -37,7 +37,7 @@ impl AdminOptions {
 
     /// A client of the admin port.
     pub(crate) fn client(&self, loader: &Loader) -> Result<AdminClient, CallError> {
-        AdminClient::new(self, &Sources::read(loader)?)
+        AdminClient::new(self, &Sources::read(loader, self.address.is_some())?)
     }
 
     /// A client of another admin port, with the same token and TLS settings.

@@ -68,7 +68,11 @@ impl GatewayOptions {
         arguments: A,
         command: impl AsyncFnOnce(A, &Client) -> Result<ExitCode, CallError>,
     ) -> ExitCode {
-        execute(async { command(arguments, &Client::new(self, Sources::read(loader)?)?).await })
+        let has_address = self.address.is_some() || self.rest_address.is_some();
+        execute(async {
+            let client = Client::new(self, Sources::read(loader, has_address)?)?;
+            command(arguments, &client).await
+        })
     }
 }
 
@@ -450,7 +454,7 @@ mod tests {
         let address = Some(address);
         let timeout = Some(timeout);
         let options = GatewayOptions { address, timeout, ..GatewayOptions::default() };
-        let sources = Sources::read(&Loader::default()).expect("the defaults");
+        let sources = Sources::read(&Loader::default(), false).expect("the defaults");
         let client = Client::new(&options, sources).expect("an address");
         let mut gateway = GatewayClient::new(client.channel().await.expect("connects"));
         client.call(gateway.topology(TopologyRequest {})).await.expect_err("no gRPC").to_string()
@@ -463,7 +467,7 @@ mod tests {
         let rest_address =
             Some(harness::mock::serve(move |_| harness::mock::Response::new(next())));
         let options = GatewayOptions { rest_address, ..GatewayOptions::default() };
-        let sources = Sources::read(&Loader::default()).expect("the defaults");
+        let sources = Sources::read(&Loader::default(), false).expect("the defaults");
         let client = Client::new(&options, sources).expect("an address");
         // The other backoff is as a lasting 500 leaves it.
         client.outage_backoff.enable();

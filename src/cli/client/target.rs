@@ -10,7 +10,7 @@ use super::environment::{Environment, GRPC_ADDRESS, INSECURE, REST_ADDRESS, SECU
 use super::options::{AdminOptions, GatewayOptions, TlsOptions};
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_config::{Config, HttpUrl, Loaded, Loader, Source};
+use beegate_config::{Config, ConfigError, HttpUrl, Loaded, Loader, Source};
 
 /// How far `port_offset` = 1 shifts a port.
 const OFFSET_STEP: i32 = 10;
@@ -111,25 +111,24 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// Reads the environment and the configuration. An invalid configuration is an error only if
-    /// the command line refers to it: `config.toml` may belong to another program.
-    pub(super) fn read(loader: &Loader) -> Result<Self, CallError> {
-        let (config, source) = match loader.load_for_client() {
-            Ok(mut loaded) => {
+    /// Reads the environment and the configuration. `has_address` says whether an option names the
+    /// gateway.
+    pub(super) fn read(loader: &Loader, has_address: bool) -> Result<Self, CallError> {
+        let environment = Environment::of_process();
+        let variable = environment.get(GRPC_ADDRESS).or(environment.get(REST_ADDRESS));
+        let (config, source) = match load(loader, has_address || variable.is_some()) {
+            Ok(Some(mut loaded)) => {
                 ignore_application(&mut loaded);
                 (loaded.config, loaded.sources.remove("rest.port"))
             }
-            Err(error) if loader.file.is_none() && loader.overrides.is_empty() => {
-                warn(format!("warning: the configuration is ignored: {error}"));
-                (Config::defaults(), None)
-            }
+            Ok(None) => (Config::defaults(), None),
             Err(error) => return Err(CallError::Configuration(error)),
         };
         let has_offset = loader.overrides.iter().any(|(key, _)| key == "port_offset");
         let knows_rest_port = loader.overrides.iter().any(|(key, _)| key == "rest.port")
             || source == Some(Source::Environment("BEEGATE_REST_PORT".to_owned()))
             || config.fleet.advertised_rest().is_some_and(|rest| rest.port.is_some());
-        Ok(Self { environment: Environment::of_process(), config, has_offset, knows_rest_port })
+        Ok(Self { environment, config, has_offset, knows_rest_port })
     }
 
     /// An empty environment and the default configuration.
@@ -233,6 +232,23 @@ impl Sources {
         ]
         .map(|endpoint| Endpoint { tls: endpoint.tls || tls.is_requested(), ..endpoint })
     }
+}
+
+/// Leaves out invalid settings that may be another program's, unless the command line refers to the
+/// configuration. An error in beegate's own counts if they choose the gateway, because the default
+/// address may be another one's.
+fn load(loader: &Loader, has_address: bool) -> Result<Option<Loaded>, ConfigError> {
+    let error = match loader.load_for_client() {
+        Err(error) if loader.file.is_none() && loader.overrides.is_empty() => error,
+        loaded => return loaded.map(Some),
+    };
+    let own = match loader.load_own_for_client() {
+        Ok(own) => Some(own),
+        Err(_) if has_address => None,
+        Err(error) => return Err(error),
+    };
+    warn(format!("warning: invalid settings are ignored: {error}"));
+    Ok(own)
 }
 
 /// `beegate dev` ignores an application's path and TLS, so the commands that call it must too.

@@ -53,6 +53,6 @@ impl TeamOptions {
             tls: admin.tls.clone(),
             credentials: CredentialOptions { token_file, login: self.login.clone() },
         };
-        Client::new(&options, Sources::read(loader)?)
+        Client::new(&options, Sources::read(loader, self.rest_url.is_some())?)
     }
 }

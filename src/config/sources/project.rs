@@ -202,7 +202,7 @@ fn files_above(path: &Path) -> Vec<PathBuf> {
 }
 
 /// Whether a file is unreadable, or does not look like ours.
-fn may_be_foreign(path: &Path) -> bool {
+pub(super) fn may_be_foreign(path: &Path) -> bool {
     let Ok(bytes) = std::fs::read(path) else { return true };
     let Ok(table) = toml::from_slice::<toml::Table>(&bytes) else {
         return !mentions(&encoding::legible(&bytes), "broker");
