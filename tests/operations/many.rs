@@ -131,6 +131,18 @@ fn a_response_passes_over_the_jobs_with_an_open_incident() {
 }
 
 #[test]
+fn a_full_activation_says_that_jobs_may_be_left() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", one_step("p", &task("step", "a")))]);
+    for _ in 0..3 {
+        dev.instance("p", "{}");
+    }
+    let complete = || run(&mut dev.command("jobs a --max 2 --complete {}")).2;
+    assert_has(&complete(), "these were 2 jobs, and more may be open");
+    let rest = complete();
+    assert!(rest.contains("is completed") && !rest.contains("--max"), "{rest}");
+}
+
+#[test]
 fn migrations_share_their_search_their_target_and_their_models() {
     static REQUESTS: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let instance = |key: usize| {

@@ -380,6 +380,10 @@ async fn work(
             optional(fail_job(request, client).await, &format!("job {} stays locked", job.key));
         }
     }
+    // An activation does not say how many jobs it has left.
+    if jobs.len() >= arguments.max.unsigned_abs() as usize && jobs.len() > 1 {
+        warn(format!("these were {} jobs, and more may be open; --max takes more", jobs.len()));
+    }
     Ok(code)
 }
 
