@@ -41,7 +41,7 @@ data:
     #   "clientAddress", "clientHost",
     # ]
 
-    # A dead worker raises an alert only with [workers.backlog]: see docs/concepts/workers.md.
+    # A dead worker raises an alert only with [workers.backlog]: see docs/guides/scale-workers.md.
 
     [drain]
     delay = "5s"

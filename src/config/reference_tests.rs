@@ -1,5 +1,5 @@
-//! Generates `docs/reference/configuration.md` from `defaults.toml`, and fails when the page is
-//! outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
+//! Generates the keys in `docs/reference/configuration.md` from `defaults.toml`, and fails when they
+//! are outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -7,18 +7,9 @@ use std::path::Path;
 use crate::sources::non_empty;
 use crate::{Config, DEFAULTS, reload};
 
-const HEADER: &str = "\
-# Configuration reference
-
-<!-- Generated from src/config/defaults.toml: BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->
-
-Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](../concepts/configuration.md) explains the sources and the syntax of values.
-The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `grpc.tls.enabled`, which a file has as `enabled` below `[grpc.tls]`. Keys marked ↻ change without a restart.
-
-With the [JSON Schema](config.schema.json), an editor that uses Taplo completes and explains the keys, and marks misspelt ones. Begin `config.toml` with the comment
-`#:schema PATH`, where PATH is that of the schema. The npm package installs it as `./node_modules/beegate/config.schema.json`, and the wheel as
-`./.venv/share/beegate/config.schema.json`. The schema checks keys and types; `beegate check` also checks the values.
-";
+/// The text above this line of the page is written by hand.
+const MARK: &str = "<!-- Generated from src/config/defaults.toml: \
+                    BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->\n";
 const TABLE: &str = "\n| key | default | description |\n|---|---|---|\n";
 /// Begins the line of a value.
 const BREAK: &str = "<br>";
@@ -26,7 +17,7 @@ const BREAK: &str = "<br>";
 const LIKE_GRPC_TLS: [&str; 3] = ["rest.tls.", "monitoring.tls.", "admin.tls."];
 
 fn reference() -> String {
-    let mut page = format!("{HEADER}{TABLE}");
+    let mut page = format!("{MARK}{TABLE}");
     let mut examples = String::new();
     let mut prefix = String::new();
     let mut comment = Vec::new();
@@ -118,8 +109,10 @@ fn the_manual_has_the_current_reference() {
     let reference = reference();
     let rows = reference.lines().filter(|line| line.starts_with("| `")).count();
     assert_eq!(rows, reload::values(&Config::defaults()).len());
-    let reference = format!("{reference}{}", rules());
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configuration.md");
+    let page = std::fs::read_to_string(&path).expect("the page");
+    let (introduction, _) = page.split_once(MARK).expect("the mark");
+    let reference = format!("{introduction}{reference}{}", rules());
     if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
         std::fs::write(&path, &reference).expect("writable");
     }

@@ -1,4 +1,4 @@
-"""Runs the commands of the README, the getting-started pages, the guides and rest.md with the binary BEEGATE_BINARY."""
+"""Runs the commands of the README, the getting-started pages, the guides and two more pages with BEEGATE_BINARY."""
 
 import argparse
 import contextlib
@@ -24,7 +24,7 @@ ROOT = HERE.parent.parent
 README = ROOT / "README.md"
 WORKERS = ROOT / "docs/getting-started/first-worker.md"
 SECURE = ROOT / "docs/guides/secure.md"
-REST = ROOT / "docs/reference/rest.md"
+OTHER_PAGES = (ROOT / "docs/concepts/routing.md", ROOT / "docs/reference/apis.md")
 DEADLINE = 180.0  # Some steps install a client library.
 DEFAULT_PORTS = (26500, 26502, 8080, 9600, 9601)
 RELEASE = "BEEGATE_BROKER_CAMUNDA_VERSION"  # With it, the pages run for an older release.
@@ -246,7 +246,7 @@ def main() -> int:
     parser.add_argument("--section", action="append", default=[], metavar="HEADING", help="run only these sections")
     parser.add_argument("--zsh", action="store_true", help="type each block into an interactive zsh without settings")
     options = parser.parse_args()
-    manual = [*sorted(ROOT.glob("docs/getting-started/*.md")), *sorted(ROOT.glob("docs/guides/*.md")), REST]
+    manual = [*sorted(ROOT.glob("docs/getting-started/*.md")), *sorted(ROOT.glob("docs/guides/*.md")), *OTHER_PAGES]
     failed = False
     for page in options.pages or [README, *manual]:
         try:

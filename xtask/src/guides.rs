@@ -16,7 +16,7 @@ pub fn run_pages(pages: &[String]) -> Result<()> {
     }
     let binary = gateway::build()?.canonicalize()?;
     let mut path = search_path();
-    if pages.is_empty() || pages.iter().any(|page| page.ends_with("interceptors.md")) {
+    if pages.is_empty() || pages.iter().any(|page| page.ends_with("replace-gateway.md")) {
         path.push(conda(&["traefik=3.7"])?);
     }
     let path = std::env::join_paths(path)?;

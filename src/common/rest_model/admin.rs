@@ -51,7 +51,7 @@ impl JobType {
 }
 
 /// The state of a job type.
-// `docs/concepts/workers.md` explains them.
+// `docs/concepts/observability.md` explains them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "JobTypeState")]

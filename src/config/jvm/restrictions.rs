@@ -131,7 +131,7 @@ impl Rule {
                 .into(),
             Self::Rest => "set `rest.enabled` to say whether it serves REST".into(),
             Self::Extension => "they may implement access control, so replace them as in \
-                                docs/guides/interceptors.md, and set `extensions.ignore_java` to \
+                                docs/guides/replace-gateway.md, and set `extensions.ignore_java` to \
                                 true"
                 .into(),
             Self::Unknown => "correct or remove it".into(),

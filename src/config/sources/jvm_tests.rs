@@ -89,7 +89,7 @@ fn java_extensions_are_dropped_only_on_request() {
     let name = "ZEEBE_GATEWAY_INTERCEPTORS_0_CLASSNAME";
     let refused = load(&[(name, "Guard")]).expect_err("refused").to_string();
     assert!(refused.contains("extensions.ignore_java"), "{refused}");
-    assert!(refused.contains("docs/guides/interceptors.md"), "{refused}");
+    assert!(refused.contains("docs/guides/replace-gateway.md"), "{refused}");
     let class = (name, "Guard");
     let loaded = load(&[class, ("BEEGATE_EXTENSIONS_IGNORE_JAVA", "true")]).expect("valid");
     assert_eq!(

@@ -62,7 +62,7 @@ def use(name: str, beegate: list, project: Path) -> None:
 
 def script(archive: Path, project: Path) -> None:
     """Runs the manual's script for Maven and Gradle, with the archive's folder as the release."""
-    [text] = re.findall(r"(?s)#!/bin/sh\n.*?(?=```)", (ROOT / "docs/getting-started/installation.md").read_text())
+    [text] = re.findall(r"(?s)#!/bin/sh\n.*?(?=```)", (ROOT / "docs/development/releasing.md").read_text())
     (project / "beegatew").write_text(re.sub(r"https://\S+", archive.parent.resolve().as_uri(), text))
     (project / "beegate.sha256").write_text(f"{'0' * 64}  {archive.name}\n")
     code, out, error = run(["sh", project / "beegatew", "--version"])
