@@ -6,9 +6,6 @@ ready() { curl --silent --fail --output /dev/null --max-time 5 "http://127.0.0.1
 
 listening() { (: <"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
-# In the README's `cargo run -- ARGUMENTS`, the binary under test takes the place of a new build.
-cargo() { [ "$1 $2" = "run --" ] && beegate "${@:3}"; }
-
 # The runner ends a step that exceeds the deadline.
 eventually() { until "$@"; do sleep 0.1; done; }
 
@@ -44,6 +41,6 @@ guides_start() {
 # its input, because zsh accepts comments in a script. Without the braces, it would skip a line with
 # a failed history expansion and still succeed.
 guides_zsh() {
-    printf '%s\n{\n%s\n}\n' "$(declare -f cargo)" "$1" |
+    printf '{\n%s\n}\n' "$1" |
         PS1='' PS2='' zsh -f -i -o errexit -o pipefail +o promptsp
 }

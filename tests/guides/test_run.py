@@ -34,7 +34,6 @@ class Runner(unittest.TestCase):
             (CHECKED + "```sh\nif\n```\n", "status is"),
             (CHECKED + "```sh\necho $unset\n```\n", "ended the shell"),
             (CHECKED + "```sh\ntrue; sleep 1\n```\n", "instead of sleeping"),
-            (CHECKED + "```sh\ncargo build --release\n```\n", "status is 1"),
             (CHECKED + "<!-- fails -->\n```sh\ntrue\n```\n", "status is 0"),
             (CHECKED + "<!-- background: false -->\n```sh\ntrue\n```\n", "have ended"),
             (CHECKED + "<!-- retry -->\n```shell\ntrue\n```\n", "does not apply"),
