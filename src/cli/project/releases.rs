@@ -1,5 +1,5 @@
 //! The Camunda release of each of a project's files, for `check` and `test`. The rule is in
-//! `docs/reference/camunda-versions.md`.
+//! `docs/development/engine-rules.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
