@@ -11,6 +11,9 @@
 # the variables that enable TLS. Add BEEGATE_* variables to your own list. The chart has no
 # terminationGracePeriodSeconds, and Kubernetes kills after 30 s: BEEGATE_DRAIN_DELAY (5s) and
 # BEEGATE_DRAIN_TIMEOUT (20s) together must stay below that.
+#
+# To use idempotency keys or `beegate job-types`, add BEEGATE_FLEET_CLUSTER_ID and, from a Secret,
+# BEEGATE_FLEET_SECRET to that list. Otherwise a key or a pause holds at only one of the replicas.
 zeebeGateway:
   image:
     registry: registry.example.com

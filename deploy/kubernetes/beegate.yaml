@@ -1,6 +1,7 @@
 # beegate in front of a Zeebe cluster in the same namespace, without Helm. Change three values: the
 # image, the contact point (a headless service for the brokers' internal port) and the REST API.
 #
+#   kubectl create secret generic beegate-fleet --from-literal secret="$(openssl rand -hex 32)"
 #   kubectl apply -f deploy/kubernetes/beegate.yaml
 ---
 apiVersion: v1
@@ -71,6 +72,11 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: BEEGATE_CLUSTER_MEMBER_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # The pods form a fleet, so that a pause or an idempotency key holds at all of them.
+            - name: BEEGATE_FLEET_CLUSTER_ID
+              value: beegate
+            - name: BEEGATE_FLEET_SECRET
+              valueFrom: {secretKeyRef: {name: beegate-fleet, key: secret}}
           startupProbe:
             httpGet: {path: /actuator/health/startup, port: http}
             periodSeconds: 1

@@ -11,7 +11,8 @@ fn variables(manifest: &str) -> Vec<(String, String)> {
     while let Some(line) = lines.next() {
         if let Some(name) = line.strip_prefix("- name: BEEGATE_") {
             let value = lines.peek().and_then(|next| next.strip_prefix("value: "));
-            found.push((format!("BEEGATE_{name}"), value.unwrap_or("10.0.0.7").to_owned()));
+            let supplied = if name == "FLEET_SECRET" { "known to the fleet" } else { "10.0.0.7" };
+            found.push((format!("BEEGATE_{name}"), value.unwrap_or(supplied).to_owned()));
         }
     }
     found
@@ -39,6 +40,9 @@ fn every_sample_is_valid_and_requires_credentials() {
         let loaded = layers.load().expect("valid");
         assert_eq!((loaded.config.validate(), loaded.warnings), (Ok(()), vec![]), "{sample}");
         assert_eq!(loaded.config.cluster.advertised_host, "10.0.0.7");
+        // The manifest has several replicas, which must share job rules and idempotency keys.
+        let fleet = &loaded.config.fleet;
+        assert!(!fleet.cluster_id.is_empty() && !fleet.secret.is_empty(), "{sample}");
         let settings = loaded.config.authentication;
         assert!(settings.mode.is_enforced(), "{sample}");
         if settings.mode == crate::AuthenticationMode::Oidc {

@@ -66,7 +66,7 @@ class Pod:
         if reference["name"] == "credentials":
             return CREDENTIALS.get(reference["key"]) if reference.get("optional") else CREDENTIALS[reference["key"]]
         found = [one for one in self.of_kind("Secret") if one["metadata"]["name"] == reference["name"]]
-        return base64.b64decode(found[0]["data"][reference["key"]]).decode() if found else "secret"
+        return base64.b64decode(found[0]["data"][reference["key"]]).decode() if found else "a secret placeholder"
 
     def links(self):
         """The service link variables that Kubernetes sets, unless they are disabled."""
