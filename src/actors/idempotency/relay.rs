@@ -10,7 +10,7 @@ use bincode::{BorrowDecode, Encode};
 use bytes::Bytes;
 
 use crate::ticket::CommandResult;
-use beegate_error::{ConnectCause, GatewayError, Limit};
+use beegate_error::{ConnectCause, ErrorClass, GatewayError, Limit};
 use beegate_model::{
     Command, CommandKind, ErrorCode, Key, Millis, PartitionId, RejectionType, Reply, Route,
     ValueType,
@@ -240,16 +240,17 @@ impl<'a> ErrorForm<'a> {
                     _ => None,
                 })
             }
-            GatewayError::Connect { .. } | GatewayError::ConnectTimeout { .. } => {
-                Self::Unavailable(text())
-            }
             GatewayError::ConnectionClosed { detail } => Self::ConnectionClosed(detail.into()),
             GatewayError::LeaderChanged { detail } => Self::LeaderChanged(detail.into()),
             GatewayError::Overloaded { .. } => Self::Overloaded(text()),
             GatewayError::ShuttingDown => Self::ShuttingDown,
             GatewayError::IdempotencyKeyReused => Self::KeyReused,
             GatewayError::OutcomeUnknown { cause } => Self::OutcomeUnknown(cause.into()),
-            _ => Self::Internal(text()),
+            _ => match error.class() {
+                ErrorClass::Unavailable => Self::Unavailable(text()),
+                ErrorClass::Aborted => Self::ConnectionClosed(text()),
+                _ => Self::Internal(text()),
+            },
         }
     }
 
@@ -463,6 +464,21 @@ mod tests {
         let read = decode_response(&encode_response(Some(&Err(ours))), "CREATE").expect("readable");
         let Some(Err(error @ GatewayError::Overloaded { .. })) = read else { panic!("{read:?}") };
         assert!(error.to_string().contains("limits.in_flight"), "{error}");
+    }
+
+    #[test]
+    fn an_error_without_a_form_of_its_own_still_says_whether_it_was_executed() {
+        let restarted = |partition| GatewayError::ActorRestarted { actor: "dispatcher", partition };
+        for (error, status) in [
+            (GatewayError::PartitionNotFound(4), 503),
+            (restarted(None), 503),
+            (restarted(Some(PartitionId(1))), 502),
+        ] {
+            let text = error.to_string();
+            let read = decode_response(&encode_response(Some(&Err(error))), "CREATE");
+            let Ok(Some(Err(read))) = read else { panic!("{read:?}") };
+            assert_eq!((read.http_status(), read.to_string()), (status, text));
+        }
     }
 
     #[test]
