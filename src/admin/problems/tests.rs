@@ -258,6 +258,10 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("disk_full", "out of disk", |stage| stage.exhaust("out of disk space")),
     ("backpressure", "write limit. At least", |stage| stage.exhaust("write limit")),
     ("backpressure", "exhausted. At least", |stage| stage.exhaust("The limit is exhausted.")),
+    ("no_authentication_mode", "runs 8.8.0", |stage| {
+        stage.facts.is_open_only_to_old_brokers = true;
+        stage.view().brokers[0].version = "8.8.0".into();
+    }),
     ("rest_api_down", "the reason", |stage| {
         stage.refuse(Cause::RestApi, "");
         stage.facts.calls.failed = 200;

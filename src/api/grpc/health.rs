@@ -22,19 +22,21 @@ const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
 pub struct HealthService {
     serving: watch::Receiver<bool>,
     cut_off: watch::Receiver<bool>,
+    lacks_mode: watch::Receiver<bool>,
     authenticator: Option<Authenticator>,
 }
 
 impl HealthService {
-    /// A service that reports `serving`, unless the gateway is cut off or has never been able to
-    /// check credentials.
+    /// A service that reports `serving`, unless the gateway is cut off, lacks an authentication
+    /// mode for its brokers, or has never been able to check credentials.
     #[must_use]
     pub fn new(
         serving: watch::Receiver<bool>,
         cut_off: watch::Receiver<bool>,
+        lacks_mode: watch::Receiver<bool>,
         authenticator: Option<Authenticator>,
     ) -> Self {
-        Self { serving, cut_off, authenticator }
+        Self { serving, cut_off, lacks_mode, authenticator }
     }
 
     fn refuses_everybody(&self) -> bool {
@@ -42,8 +44,10 @@ impl HealthService {
     }
 
     fn response(&self) -> HealthCheckResponse {
-        let serving =
-            *self.serving.borrow() && !*self.cut_off.borrow() && !self.refuses_everybody();
+        let serving = *self.serving.borrow()
+            && !*self.cut_off.borrow()
+            && !*self.lacks_mode.borrow()
+            && !self.refuses_everybody();
         let status = if serving { ServingStatus::Serving } else { ServingStatus::NotServing };
         HealthCheckResponse { status: status.into() }
     }
@@ -76,8 +80,9 @@ impl Health for HealthService {
             let stream = tokio_stream::once(Ok(unknown)).chain(tokio_stream::pending());
             return Ok(Response::new(Box::pin(stream)));
         }
-        let changes =
-            WatchStream::new(self.serving.clone()).merge(WatchStream::new(self.cut_off.clone()));
+        let changes = WatchStream::new(self.serving.clone())
+            .merge(WatchStream::new(self.cut_off.clone()))
+            .merge(WatchStream::new(self.lacks_mode.clone()));
         // The authenticator announces no changes, so it is asked until it works.
         let waiting = self.clone();
         let works = futures::stream::once(async move {
@@ -99,17 +104,25 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_gateway_does_not_serve_while_it_is_cut_off() {
+    async fn a_gateway_does_not_serve_while_it_is_cut_off_or_lacks_a_mode() {
         let serving = watch::Sender::new(true);
         let cut_off = watch::Sender::new(false);
-        let service = HealthService::new(serving.subscribe(), cut_off.subscribe(), None);
+        let lacks_mode = watch::Sender::new(false);
+        let service = HealthService::new(
+            serving.subscribe(),
+            cut_off.subscribe(),
+            lacks_mode.subscribe(),
+            None,
+        );
         let request = || Request::new(HealthCheckRequest::default());
-        let mut changes = service.watch(request()).await.unwrap().into_inner();
-        for is_cut_off in [false, true, false] {
-            cut_off.send_replace(is_cut_off);
-            let checked = service.check(request()).await.unwrap().into_inner();
-            assert_eq!(checked.status() == ServingStatus::NotServing, is_cut_off);
-            assert_eq!(changes.next().await.unwrap().unwrap(), checked);
+        for cause in [&cut_off, &lacks_mode] {
+            let mut changes = service.watch(request()).await.unwrap().into_inner();
+            for applies in [false, true, false] {
+                cause.send_replace(applies);
+                let checked = service.check(request()).await.unwrap().into_inner();
+                assert_eq!(checked.status() == ServingStatus::NotServing, applies);
+                assert_eq!(changes.next().await.unwrap().unwrap(), checked);
+            }
         }
     }
 }
