@@ -63,6 +63,7 @@ pub mod request_table;
 pub mod runtime;
 mod session;
 pub mod shared;
+mod state_file;
 pub mod submitter;
 #[cfg(test)]
 mod test_panic;

@@ -33,6 +33,7 @@ mod proxy;
 mod reload;
 mod repairs;
 mod requests;
+mod saved_keys;
 mod security;
 mod selection;
 mod settings;

@@ -1,6 +1,7 @@
 //! The public facade of the actors: everything that a frontend may use.
 
 mod handle;
+mod keys;
 mod start;
 
 pub use handle::{Gateway, Reloadable};

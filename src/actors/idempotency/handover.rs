@@ -10,7 +10,6 @@ use futures::future::join_all;
 
 use super::peers::Peers;
 use super::relay::encode_outcomes;
-use beegate_model::event;
 use beegate_routing::idempotency::{Outcome, StoredOutcome};
 use beegate_runtime::clock::instant;
 
@@ -23,8 +22,8 @@ const BATCH_BYTES: usize = 256 << 10;
 /// About the size of an outcome without its response.
 const OUTCOME_BYTES: usize = 80;
 
-/// Sends outcomes to the other gateways, and logs how many none has taken.
-pub(super) async fn send(peers: &Peers, mut outcomes: Vec<StoredOutcome>) {
+/// Sends outcomes to the other gateways, and returns those that none has taken.
+pub(super) async fn send(peers: &Peers, mut outcomes: Vec<StoredOutcome>) -> Vec<StoredOutcome> {
     // The newest come first, because their retries are the likeliest.
     outcomes.sort_by_key(|outcome| std::cmp::Reverse(outcome.ttl));
     let mut batches = Vec::new();
@@ -38,11 +37,8 @@ pub(super) async fn send(peers: &Peers, mut outcomes: Vec<StoredOutcome>) {
     let offer = |successor: usize, batch: usize, timeout: Duration| {
         peers.confirms(&successors[successor], ADOPT, encode_outcomes(batches[batch]), timeout)
     };
-    let lost = deliver(successors.len(), batches.len(), offer).await;
-    let count: usize = lost.into_iter().map(|batch| batches[batch].len()).sum();
-    if count > 0 {
-        event!(Warn, "idempotency_keys_lost", count = count);
-    }
+    let left = deliver(successors.len(), batches.len(), offer).await;
+    left.into_iter().flat_map(|batch| batches[batch]).cloned().collect()
 }
 
 /// Offers batches to successors, both by their index, and returns those that none has taken.

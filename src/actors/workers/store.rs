@@ -1,17 +1,17 @@
 //! Keeps the job rules from commands in a file, so that they survive a restart of the only gateway.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use crate::state_file;
 use beegate_config::Config;
 use beegate_jobs::job_rules::StoredRules;
 use beegate_model::event;
-use beegate_runtime::os;
 
 const VERSION: u32 = 1;
 
@@ -41,12 +41,9 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// Several gateways may share the folder, and a gateway may move to another cluster.
     pub(super) fn new(folder: &Path, config: &Config) -> Self {
-        let cluster = config.cluster.name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-        let path = folder.join(format!("job-rules-{cluster}-{}.json", config.grpc.port));
         Self {
-            path,
+            path: state_file::path(folder, config, "job-rules", "json"),
             saving: Mutex::default(),
             revision: AtomicI64::default(),
             has_failed: AtomicBool::default(),
@@ -86,13 +83,7 @@ impl Store {
     }
 
     fn write(&self, rules: StoredRules) -> io::Result<()> {
-        let partial = self.path.with_extension("partial");
-        let mut file = File::create(&partial)?;
-        file.write_all(&serde_json::to_vec(&Content { version: VERSION, rules })?)?;
-        file.sync_all()?;
-        drop(file);
-        fs::rename(&partial, &self.path)?;
-        self.path.parent().map_or(Ok(()), os::sync)
+        state_file::replace(&self.path, &serde_json::to_vec(&Content { version: VERSION, rules })?)
     }
 }
 
