@@ -41,6 +41,8 @@ pub fn run_tour() -> Result<()> {
         "explanations_tour.py",
         "instance_tour.py",
         "fidelity_tour.py",
+        "actions_tour.py",
+        "completion_tour.py",
         "releases_tour.py",
         "login_tour.py",
     ] {

@@ -45,8 +45,11 @@ export function wireActions(hooks) {
   ignoreRepeats();
 }
 
-/** @type {(control: Element) => boolean} */
-export const isBusy = (control) => control.getAttribute('aria-disabled') === 'true';
+/** What an action returns if it has sent no change, so that there is nothing to report or refresh. */
+export const NO_CHANGE = Symbol('no change');
+
+/** @type {(control?: Element) => boolean} */
+export const isBusy = (control) => control?.getAttribute('aria-disabled') === 'true';
 
 /**
  * Runs an action, reports its outcome and refreshes the view. Until then `control` is busy, and starts
@@ -56,14 +59,15 @@ export const isBusy = (control) => control.getAttribute('aria-disabled') === 'tr
  * show the message where the user entered the input, and returns false if that place has gone. Otherwise
  * the page reports the failure, after `subject`, which names the action.
  * @param {object} action
- * @param {Element} action.control
+ * @param {Element} [action.control]
  * @param {string} action.subject
- * @param {() => Promise<Outcome | void> | Outcome | void} action.perform
+ * @param {() => Promise<Outcome | symbol | void> | Outcome | symbol | void} action.perform
  * @param {(message: string) => boolean} [action.showFailure]
+ * @param {(outcome: Outcome) => void} [action.report] Replaces the page's own.
  */
-export async function runAction({ control, subject, perform, showFailure }) {
+export async function runAction({ control, subject, perform, showFailure, report = page.report }) {
   if (isBusy(control)) return;
-  control.setAttribute('aria-disabled', 'true');
+  control?.setAttribute('aria-disabled', 'true');
   try {
     let outcome;
     try {
@@ -73,10 +77,11 @@ export async function runAction({ control, subject, perform, showFailure }) {
       if (showFailure?.(error.message)) return;
       outcome = /** @type {Outcome} */ ({ tone: 'bad', message: `${subject} failed: ${error.message}` });
     }
-    if (outcome) page.report(outcome);
+    if (typeof outcome === 'symbol') return;
+    if (outcome) report(outcome);
     await page.refresh();
   } finally {
-    control.removeAttribute('aria-disabled');
+    control?.removeAttribute('aria-disabled');
   }
 }
 

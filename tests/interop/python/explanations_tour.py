@@ -184,7 +184,7 @@ def acts_on_all_matches(page: Page) -> None:
     has(page, "a second action is refused meanwhile", "dialog", "still running")
     press(page, "dialog", "Close")
     page.browser.run("window.proceed()")
-    has(page, "refused ones are repeated", "notice", "Resolved 27 of 27 incidents.")
+    has(page, "refused ones are repeated", "notice", "Resolved 27 incidents.")
     fail()
     go(page, "#instances?q=many")
     has(page, "tags are listed", "instances-rows", "many")
@@ -352,6 +352,8 @@ def never_misleads(page: Page) -> None:
         go(page, f"#{view}/2251799813685249")
         has(page, f"an unknown key under {view} is not found", heading, "Not found")
         check(page.browser.run(VISIBLE_BUTTONS) == [], "and has no actions")
+    go(page, "#jobs")
+    eventually("another view ends those requests", lambda: page.focused() == "jobs-h" and page.text("link") == "live")
     page.browser.console()  # 404 is an error to the console.
 
 

@@ -149,8 +149,8 @@ def reads_a_decimal_comma(page: Page) -> None:
 
 
 def finds_any_spelling(page: Page) -> None:
-    instance = start("refund", rate=0.0005, mood="ok 😀", line={"total": 12345678.9})
-    for text in ["rate=0.00050", "mood=ok 😀", "line.total=12345678.90"]:
+    instance = start("refund", rate=0.0005, mood="ok 😀", line={"total": 12345678.9, "fee": 0.0005, "n": "😀"})
+    for text in ["rate=0.00050", "mood=ok 😀", "line.total=12345678.90", "line.fee=0.0005", "line.n=😀"]:
         go(page, f"#instances?{urlencode({'q': text})}")
         has(page, f"{text} is searched", "instances", f"Results for “{text}”")
         eventually("and found", lambda: listed(page) == [instance])
@@ -259,7 +259,7 @@ def works_in_safari_17(page: Page) -> None:
     open_task(page, start("refund", customer=ID))
     check(texts(page, ".prose a[href]") == ["the rules"], "a form has its links")
     press(page, "task", "Complete")
-    has(page, "and submits no rounded number", "task-wrong", "This browser would round “customer”")
+    has(page, "and submits no rounded number", "task-wrong", "This browser would round “order”")
 
 
 def cancels_only_matches(page: Page) -> None:
@@ -279,7 +279,7 @@ def cancels_only_matches(page: Page) -> None:
     has(page, "the others are offered", "dialog", "Cancel 2 instances?")
     recover(page, instances[1])
     press(page, "dialog", "Cancel 2 instances")
-    has(page, "one that recovers meanwhile is spared", "notice", "Canceled 1 instance. 1 no longer matched the list.")
+    has(page, "one that recovers meanwhile is spared", "notice", "Canceled 1 instance.", "1 no longer matched")
     go(page, "#processes?q=payout")
     eventually("three still run", lambda: texts(page, "#processes-rows a") == ["payout", "3"])
     press(page, "processes-rows", "3")

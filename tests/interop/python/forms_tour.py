@@ -26,7 +26,7 @@ return fetch('v2/deployments', { method: 'POST', body }).then((response) => resp
 """
 BUTTON = """
 const found = [...document.querySelectorAll(`${arguments[0]} :is(button, a)`)]
-  .find((one) => (one.ariaLabel ?? one.textContent) === arguments[1] && one.checkVisibility());
+  .find((one) => (one.ariaLabel ?? one.textContent) === arguments[1] && !one.ariaDisabled && one.checkVisibility());
 found?.focus();
 return found === document.activeElement;
 """

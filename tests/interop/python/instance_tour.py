@@ -138,7 +138,7 @@ def groups_incidents(page: Page) -> None:
     eventually("equal ones are one group", lambda: texts(page, "#incidents-rows [data-label=Incidents]") == ["2"])
     press(page, "incidents-rows", "Retry all…")
     press(page, "dialog", "Retry 2 incidents")
-    has(page, "which is retried at once", "notice", "Resolved 2 of 2 incidents.")
+    has(page, "which is retried at once", "notice", "Resolved 2 incidents.")
     has(page, "and then gone", "incidents-rows", "No incident has this text.")
 
     go(page, f"#instances/{fixed}")

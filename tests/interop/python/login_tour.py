@@ -65,6 +65,13 @@ def starts_in_the_default_tenant(page: Page, own: Gateway) -> None:
     check(page.text("instances-h") == "Instances of tenant acme", "which the heading names")
 
 
+def signs_out(page: Page) -> None:
+    page.focus("#sign-out")
+    page.browser.press("ENTER")
+    page.live("token needed")
+    check(listed(page) == [] and page.browser.run("return sessionStorage.length") == 0, "signing out leaves no data")
+
+
 def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "users.toml")
@@ -74,6 +81,7 @@ def main() -> None:
             logs_in(page)
             deploys_to_tenants(page)
             starts_in_the_default_tenant(page, own)
+            signs_out(page)
 
 
 if __name__ == "__main__":

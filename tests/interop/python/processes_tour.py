@@ -30,7 +30,8 @@ return highlighted;
 # Finds the button with this label, in the element with this id.
 BUTTON = """
 const found = [...document.getElementById(arguments[0]).querySelectorAll('button, a')]
-  .find((one) => one.textContent === arguments[1] && one.checkVisibility({ visibilityProperty: true }));
+  .find((one) => one.textContent === arguments[1] && !one.ariaDisabled
+    && one.checkVisibility({ visibilityProperty: true }));
 found?.focus();
 return found === document.activeElement;
 """
@@ -81,7 +82,7 @@ def deploys(page: Page) -> None:
     eventually("dropped files are deployed", lambda: "claim (version 1)" in page.text("notice"))
     eventually("the process is listed", lambda: "Insurance claim" in page.text("processes-rows"))
     page.browser.run(DROP, [["broken.bpmn", "<definitions/>"]])
-    eventually("a failed deployment is reported", lambda: "Not deployed" in page.text("notice"))
+    eventually("a failed deployment is reported", lambda: "The deployment failed" in page.text("notice"))
     page.browser.console()  # 400 is an error to the console.
 
 

@@ -76,7 +76,7 @@ def works_on_tasks(visitor: Visitor) -> None:
     visitor.presses("tasks-rows", "Claim")
     visitor.sees("tasks-rows", "No matching tasks")
     signing = visitor.cluster.start("signing", customer="Bo")
-    visitor.goes("tasks?show=mine")
+    visitor.fills("#tasks-which", "mine")
     visitor.sees("tasks-rows", "Check the claim", "Sign it")
     visitor.goes("tasks?after=2020-01-01T00:00:00Z")
     visitor.sees("tasks", "Sign it" if visitor.cluster.release.has("8.9") else "Tasks that run as jobs are not listed")

@@ -18,7 +18,8 @@ return new Promise((resolve) => addEventListener('hashchange', () => resolve(nul
 """
 PRESS = """
 const found = [...document.getElementById(arguments[0]).querySelectorAll('button, a')].find(
-  (one) => one.textContent === arguments[1] && !one.disabled && one.checkVisibility({ visibilityProperty: true }));
+  (one) => one.textContent === arguments[1] && !one.disabled && !one.ariaDisabled
+    && one.checkVisibility({ visibilityProperty: true }));
 found?.click();
 return Boolean(found);
 """

@@ -1,7 +1,8 @@
 // The entry point: routes the URL fragment to a view.
 
 import { $, text } from './dom.js';
-import { address, restoreFilter, wireFilter } from './ui/address.js';
+import { moveOn, wireActing } from './ui/act.js';
+import { address, restoreFilter, visit } from './ui/address.js';
 import * as decisions from './views/decisions.js';
 import { wireDeploy } from './actions/deploy.js';
 import { wireDialog } from './ui/dialog.js';
@@ -43,15 +44,15 @@ const VIEWS = {
   decisions: [['decisions', decisions]],
 };
 
+/** What the history entry of the current view remembers. */
 let current = null;
 
-function route() {
+async function route() {
   const { name, key } = address();
-  // A link within the page, such as the one that skips to the content.
-  const isKnown = Object.hasOwn(VIEWS, name);
-  if (current && name && !isKnown) return;
-  const [list, item] = VIEWS[isKnown ? name : 'processes'];
+  const [list, item] = VIEWS[Object.hasOwn(VIEWS, name) ? name : 'processes'];
   const isItem = Boolean(key && item);
+  if (current) current.scrollY = scrollY;
+  moveOn();
   const [id, view] = isItem ? item : list;
   for (const [section] of Object.values(VIEWS).flat()) $(section).hidden = section !== id;
   for (const link of document.querySelectorAll('nav a')) {
@@ -69,17 +70,28 @@ function route() {
     $(`${id}-h`).focus({ preventScroll: true });
     scrollTo(0, 0);
   }
-  current = id;
+  const own = visit();
+  const top = own.scrollY;
+  current = own;
   age();
-  show(view.open(key && encodeURIComponent(key)), isItem ? $(id) : null);
+  await show(view.open(key && encodeURIComponent(key)), isItem ? $(id) : null);
+  // Only now is the view as tall as it was.
+  if (top && current === own && scrollY === 0) scrollTo(0, top);
 }
 
+/** Following the link would replace the fragment, and with it the view's filter. */
+function skipToContent(event) {
+  event.preventDefault();
+  $('main').focus();
+}
+
+document.querySelector('.skip').addEventListener('click', skipToContent);
 theme();
+wireActing();
 wireNotice();
 wireDialog();
 wireDeploy();
 wireFind();
-wireFilter($('tasks-form'));
 start();
 addEventListener('hashchange', route);
 route();

@@ -1,8 +1,7 @@
 // Applies an action to many items, and shows its progress.
 
-import { $ } from '../dom.js';
 import { count } from '../format.js';
-import { notice } from '../ui/notice.js';
+import { showProgress } from '../ui/notice.js';
 
 /** A browser has six connections to a host, and the view needs some for its updates. */
 const CONCURRENCY = 4;
@@ -24,14 +23,26 @@ export function someOf(lines) {
 }
 
 /**
+ * Adds lines to an outcome, which is then no longer a plain success. Falsy ones are left out.
+ * @param {import('../action.js').Outcome} outcome
+ * @param {...(string | false)} lines
+ */
+export function withLines(outcome, ...lines) {
+  const more = lines.filter(Boolean);
+  if (more.length === 0) return outcome;
+  return { tone: outcome.tone === 'bad' ? 'bad' : 'warn', message: [outcome.message, ...more].join('\n') };
+}
+
+/**
  * Acts once on each item, and returns the failures. They do not stop the rest, unless the gateway
  * keeps refusing all calls: then each further item would wait as long.
  * @template T
  * @param {T[]} items
  * @param {(item: T) => Promise<unknown>} action
+ * @param {() => void} [close] Closes the confirmation, which would cover the progress.
  * @returns {Promise<{ item: T, message: string }[]>}
  */
-export async function applyToAll(items, action) {
+export async function applyToAll(items, action, close) {
   if (isRunning) throw new Error('An earlier action on several items is still running. Try again when it ends.');
   isRunning = true;
   const [queue, failures] = [items.values(), []];
@@ -61,12 +72,12 @@ export async function applyToAll(items, action) {
       done += 1;
     }
   };
-  const report = () => notice('warn', `${count(done)} of ${count(items.length)} are done. Keep this page open.`);
-  // The confirmation would cover the progress.
-  $('dialog').close();
+  const report = () => showProgress(`${count(done)} of ${count(items.length)} are done. Keep this page open.`);
+  close?.();
   const timer = setInterval(report, INTERVAL);
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
   clearInterval(timer);
+  showProgress('');
   isRunning = false;
   return failures;
 }

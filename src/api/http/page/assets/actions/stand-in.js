@@ -4,11 +4,10 @@ import { OPERATIONS, get, search, send, withJson } from '../client/api.js';
 import { supports } from '../client/embedded.js';
 import { extension } from '../model/bpmn.js';
 import { literal } from '../ui/blocks.js';
-import { note, openDialog } from '../ui/dialog.js';
+import { Dialog, note } from '../ui/dialog.js';
 import { make } from '../dom.js';
 import { indented, jsonField } from '../ui/json.js';
 import { modelOf } from '../client/models.js';
-import { notice } from '../ui/notice.js';
 
 /** @typedef {{ jobKey: string, jobType?: string, isConnector?: boolean }} JobWait */
 /** @typedef {{ key: string, name: string, elementId: string, process: any, jobs: any[] }} TreeNode */
@@ -28,20 +27,19 @@ const SHAPES = [
 /** @type {(wait: JobWait, node: TreeNode) => any} */
 export const jobIn = ({ jobKey }, { jobs }) => jobs.find((job) => job.jobKey === jobKey);
 
-/** @type {(wait: JobWait, kind: string, json: string) => Promise<void>} */
+/** @type {(wait: JobWait, kind: string, json: string) => Promise<object>} */
 async function answer({ jobKey }, kind, json) {
   const { text, warnings } = await send('POST', `${OPERATIONS}/jobs/${jobKey}/answer`, withJson({}, kind, json));
-  if (kind === 'response' || kind === 'error')
-    notice(warnings.length > 0 ? 'bad' : 'good', [`The job ${text}`, ...warnings].join('\n'));
+  return { tone: warnings.length > 0 ? 'bad' : 'good', message: [`The job ${text}`, ...warnings].join('\n') };
 }
 
-/** @type {(wait: JobWait, node: TreeNode) => Promise<void>} */
+/** @type {(wait: JobWait, node: TreeNode) => Promise<Dialog>} */
 export async function complete(wait, node) {
   const properties = extension((await modelOf(node.process)).elements.get(node.elementId)?.xml, 'properties');
   const example = properties?.querySelector('[name="camundaModeler:exampleOutputJson"]')?.getAttribute('value');
   const variables = jsonField('Variables, as JSON', example || '{}');
   const remark = note(example ? 'This is the example data of the model.' : '');
-  openDialog(`Complete the job of “${node.name}”`, 'Complete', [variables, remark], () =>
+  return new Dialog(`Complete the job of “${node.name}”`, 'Complete', [variables, remark], () =>
     answer(wait, 'variables', variables.read()),
   );
 }
@@ -55,7 +53,7 @@ export function canRespond(wait, node) {
   return Boolean(wait.isConnector) && (supports('expressions') || !(resultExpression || errorExpression));
 }
 
-/** @type {(wait: JobWait, node: TreeNode) => void} */
+/** @type {(wait: JobWait, node: TreeNode) => Dialog} */
 export function respond(wait, node) {
   const headers = jobIn(wait, node).customHeaders ?? {};
   const rules = Object.entries(HEADERS)
@@ -68,7 +66,7 @@ export function respond(wait, node) {
     jsonField('Error, as JSON', indented('{"code":"","message":""}')),
   );
   error.element.addEventListener('change', () => response.element.toggleAttribute('hidden', error.isChosen()));
-  openDialog(`Respond for “${node.name}”`, 'Respond', [...rules, response, error], () =>
+  return new Dialog(`Respond for “${node.name}”`, 'Respond', [...rules, response, error], () =>
     error.isChosen() ? answer(wait, 'error', error.read()) : answer(wait, 'response', response.read()),
   );
 }
@@ -92,7 +90,7 @@ function emptyInputs({ parameters = [] }, { isConnector }) {
   return JSON.stringify(isConnector || parameters.length === 0 ? toolCall : { toolCall }, null, 2);
 }
 
-/** @type {(wait: JobWait, node: TreeNode) => Promise<void>} */
+/** @type {(wait: JobWait, node: TreeNode) => Promise<Dialog>} */
 export async function callTools(wait, node) {
   const { items } = await search('variables', { filter: { scopeKey: node.key, name: 'adHocSubProcessElements' } });
   if (items.length === 0) throw new Error('The sub-process does not list its elements.');
@@ -102,7 +100,7 @@ export async function callTools(wait, node) {
     elementId: tool.elementId,
     ...option(tool.elementName ?? tool.elementId, jsonField('Inputs, as JSON', emptyInputs(tool, wait))),
   }));
-  openDialog(`Call tools of “${node.name}”`, 'Call', options, () => {
+  return new Dialog(`Call tools of “${node.name}”`, 'Call', options, () => {
     const chosen = options.filter(({ isChosen }) => isChosen());
     const calls = chosen.map(({ elementId, read }) => withJson({ elementId }, 'inputs', read()));
     return answer(wait, 'tools', `[${calls.join()}]`);

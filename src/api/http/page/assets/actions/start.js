@@ -2,8 +2,9 @@
 
 import { send, withJson } from '../client/api.js';
 import { extension } from '../model/bpmn.js';
-import { openDialog } from '../ui/dialog.js';
-import { $, make } from '../dom.js';
+import { done } from '../ui/act.js';
+import { Dialog } from '../ui/dialog.js';
+import { make } from '../dom.js';
 import { formFields } from '../forms/form.js';
 import { indented, jsonField, remember } from '../ui/json.js';
 import { withTenant } from '../ui/tenants.js';
@@ -26,10 +27,9 @@ async function startForm(definition) {
   });
 }
 
-// Other dialogs rely on the browser's validation. The event may arrive after the dialog was reopened.
-$('dialog').addEventListener('close', () => {
-  if (!$('dialog').open) $('dialog-form').noValidate = false;
-});
+/** The outcome for a new instance. */
+export const started = ({ processInstanceKey: key }) =>
+  done(`Instance ${key} has started.`, { go: `#instances/${key}` });
 
 /** Names the variables that the model reads. */
 async function hint(definition) {
@@ -41,7 +41,7 @@ async function hint(definition) {
  * Prompts for the initial variables, starts an instance and navigates to it. The start form is not
  * used with `given` variables, or for a start `at` another element.
  */
-export async function openStartDialog(definition, { given = undefined, at = undefined }) {
+export async function startDialog(definition, { given = undefined, at = undefined }) {
   const { processDefinitionId: id, version, name } = definition;
   const storageKey = `beegate-variables ${id}`;
   /** @type {{ schema?: any, note?: string }} */
@@ -62,20 +62,11 @@ export async function openStartDialog(definition, { given = undefined, at = unde
     businessId: given?.businessId,
     tags: given?.tags,
   };
-  $('dialog-form').noValidate = true;
-  let starting = null;
-  const start = async () => {
+  const title = `Start ${withTenant(name || id, definition)}${at ? ` at “${at.name || at.id}”` : ''}`;
+  return new Dialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], async () => {
     const variables = await fields.read();
     const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
     remember(storageKey, variables);
-    location.hash = `#instances/${made.processInstanceKey}`;
-  };
-  // A form may have submit buttons of its own, which stay enabled.
-  const title = `Start ${withTenant(name || id, definition)}${at ? ` at “${at.name || at.id}”` : ''}`;
-  openDialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], () => {
-    starting ??= start().finally(() => {
-      starting = null;
-    });
-    return starting;
+    return started(made);
   });
 }

@@ -2,15 +2,15 @@
 
 import { search, send, withJson } from '../client/api.js';
 import { broadcast } from './changes.js';
-import { field, nameField, note, openDialog } from '../ui/dialog.js';
+import { Dialog, field, nameField, note } from '../ui/dialog.js';
 import { make } from '../dom.js';
 import { hasExplanations } from '../client/embedded.js';
 import { startEvents, triggerName, triggerText } from '../model/events.js';
 import { indented, jsonField } from '../ui/json.js';
 import { modelOf } from '../client/models.js';
-import { notice } from '../ui/notice.js';
+import { done } from '../ui/act.js';
 import { when } from '../ui/times.js';
-import { openStartDialog } from './start.js';
+import { startDialog, started } from './start.js';
 
 const variablesField = (given) => jsonField('Variables, as JSON', indented(given?.json ?? '{}'));
 
@@ -27,7 +27,7 @@ function byMessage(definition, name, given) {
     note(given?.remark ?? ''),
     note('The message starts the latest version, and also reaches anything else that waits for it.'),
   ];
-  openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
+  return new Dialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
     const request = {
       name: message.read(),
       correlationKey: key.read(),
@@ -35,31 +35,29 @@ function byMessage(definition, name, given) {
       businessId: given?.businessId,
     };
     const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
-    location.hash = `#instances/${reached.processInstanceKey}`;
+    const instance = reached.processInstanceKey;
+    return done(`The message has reached instance ${instance}.`, { go: `#instances/${instance}` });
   });
 }
 
 function byCondition(definition, condition, given) {
   const variables = variablesField(given);
-  openDialog(
+  return new Dialog(
     'Start by a condition',
     'Evaluate',
     [note(`An instance starts if the variables satisfy ${condition}`), variables],
     async () => {
       const request = { processDefinitionKey: definition.processDefinitionKey, tenantId: definition.tenantId };
       const {
-        processInstances: [started],
+        processInstances: [first],
       } = await send('POST', 'conditionals/evaluation', withJson(request, 'variables', variables.read()));
-      if (!started) throw new Error('These variables satisfy no condition.');
-      location.hash = `#instances/${started.processInstanceKey}`;
+      if (!first) throw new Error('These variables satisfy no condition.');
+      return started(first);
     },
   );
 }
 
-function showInstances({ processDefinitionKey }, sentence) {
-  location.hash = `#processes/${processDefinitionKey}?state=all`;
-  notice('good', sentence);
-}
+const viewOf = ({ processDefinitionKey }) => `#processes/${processDefinitionKey}?state=all`;
 
 async function byTimer(definition, event) {
   if (!(await hasExplanations()))
@@ -69,10 +67,15 @@ async function byTimer(definition, event) {
     items: [timer],
   } = await search('timers', { filter, page: { limit: 1 } });
   if (!timer) throw new Error('The timer of this version is not pending: it has fired, or there is a newer version.');
-  openDialog('Fire the start timer?', 'Fire now', [note(`It is due at ${when(timer.dueDate).text}.`)], async () => {
-    await send('POST', `timers/${timer.timerKey}/trigger`);
-    showInstances(definition, 'The timer has fired.');
-  });
+  return new Dialog(
+    'Fire the start timer?',
+    'Fire now',
+    [note(`It is due at ${when(timer.dueDate).text}.`)],
+    async () => {
+      await send('POST', `timers/${timer.timerKey}/trigger`);
+      return done('The timer has fired.', { go: viewOf(definition) });
+    },
+  );
 }
 
 /** A description of a start event, and the function that starts an instance by it. */
@@ -80,14 +83,11 @@ function starter(definition, model, event, given) {
   const name = triggerName(model, event);
   const all = {
     message: [`Message “${name}”`, () => byMessage(definition, name, given)],
-    signal: [
-      `Signal “${name}”`,
-      () => broadcast(definition, name, () => showInstances(definition, 'The signal was broadcast.'), given?.json),
-    ],
+    signal: [`Signal “${name}”`, () => broadcast(definition, name, viewOf(definition), given?.json)],
     conditional: [`Condition ${triggerText(event)}`, () => byCondition(definition, triggerText(event), given)],
     timer: [`Timer ${triggerText(event)}`, () => byTimer(definition, event)],
   };
-  return all[event.event] ?? ['Plain start', () => openStartDialog(definition, { given })];
+  return all[event.event] ?? ['Plain start', () => startDialog(definition, { given })];
 }
 
 /**
@@ -99,9 +99,9 @@ export async function startProcess(definition, given) {
   const starters = startEvents(model, definition.processDefinitionId).map((event) =>
     starter(definition, model, event, given),
   );
-  if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : openStartDialog(definition, { given });
+  if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : startDialog(definition, { given });
   const select = make('select', {}, ...starters.map(([label]) => make('option', {}, label)));
-  return openDialog(
+  return new Dialog(
     `Start ${definition.name || definition.processDefinitionId}`,
     'Continue',
     [make('label', { class: 'line' }, 'Start event', select)],

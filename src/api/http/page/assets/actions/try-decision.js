@@ -2,7 +2,7 @@
 
 import { getXml, send, withJson } from '../client/api.js';
 import { decisionIn, explained, explanation, parts, textOf } from '../instance/decision.js';
-import { note, openDialog } from '../ui/dialog.js';
+import { Dialog, note } from '../ui/dialog.js';
 import { make } from '../dom.js';
 import { jsonField, remember } from '../ui/json.js';
 import { namesIn } from '../model/reads.js';
@@ -39,8 +39,8 @@ export async function tryDecision(definition) {
   const storageKey = `beegate-inputs ${id}`;
   const empty = JSON.stringify(Object.fromEntries(inputsOf(xml, id).map((input) => [input, null])), null, 2);
   const variables = jsonField('Inputs, as JSON', sessionStorage.getItem(storageKey) ?? empty);
-  const show = (results) =>
-    openDialog(`Try ${name || id}`, 'Evaluate', [variables, make('div', { class: 'blocks' }, ...results)], async () => {
+  const dialogWith = (results) =>
+    new Dialog(`Try ${name || id}`, 'Evaluate', [variables, make('div', { class: 'blocks' }, ...results)], async () => {
       const json = variables.read();
       const request = withJson({ decisionDefinitionKey, tenantId: definition.tenantId }, 'variables', json);
       const response = await send('POST', 'decision-definitions/evaluation', request);
@@ -48,7 +48,7 @@ export async function tryDecision(definition) {
       const key = response.decisionEvaluationKey ?? response.decisionInstanceKey;
       const all = (await explained(key)) ?? fromResponse(response);
       if (all.length === 0) throw new Error(response.failureMessage);
-      show(
+      return dialogWith(
         all
           .toReversed()
           .flatMap((one) => [
@@ -57,5 +57,5 @@ export async function tryDecision(definition) {
           ]),
       );
     });
-  show([note('Each evaluation is recorded, like those of a client.')]);
+  return dialogWith([note('Each evaluation is recorded, like those of a client.')]);
 }

@@ -1,7 +1,7 @@
 // JSON with 64-bit integers, such as ids. Those that a number would round are BigInts.
 
-/** Safari before 18.4 and Firefox before 135 lack it, and round such integers. */
-const { rawJSON } = /** @type {any} */ (JSON);
+/** Safari before 18.4 and Firefox before 135 lack these, and round such integers. */
+const { rawJSON, isRawJSON } = /** @type {any} */ (JSON);
 
 // `JSON.stringify` refuses a BigInt without this method.
 Object.assign(BigInt.prototype, {
@@ -22,6 +22,21 @@ export const parseJson = (json) =>
   JSON.parse(json, (_, value, context = undefined) =>
     rawJSON && isTooLarge(value) ? exactNumber(context.source) : value,
   );
+
+/** Whether a value is a number from `parseExact` that keeps its spelling. */
+export const isExact = (value) => isRawJSON?.(value) ?? false;
+
+/** Like `parseJson`, for values that are written back: a decimal such as `2.0` does not become an integer. */
+export const parseExact = (json) =>
+  JSON.parse(json, (_, value, context = undefined) => {
+    if (!rawJSON || typeof value !== 'number') return value;
+    return Number.isInteger(value) && /[.eE]/.test(context.source)
+      ? rawJSON(context.source)
+      : exactNumber(context.source);
+  });
+
+/** `structuredClone` cannot copy the numbers of `parseExact`. */
+export const copyExact = (value) => parseExact(JSON.stringify(value));
 
 /**
  * A replacer for `JSON.stringify` that keeps an older browser from storing what it has rounded.

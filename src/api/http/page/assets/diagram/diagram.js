@@ -133,7 +133,7 @@ class Diagram {
     });
     const tools = make(
       'div',
-      { class: 'tools' },
+      { class: 'tools', 'data-repeats': '' },
       this.#trail,
       this.#percent,
       button('−', 'Zoom out', () => this.#view.zoom(1 / ZOOM_STEP)),

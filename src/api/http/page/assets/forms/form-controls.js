@@ -2,7 +2,7 @@
 // that the focus and unfinished input survive. A control is `{ element, update(node), problem() }`.
 
 import { make, text } from '../dom.js';
-import { localTime, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
+import { has, localTime, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
 
 const INPUT_TYPES = { email: 'email', phone: 'tel' };
 const NUMBER = /^-?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
@@ -99,7 +99,6 @@ export function whenChanged(build) {
 
 const listOf = (value) => (Array.isArray(value) ? value : []);
 const without = (values, value) => listOf(values).filter((one) => !same(one, value));
-const has = (values, value) => listOf(values).some((one) => same(one, value));
 
 function select(_, change, current) {
   const input = make('select');

@@ -92,7 +92,7 @@ function table({ label, columns: fixed, columnsExpression: computed, dataSource,
   const body = make('tbody');
   const status = make('span');
   const button = (word, action) => {
-    const made = make('button', { type: 'button' }, word);
+    const made = make('button', { type: 'button', 'data-repeats': '' }, word);
     made.addEventListener('click', () => {
       action();
       show();

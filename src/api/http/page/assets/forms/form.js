@@ -6,15 +6,18 @@ import { FeelUnavailable, clearResults } from '../client/feel.js';
 import { fieldView, firstLine, hasControl } from './form-controls.js';
 import { initialize, isList, resolve, submitted } from './form-data.js';
 import { displayView } from './form-displays.js';
+import { Edits } from './form-edits.js';
 import { validate } from './form-validation.js';
-import { at, isField, put } from './form-values.js';
-import { refuseRounded } from '../client/numbers.js';
+import { at, isField, put, same } from './form-values.js';
+import { parseExact, parseJson, refuseRounded } from '../client/numbers.js';
 import { jsonField } from '../ui/json.js';
 
 const COLUMNS = 16;
 const UNCOLLAPSED_ITEMS = 5;
 const NO_FEEL = 'This cluster does not evaluate the expressions of this form';
 let forms = 0;
+
+const initialData = (schema, variables) => initialize(schema, [], parseJson(JSON.stringify(variables)));
 
 /** Sets the children of an element without moving those that stay, which would lose the focus. */
 function arrange(parent, children) {
@@ -137,39 +140,48 @@ class Form {
   #schema;
   #initial;
   #data;
+  #edits;
   #root;
+  /** The document reference of each file that was uploaded. */
+  #uploads = new Map();
   /** The JSON field that replaces the form if its expressions cannot be evaluated. */
   #fallback = null;
 
   constructor(schema, variables) {
     this.#schema = schema;
-    this.#initial = initialize(schema, [], structuredClone(variables));
+    this.#initial = initialData(schema, variables);
     this.element = make('div', { class: 'form' }, this.#notes, this.#content);
     clearResults();
-    this.reset();
+    this.#start(variables);
   }
 
-  reset = () => {
+  reset = () => this.#start(this.#edits.variables);
+
+  #start(variables) {
+    this.#edits = new Edits(variables, this.#initial);
     this.#data = structuredClone(this.#initial);
     this.#touched.clear();
     this.#views.clear();
     this.#showsAllErrors = false;
     this.#changed();
-  };
+  }
 
   change(node, value) {
     put(this.#data, node.path, value);
     this.#touched.add(node.id);
+    this.#edits.touch(node.path);
     this.#changed();
   }
 
   addItem({ part, path }) {
     initialize(part, [...path, at(this.#data, path).push({}) - 1], this.#data);
+    this.#edits.addItem(path, at(this.#data, path).at(-1));
     this.#changed();
   }
 
   removeItem({ id, path }, index) {
     at(this.#data, path).splice(index, 1);
+    this.#edits.removeItem(path, index);
     // The later items move up, so their views no longer match.
     for (const known of this.#views.keys()) if (known.startsWith(`${id}-`)) this.#views.delete(known);
     this.#changed();
@@ -225,7 +237,7 @@ class Form {
     const names = Object.keys(initialize(this.#schema, [], {}));
     this.#fallback = jsonField(
       'The values of the form, as JSON',
-      JSON.stringify(Object.fromEntries(names.map((name) => [name, this.#data[name]])), null, 2),
+      JSON.stringify(Object.fromEntries(names.map((name) => [name, this.#edits.offer(name, this.#data)])), null, 2),
     );
     this.#content.replaceChildren(this.#fallback.element);
     return this.#note([`${NO_FEEL}, so its values are edited as JSON and not validated. ${error.message}`]);
@@ -245,15 +257,20 @@ class Form {
       .filter(({ errors }) => errors.length > 0);
   }
 
-  async #valueOf({ part, value }) {
-    if (part.type !== 'filepicker' || !Array.isArray(value)) return value;
-    return Promise.all(value.map((one) => (this.files[one?.pendingFile] ? upload(this.files[one.pendingFile]) : one)));
+  async #documentOf(entry) {
+    const file = this.files[entry?.pendingFile];
+    if (!file) return entry;
+    if (!this.#uploads.has(file)) this.#uploads.set(file, await upload(file));
+    return this.#uploads.get(file);
   }
 
-  /** Validates the form, uploads its files, and returns its values as JSON. Throws if a field is invalid. */
-  async read() {
-    await this.#updating;
-    if (this.#fallback) return this.#fallback.read();
+  async #valueOf({ part, value }) {
+    if (part.type !== 'filepicker' || !Array.isArray(value)) return value;
+    return Promise.all(value.map((one) => this.#documentOf(one)));
+  }
+
+  /** Validates the form and uploads its files. Returns its `root`, and the `values` of the submitted nodes. */
+  async #result() {
     // If the first evaluation failed, the user has not seen the fields yet.
     const wasShown = this.#root !== undefined;
     clearResults();
@@ -273,14 +290,59 @@ class Form {
         `${firstLine(node.dateLabel || node.timeLabel || node.label) || node.part.key}: ${errors[0]}${others}`,
       );
     }
-    const values = {};
-    for (const node of submitted(this.#root)) put(values, node.path, await this.#valueOf(node));
-    return JSON.stringify(values, refuseRounded);
+    const root = this.#root;
+    const values = [];
+    for (const node of submitted(root)) values.push(await this.#valueOf(node));
+    return { root, values };
+  }
+
+  /** Returns the values of the form as JSON, as form-js submits them. Throws if a field is invalid. */
+  async read() {
+    await this.#updating;
+    if (this.#fallback) return this.#fallback.read();
+    const { root, values } = await this.#result();
+    const all = {};
+    submitted(root).forEach((node, index) => put(all, node.path, values[index]));
+    return JSON.stringify(all, refuseRounded);
+  }
+
+  /** Gives the fields that the user has not changed their current values, so that computed ones follow. */
+  async #rebase(variables) {
+    if (same(variables, this.#edits.variables)) return;
+    this.#initial = initialData(this.#schema, variables);
+    const { data, error } = this.#edits.rebase(variables, this.#initial, this.#data);
+    this.#data = data;
+    this.#changed();
+    await this.#updating;
+    if (error) throw error;
+  }
+
+  /**
+   * Like `read`, but returns only the variables that the form changes, merged into their current values.
+   * @param {() => Promise<{ variables: object, onlyLocal: string[] }>} load Reads those, as `variablesOf` does.
+   */
+  async changes(load) {
+    await this.#updating;
+    if (this.#fallback) {
+      const entered = parseExact(this.#fallback.read());
+      const { variables, onlyLocal } = await load();
+      return JSON.stringify(this.#edits.mergeJson(entered, variables, onlyLocal), refuseRounded);
+    }
+    // An upload may take long, and the variables would be outdated after it.
+    await this.#result();
+    const { variables, onlyLocal } = await load();
+    await this.#rebase(variables);
+    const version = this.#version;
+    const { root, values } = await this.#result();
+    const without = { initial: this.#initial, data: this.#edits.untouched, isSubmitting: false };
+    const { data: shown } = await resolve(this.#schema, this.#id, without);
+    if (version !== this.#version) throw new Error('The form was edited while it was submitted. Submit it again.');
+    return JSON.stringify(this.#edits.merge(root, values, shown, onlyLocal), refuseRounded);
   }
 }
 
 /**
- * Creates the fields of a form, prefilled from variables: `{ element, read() }`. The `form` element
- * around them must have `noValidate`.
+ * Creates the fields of a form, prefilled from variables: `{ element, read(), changes(load) }`. The `form`
+ * element around them must have `noValidate`.
  */
 export const formFields = (schema, variables) => new Form(schema, variables);

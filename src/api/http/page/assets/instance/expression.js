@@ -4,14 +4,17 @@ import { $, make, text } from '../dom.js';
 import { get, send, withJson } from '../client/api.js';
 import { supports } from '../client/embedded.js';
 import { literal } from '../ui/blocks.js';
+import { onlyNewest } from '../newest.js';
 import { isProcess } from './nodes.js';
 
+const newest = onlyNewest();
+const showResult = (parts) => $('expression-result').replaceChildren(...parts);
 let current = null;
 
 /** A scope that has ended needs the history of variables, which a cluster lacks. */
 export function offerScope({ node, explains }) {
   const scope = node.key ? node : node.process;
-  if (scope.key !== current?.key) $('expression-result').replaceChildren();
+  if (scope.key !== current?.key) newest(() => [], showResult);
   current = scope;
   const isOffered = scope.endDate ? explains && supports('expressions') : supports('expressionsInScope');
   $('expression').hidden = !isOffered;
@@ -29,21 +32,23 @@ async function request(expression, scope) {
   return [withJson(common, 'variables', `{${known}}`), `With the variables as they were ${moment}.${without}`];
 }
 
-$('expression-form').addEventListener('submit', async (event) => {
-  event.preventDefault();
-  const output = $('expression-result');
-  const scope = current;
-  text(output, '…');
+/** The result of an expression or its error, as paragraphs. */
+async function evaluate(expression, scope) {
   try {
-    const [body, sentence] = await request($('expression-text').value.trim(), scope);
+    const [body, sentence] = await request(expression, scope);
     const { result, warnings } = await send('POST', 'expression/evaluation', body);
-    if (scope.key !== current.key) return;
-    output.replaceChildren(
+    return [
       make('p', {}, 'Result: ', literal(JSON.stringify(result))),
       ...warnings.map((one) => make('p', { class: 'warn' }, one.message ?? one)),
       make('p', { class: 'muted' }, sentence),
-    );
+    ];
   } catch (error) {
-    output.replaceChildren(make('p', { class: 'bad pre' }, error.message));
+    return [make('p', { class: 'bad pre' }, error.message)];
   }
+}
+
+$('expression-form').addEventListener('submit', (event) => {
+  event.preventDefault();
+  text($('expression-result'), '…');
+  newest(() => evaluate($('expression-text').value.trim(), current), showResult);
 });

@@ -5,17 +5,20 @@ import { search, wholeValue } from '../client/api.js';
 import { literal, row, table } from '../ui/blocks.js';
 import { change } from '../actions/changes.js';
 import { copy } from '../ui/clipboard.js';
-import { openDialog } from '../ui/dialog.js';
+import { Dialog } from '../ui/dialog.js';
 import { indented } from '../ui/json.js';
 import { isProcess, lineage, nameOf } from './nodes.js';
 import { pager } from '../ui/pager.js';
-import { buttonAction, notice } from '../ui/notice.js';
+import { buttonAction, done } from '../ui/act.js';
 import { exactly } from '../ui/times.js';
 
 /** A longer value gets a line of its own. */
 const SHORT_MAX = 12;
 
 const pages = pager($('variables-pager'), 50);
+
+/** The key of the node whose variables are listed. */
+let listedFor = null;
 
 export const resetVariables = () => pages.reset();
 
@@ -33,13 +36,13 @@ const preview = ({ value, isTruncated }) => indented(value) + (isTruncated ? '�
 /** @param {any} variable */
 async function copyValue(variable) {
   await copy(wholeValue(variable));
-  notice('good', `The value of “${variable.name}” is copied.`);
+  return done(`The value of “${variable.name}” is copied.`);
 }
 
 /** @param {any} variable */
 async function enlarge(variable) {
   const json = indented(await wholeValue(variable));
-  openDialog(`Value of “${variable.name}”`, null, [make('pre', { class: 'code whole', tabindex: 0 }, json)]);
+  return new Dialog(`Value of “${variable.name}”`, null, [make('pre', { class: 'code whole', tabindex: 0 }, json)]);
 }
 
 async function showHistory({ variableKey, name }, model) {
@@ -57,7 +60,7 @@ async function showHistory({ variableKey, name }, model) {
       make('span', { class: 'pre' }, origin(one, model)),
     ),
   );
-  openDialog(`History of “${name}”`, null, [
+  return new Dialog(`History of “${name}”`, null, [
     table(`Values, newest first${dropped}`, ['No.', 'Value', 'Time', 'Set by'], body, 'stacks'),
   ]);
 }
@@ -65,6 +68,9 @@ async function showHistory({ variableKey, name }, model) {
 /** Lists the variables of a node and of the scopes around it in its process. */
 export async function drawVariables({ node, model, explains }, signal) {
   const { process } = node;
+  // The pane already names the new node, and another iteration has variables of the same names.
+  if (listedFor !== node.key) $('variables-rows').replaceChildren();
+  listedFor = node.key;
   const scopes = lineage(node).filter((one) => one.key && one.process === process);
   const filter = { processInstanceKey: process.key, scopeKey: { $in: scopes.map((one) => one.key) } };
   const found = await search('variables', { filter, sort: [{ field: 'name' }], page: pages.wanted() }, signal);

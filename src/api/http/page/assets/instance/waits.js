@@ -2,34 +2,52 @@
 
 import { $, buttons, make, rows, text } from '../dom.js';
 import { send } from '../client/api.js';
-import { advanceClock, broadcast, fail, publish, setVariables } from '../actions/changes.js';
+import { advanceClock, broadcast, fail, setVariables } from '../actions/changes.js';
+import { publish } from '../actions/publish.js';
 import { callTools, canRespond, complete, jobIn, respond } from '../actions/stand-in.js';
 import { count } from '../format.js';
 import { statusOf } from '../client/job-types.js';
 import { isProcess, itemOf, lineage, pathOf } from './nodes.js';
-import { buttonAction } from '../ui/notice.js';
-import { resolveOne, verbOf } from '../actions/resolution.js';
+import { buttonAction, done } from '../ui/act.js';
+import { go } from '../ui/address.js';
+import { copiesFor, copiesLine, resolveOne, verbOf } from '../actions/resolution.js';
 import { due, when } from '../ui/times.js';
 
 const ROWS_MAX = 50;
 
 function openTask({ userTaskKey, jobKey }) {
   const back = new URLSearchParams({ back: location.hash.slice(1) });
-  location.hash = `#tasks/${userTaskKey ?? `job-${jobKey}`}?${back}`;
+  go(`#tasks/${userTaskKey ?? `job-${jobKey}`}?${back}`);
+}
+
+/** The click handler for a command that needs no input. */
+const command = (path, sentence) =>
+  buttonAction(async () => {
+    await send('POST', path);
+    return done(sentence);
+  });
+
+/** Says which corrections do not reach the job of an incident; empty for other waits. */
+async function hintFor({ wait, node }, signal) {
+  if (wait.kind !== 'INCIDENT' || !wait.jobKey) return '';
+  const { process, elementId } = node;
+  const copies = await copiesFor({ ...process, elementId, jobKey: wait.jobKey }, signal);
+  const called = process.parent ? 'A called instance has its own copy of its caller’s variables.' : '';
+  return `${copiesLine(copies)} ${called}`.trim();
 }
 
 const jobActions = (wait, node) => [
   jobIn(wait, node)?.kind === 'AD_HOC_SUB_PROCESS' && ['Call tools…', buttonAction(() => callTools(wait, node))],
-  canRespond(wait, node) && ['Respond…', () => respond(wait, node)],
+  canRespond(wait, node) && ['Respond…', buttonAction(() => respond(wait, node))],
   ['Complete…', buttonAction(() => complete(wait, node))],
   ['Fail…', buttonAction(() => fail(wait, node))],
 ];
 
 /** The buttons for each kind of wait. */
 const ACTIONS = {
-  INCIDENT: (wait, node) => [
-    [verbOf(wait), buttonAction(() => resolveOne(wait))],
-    ['Set its variables…', () => setVariables(node.key)],
+  INCIDENT: (wait, node, hint) => [
+    [verbOf(wait), buttonAction(() => resolveOne(wait, hint))],
+    ['Set its variables…', buttonAction(() => setVariables(node))],
   ],
   // During a backoff or a suspension, the broker refuses a job's result.
   JOB: (wait, node) => (wait.retryAt || node.process.state === 'SUSPENDED' ? [] : jobActions(wait, node)),
@@ -37,13 +55,13 @@ const ACTIONS = {
     (wait.userTaskKey || wait.jobKey) && ['Open', () => openTask(wait)],
     ...(wait.jobKey ? jobActions(wait, node) : []),
   ],
-  MESSAGE: (wait, node) => [['Publish…', () => publish({ ...wait, tenantId: node.tenantId })]],
+  MESSAGE: (wait, node) => [['Publish…', buttonAction(() => publish(wait, node))]],
   TIMER: ({ timerKey }, node) => [
-    ...(timerKey ? [['Fire now', buttonAction(() => send('POST', `timers/${timerKey}/trigger`))]] : []),
-    ['Advance clock…', () => advanceClock(node)],
+    ...(timerKey ? [['Fire now', command(`timers/${timerKey}/trigger`, 'The timer has fired.')]] : []),
+    ['Advance clock…', buttonAction(() => advanceClock(node))],
   ],
-  SIGNAL: (wait, node) => [['Broadcast…', () => broadcast(node, wait.signalName)]],
-  SUSPENDED: (_, node) => [['Resume', buttonAction(() => send('POST', `process-instances/${node.key}/resumption`))]],
+  SIGNAL: (wait, node) => [['Broadcast…', buttonAction(() => broadcast(node, wait.signalName))]],
+  SUSPENDED: (_, node) => [['Resume', command(`process-instances/${node.key}/resumption`, 'The instance is resumed.')]],
 };
 
 function schedule({ dueDate, repetitions, lockedUntil, retryAt }, isClockStopped) {
@@ -58,7 +76,7 @@ function schedule({ dueDate, repetitions, lockedUntil, retryAt }, isClockStopped
 
 const jobOf = ({ wait, node }) => ({ type: wait.jobType, tenantId: node.tenantId });
 
-function description({ wait, node }, status, isClockStopped) {
+function description({ wait, node, hint }, status, isClockStopped) {
   const incident = node.incidents.find((one) => one.incidentKey === wait.incidentKey);
   const item = lineage(node).map(itemOf).find(Boolean);
   const isRelevant = status && (wait.needsWorker || (wait.retryAt && ['paused', 'held'].includes(status.state)));
@@ -66,6 +84,7 @@ function description({ wait, node }, status, isClockStopped) {
     wait.text,
     schedule(wait, isClockStopped),
     incident ? make('div', { class: 'bad pre' }, incident.errorMessage) : '',
+    hint ? make('div', { class: 'muted' }, hint) : '',
     isRelevant ? make('div', { class: status.tone }, status.reason) : '',
     item ? make('div', { class: 'muted code' }, item) : '',
   ];
@@ -85,19 +104,21 @@ export async function drawWaits({ node: top, inside, explains, select, isClockSt
     .flatMap((node) => node.waits.map((wait, index) => ({ wait, node, index })))
     .sort((a, b) => rank(a) - rank(b));
   const shown = all.slice(0, ROWS_MAX);
+  // One after the other, so that they share the request for a model.
+  for (const one of shown) one.hint = await hintFor(one, signal);
   const status = await statusOf(shown.filter(({ wait }) => wait.needsWorker || wait.retryAt).map(jobOf), signal);
   $('waits').hidden = !top.key || Boolean(top.endDate && top.parent);
   rows(
     $('waits-rows'),
     shown.map((one) => {
-      const { wait, node, index } = one;
+      const { wait, node, index, hint } = one;
       return {
         // A button must not change its meaning while it has the focus.
         key: `${node.key} ${wait.kind} ${wait.incidentKey ?? wait.jobKey ?? wait.elementId ?? index}`,
         cells: [
           { ...buttons([pathOf(node, top), () => select(node)]), class: 'names' },
           { parts: description(one, status(jobOf(one)), isClockStopped), class: 'below' },
-          buttons(...(ACTIONS[wait.kind]?.(wait, node) ?? [])),
+          buttons(...(ACTIONS[wait.kind]?.(wait, node, hint) ?? [])),
         ],
       };
     }),

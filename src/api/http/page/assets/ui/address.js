@@ -1,10 +1,47 @@
-// The URL fragment, `#view/key?filter`, and the forms whose values it stores.
+// The URL fragment, `#view/key?filter`, and the forms whose values it stores. No other module changes
+// the address or the history.
+
+/** How many history entries keep their scroll position and selection. */
+const VISITS_MAX = 20;
+const visits = new Map();
+
+// The browser would scroll before the view has its content.
+history.scrollRestoration = 'manual';
 
 /** The parts of the fragment. */
 export function address() {
   const [path, ...rest] = location.hash.slice(1).split('?');
   const [name, key] = path.split('/');
   return { path, name, key, filter: new URLSearchParams(rest.join('?')) };
+}
+
+/** Opens a view. If it is the current one, it starts afresh. */
+export function go(fragment) {
+  const before = location.hash;
+  location.hash = fragment;
+  if (location.hash !== before) return;
+  history.replaceState(null, '');
+  dispatchEvent(new HashChangeEvent('hashchange'));
+}
+
+/** Opens a view in place of the current history entry. */
+export const redirect = (fragment) => location.replace(fragment);
+
+/** A small value that the history entry stores, until its filter changes. */
+export const stored = (name) => history.state?.[name];
+
+export const store = (name, value) => history.replaceState({ ...history.state, [name]: value }, '');
+
+/** An object for what a view restores when the user returns to this history entry. It is lost on a reload. */
+export function visit() {
+  if (!stored('visit')) store('visit', Math.random());
+  const id = stored('visit');
+  const own = visits.get(id) ?? {};
+  // The least recently used comes first.
+  visits.delete(id);
+  visits.set(id, own);
+  if (visits.size > VISITS_MAX) visits.delete(visits.keys().next().value);
+  return own;
 }
 
 /** A value of the filter, or `fallback` if the URL has none. */
@@ -17,7 +54,7 @@ export function setFilter(values) {
     if (value) filter.set(name, value);
     else filter.delete(name);
   }
-  history.replaceState(null, '', `#${path}${filter.size > 0 ? '?' : ''}${filter}`);
+  history.replaceState({ visit: stored('visit') }, '', `#${path}${filter.size > 0 ? '?' : ''}${filter}`);
 }
 
 const controls = (form) => [...form.elements].filter((one) => one.name);
@@ -43,15 +80,15 @@ export function restoreFilter(form) {
 /** Stores a named control of a form in the URL whenever it changes, then calls `changed`. */
 export function wireFilter(form, changed) {
   form.addEventListener('submit', (event) => event.preventDefault());
-  const store = ({ target }) => {
+  const onChange = ({ target }) => {
     if (!target.name) return;
     const value = isTime(target) && target.value ? new Date(target.value).toISOString() : target.value;
-    const stored = value === initial(target) ? '' : value;
-    if (stored === filterValue(target.name)) return;
-    setFilter({ [target.name]: stored });
+    const wanted = value === initial(target) ? '' : value;
+    if (wanted === filterValue(target.name)) return;
+    setFilter({ [target.name]: wanted });
     changed?.(target.name);
   };
-  for (const type of ['input', 'change']) form.addEventListener(type, store);
+  for (const type of ['input', 'change']) form.addEventListener(type, onChange);
 }
 
 /** The filter property for the times `after` and `before` in the URL; undefined without both. */

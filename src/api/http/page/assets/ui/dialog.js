@@ -1,27 +1,66 @@
 // The modal dialog that collects the input of an action.
 
 import { $, make, text } from '../dom.js';
-import { keepFocus, reload } from './live.js';
 
-let onSubmit = null;
+/** The dialog whose content the element has. */
+let current = null;
 
-/**
- * Opens the dialog. `fields` are DOM elements or fields from `json.js` and `form.js`. `submit`
- * performs the action; if it fails, the dialog stays open and shows the error. It may open the dialog
- * again for a next step. Without an action, the dialog only informs.
- */
-export function openDialog(title, action, fields, submit) {
-  text($('dialog-title'), title);
-  text($('dialog-do'), action);
-  $('dialog-do').hidden = !action;
-  // The action of an earlier dialog may run for minutes.
-  $('dialog-do').disabled = false;
-  text($('dialog-wrong'), '');
-  $('dialog-fields').replaceChildren(...fields.map((field) => field.element ?? field));
-  onSubmit = submit;
-  // Reopening moves the focus to the new fields.
-  $('dialog').close();
-  $('dialog').showModal();
+/** A step that an action returns, to ask for input or for a confirmation. */
+export class Dialog {
+  /**
+   * @param {string} title
+   * @param {string | null} action The label of its button. Without one, the dialog only informs.
+   * @param {any[]} fields DOM elements, or fields from `json.js` and `form.js`.
+   * @param {(close: () => void) => any} [submit] Performs the action. If that fails, the dialog stays open
+   * and shows the error, unless it was closed.
+   */
+  constructor(title, action, fields, submit) {
+    this.title = title;
+    this.action = action;
+    this.fields = fields;
+    this.submit = submit;
+  }
+
+  get isOpen() {
+    return current === this && $('dialog').open;
+  }
+
+  /** `onSubmit` receives the submit button. */
+  open(onSubmit) {
+    current = this;
+    // A new button, because the action of an earlier dialog may keep its own busy for minutes.
+    const button = make(
+      'button',
+      { id: 'dialog-do', type: 'submit', class: 'on', hidden: !this.action },
+      this.action ?? '',
+    );
+    $('dialog-do').replaceWith(button);
+    text($('dialog-title'), this.title);
+    text($('dialog-wrong'), '');
+    const content = $('dialog-fields');
+    content.replaceChildren(...this.fields.map((field) => field.element ?? field));
+    // A Camunda Form validates itself.
+    $('dialog-form').noValidate = content.querySelector('.form') !== null;
+    $('dialog-form').onsubmit = (event) => {
+      event.preventDefault();
+      if (this.action) onSubmit(button);
+    };
+    // Reopening moves the focus to the new fields.
+    $('dialog').close();
+    $('dialog').showModal();
+    // A second press of Enter must not confirm what the user has not read.
+    if (document.activeElement === button) $('dialog-close').focus();
+  }
+
+  close() {
+    if (this.isOpen) $('dialog').close();
+  }
+
+  /** Returns whether the dialog is still there to show it. */
+  showFailure(message) {
+    if (this.isOpen) text($('dialog-wrong'), message);
+    return this.isOpen;
+  }
 }
 
 /** A labelled field for one value. */
@@ -41,19 +80,5 @@ export const nameField = (label, name) =>
 export const note = (sentence) => make('p', { class: 'muted' }, sentence);
 
 export function wireDialog() {
-  const dialog = $('dialog');
-  $('dialog-close').addEventListener('click', () => dialog.close());
-  $('dialog-form').addEventListener('submit', async (event) => {
-    event.preventDefault();
-    $('dialog-do').disabled = true;
-    const submit = onSubmit;
-    try {
-      await submit();
-      if (onSubmit === submit) dialog.close();
-      reload().then(() => keepFocus());
-    } catch (error) {
-      text($('dialog-wrong'), error.message);
-    }
-    if (onSubmit === submit) $('dialog-do').disabled = false;
-  });
+  $('dialog-close').addEventListener('click', () => $('dialog').close());
 }

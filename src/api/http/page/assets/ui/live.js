@@ -2,13 +2,14 @@
 
 import { $, text, tone } from '../dom.js';
 import { countIncidents, showClock } from './header.js';
+import { onlyNewest } from '../newest.js';
 import { isLoginVisible, login } from '../token.js';
 
 const INTERVAL = 3000;
 
+const newest = onlyNewest();
 let view = null;
 let section = null;
-let running = null;
 let timer = 0;
 let paused = false;
 
@@ -27,19 +28,20 @@ export function show(next, item) {
 /** Reloads the view immediately. */
 export async function reload() {
   clearTimeout(timer);
-  running?.abort();
-  if (!view || document.hidden) return;
-  running = new AbortController();
-  const { signal } = running;
+  await newest(load, (result) => result && loaded(result));
+}
+
+async function load(signal) {
+  if (!view || document.hidden) return null;
   const began = performance.now();
-  let problem = null;
-  let changes = true;
   try {
-    changes = (await view(signal)) !== false;
-  } catch (error) {
-    problem = error;
+    return { signal, began, problem: null, changes: (await view(signal)) !== false };
+  } catch (problem) {
+    return { signal, began, problem, changes: true };
   }
-  if (signal.aborted) return;
+}
+
+function loaded({ signal, began, problem, changes }) {
   showItem(problem);
   showStatus(problem);
   if (!problem) {
@@ -51,9 +53,11 @@ export async function reload() {
   if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
 }
 
+export const viewHeading = () => document.querySelector('main > section:not([hidden]) h2');
+
 /** If an action has lost the focus, returns it to its button, or else to the view's heading. */
 export function keepFocus(button) {
-  for (const target of [button, document.querySelector('main > section:not([hidden]) h2')]) {
+  for (const target of [button, viewHeading()]) {
     const focused = document.activeElement;
     if (focused === document.body || focused.closest('dialog:not([open])')) target?.focus({ preventScroll: true });
   }

@@ -7,7 +7,7 @@ import { blocks } from '../ui/blocks.js';
 import { decisionBlock } from '../instance/decision.js';
 import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
-import { buttonAction } from '../ui/notice.js';
+import { buttonAction } from '../ui/act.js';
 import { pager } from '../ui/pager.js';
 import { withTenant } from '../ui/tenants.js';
 import { tryDecision } from '../actions/try-decision.js';

@@ -3,13 +3,13 @@
 import { $, buttons, link, make, num, rows, text } from '../dom.js';
 import { filterValue, wireFilter } from '../ui/address.js';
 import { allOpen, newestOpen } from '../client/incidents.js';
-import { note, openDialog } from '../ui/dialog.js';
+import { Dialog, note } from '../ui/dialog.js';
 import { withMessage } from './find.js';
-import { count } from '../format.js';
+import { count, plural } from '../format.js';
 import { heading } from '../ui/heading.js';
 import { reload } from '../ui/live.js';
 import { namesOf } from '../client/models.js';
-import { buttonAction } from '../ui/notice.js';
+import { buttonAction } from '../ui/act.js';
 import { all } from '../ui/pager.js';
 import { resolveAll, verbOf } from '../actions/resolution.js';
 import { tenantNotes, withTenant } from '../ui/tenants.js';
@@ -50,9 +50,9 @@ async function confirm(like, name) {
   const found = await allOpen({ processDefinitionId: like?.processDefinitionId, elementId: like?.elementId });
   const matches = withMessage(found, wanted).filter((one) => !like || groupOf(one) === groupOf(like));
   if (matches.length === 0) throw new Error('No open incident matches.');
-  const action = `${verbOf(like ?? {})} ${count(matches.length)} ${matches.length === 1 ? 'incident' : 'incidents'}`;
+  const action = `${verbOf(like ?? {})} ${plural(matches.length, 'incident')}`;
   const scope = wanted ? `All with “${wanted}” in their message.` : 'All open incidents of all processes.';
-  openDialog(
+  return new Dialog(
     like ? `${action} at “${name}”?` : `${action}?`,
     action,
     [
@@ -61,7 +61,7 @@ async function confirm(like, name) {
       ...tenantNotes(matches),
       ...[...new Set(matches.map(effectOf))].map(note),
     ],
-    () => resolveAll(matches),
+    (close) => resolveAll(matches, close),
   );
 }
 

@@ -1,7 +1,7 @@
 // The view of the instances of all processes, and of the results of the search box.
 
 import { $, make, text } from '../dom.js';
-import { filterValue } from '../ui/address.js';
+import { filterValue, redirect } from '../ui/address.js';
 import { search } from '../client/api.js';
 import { allFilters, alternatives, latestProcesses, named, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
@@ -79,7 +79,7 @@ export function open() {
   let isPartial = false;
   return async (signal) => {
     const view = matching ? null : await viewOfKey(wanted, signal);
-    if (view) return location.replace(view);
+    if (view) return redirect(view);
     const [id, version] = [filterValue('process'), Number(filterValue('version'))];
     const [processes] = await Promise.all([latestProcesses(signal), offerVersions(id, signal)]);
     offer($('instances-process'), [

@@ -1,7 +1,7 @@
 // The view of one process version: its diagram with counts, and its instances.
 
 import { $, make, setButtons, text } from '../dom.js';
-import { address, filterValue, setFilter } from '../ui/address.js';
+import { address, filterValue, go, setFilter } from '../ui/address.js';
 import { get, query, search } from '../client/api.js';
 import { isTarget } from '../actions/changes.js';
 import { draw } from '../diagram/diagram.js';
@@ -9,8 +9,8 @@ import { heading } from '../ui/heading.js';
 import { withTenant } from '../ui/tenants.js';
 import { drawList, filterChanged, placeList } from './instance-list.js';
 import { isDeleted, modelOf } from '../client/models.js';
-import { buttonAction } from '../ui/notice.js';
-import { openStartDialog } from '../actions/start.js';
+import { buttonAction } from '../ui/act.js';
+import { startDialog } from '../actions/start.js';
 import { startProcess } from '../actions/triggers.js';
 
 const VERSIONS = 100;
@@ -65,7 +65,7 @@ async function refresh(key, signal) {
   const canStart = !isDeleted(definition);
   setButtons($('process-actions'), [
     canStart && ['Start…', buttonAction(() => startProcess(definition))],
-    canStart && at && isTarget(at) && ['Start here…', buttonAction(() => openStartDialog(definition, { at }))],
+    canStart && at && isTarget(at) && ['Start here…', buttonAction(() => startDialog(definition, { at }))],
   ]);
   if (!diagram) {
     diagram = draw($('process-diagram'), model, narrow);
@@ -93,7 +93,7 @@ $('instances-element').addEventListener('click', () => {
 });
 $('process-version').addEventListener('change', (event) => {
   const { filter } = address();
-  location.hash = `#processes/${event.target.value}${filter.size > 0 ? '?' : ''}${filter}`;
+  go(`#processes/${event.target.value}${filter.size > 0 ? '?' : ''}${filter}`);
 });
 
 export function open(key) {

@@ -8,7 +8,7 @@ import { reload } from '../ui/live.js';
 import { total } from '../client/api.js';
 import { countOpen } from '../client/incidents.js';
 import { isDeleted } from '../client/models.js';
-import { buttonAction } from '../ui/notice.js';
+import { buttonAction } from '../ui/act.js';
 import { all, pager } from '../ui/pager.js';
 import { startProcess } from '../actions/triggers.js';
 import { withTenant } from '../ui/tenants.js';

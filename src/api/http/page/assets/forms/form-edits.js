@@ -1,0 +1,170 @@
+// What a user has changed in a form, and how that is merged into a task's current variables. A
+// form's own result does not do for that: it lacks whatever has no field, and its fields have
+// converted their values, which may also be outdated.
+
+import { copyExact, isExact } from '../client/numbers.js';
+import { isList, submitted } from './form-data.js';
+import { at, has, isMultiple, isObject, put, same } from './form-values.js';
+
+/** How much of a value the message about a conflict quotes. */
+const QUOTE_MAX = 200;
+
+/** Whether a value can have a part of this name. The indexes of dynamic lists are numbers, and keys are strings. */
+function canHold(value, name) {
+  if (Array.isArray(value)) return /^\d+$/.test(name);
+  return isObject(value) && !isExact(value) && typeof name === 'string';
+}
+
+/** Like `put`, but also replaces the objects and lists on the path that are of the wrong kind. */
+function write(data, path, value) {
+  for (let length = 1; length < path.length; length += 1) {
+    const outer = path.slice(0, length);
+    if (!canHold(at(data, outer), path[length])) put(data, outer, /^\d+$/.test(path[length]) ? [] : {});
+  }
+  put(data, path, value);
+}
+
+/** Whether a field has no value yet, and giving it one replaces nothing. An unticked box stands for false. */
+function isUnset(variables, { part, path }) {
+  let value = variables;
+  for (const name of path) {
+    if (value === undefined || value === null) return true;
+    if (!canHold(value, name)) return false;
+    value = at(value, [name]);
+  }
+  return value === undefined || (value === null && part.type === 'checkbox');
+}
+
+/** A selection, with those of the stored entries that the field could not show. */
+function withUnseen(chosen, shown, stored) {
+  if (!Array.isArray(stored) || !Array.isArray(chosen)) return chosen;
+  return [...stored.filter((one) => !has(shown, one) && !has(chosen, one)), ...chosen];
+}
+
+/** The visible dynamic lists that are not within another. */
+const listsIn = (node) => (isList(node.part) ? [node] : (node.children ?? []).flatMap(listsIn));
+
+/** The error for values that both the user and someone else have changed. */
+function conflict(paths, current) {
+  const lines = paths.map((path) => {
+    const json = JSON.stringify(at(current, path) ?? null);
+    const quote = json.length > QUOTE_MAX ? `${json.slice(0, QUOTE_MAX)}…` : json;
+    return `“${path.join('.')}” was changed to ${quote} while the form was open.`;
+  });
+  return new Error(`${lines.join(' ')} Submit again to replace that with your input.`);
+}
+
+export class Edits {
+  /** The variables and the initial data of the form. */
+  #loaded;
+  #initial;
+  /** Copies of both in which lists gain and lose items as in the form, so that a path means the same item in all. */
+  #stored;
+  untouched;
+  /** The fields that the user has touched. One in a list counts as the outermost list, whose items may have moved. */
+  #touched = new Map();
+
+  constructor(variables, initial) {
+    this.#load(variables, initial);
+  }
+
+  #load(variables, initial) {
+    this.#loaded = variables;
+    this.#initial = initial;
+    this.#stored = copyExact(variables);
+    this.untouched = structuredClone(initial);
+  }
+
+  get variables() {
+    return this.#loaded;
+  }
+
+  touch(path) {
+    const index = path.findIndex((name) => typeof name === 'number');
+    const outer = index < 0 ? path : path.slice(0, index);
+    this.#touched.set(JSON.stringify(outer), { path: outer, isInList: index >= 0 });
+  }
+
+  /** The stored items of a list. Without a variable, the form has made some up. */
+  #storedItems(path) {
+    const made = at(this.untouched, path).map(() => ({}));
+    if (!Array.isArray(at(this.#stored, path))) write(this.#stored, path, made);
+    return at(this.#stored, path);
+  }
+
+  addItem(path, item) {
+    this.touch([...path, 0]);
+    this.#storedItems(path).push({});
+    at(this.untouched, path).push(structuredClone(item));
+  }
+
+  removeItem(path, index) {
+    this.touch([...path, index]);
+    this.#storedItems(path).splice(index, 1);
+    at(this.untouched, path).splice(index, 1);
+  }
+
+  /**
+   * Moves the user's input onto newer variables and their initial data. Returns the form's new `data`,
+   * and an `error` if the input would replace a change that the user has not seen.
+   */
+  rebase(current, initial, oldData) {
+    const old = { loaded: this.#loaded, initial: this.#initial, stored: this.#stored, untouched: this.untouched };
+    this.#load(current, initial);
+    const data = structuredClone(initial);
+    const conflicts = [];
+    for (const { path, isInList } of this.#touched.values()) {
+      const input = at(oldData, path);
+      if (same(input, at(old.initial, path))) continue;
+      put(data, path, input);
+      if (isInList) {
+        put(this.untouched, path, at(old.untouched, path));
+        write(this.#stored, path, at(old.stored, path) ?? []);
+      }
+      if (!same(at(old.loaded, path), at(current, path)) && !same(input, at(initial, path))) conflicts.push(path);
+    }
+    return { data, error: conflicts.length > 0 ? conflict(conflicts, current) : null };
+  }
+
+  /**
+   * The variables that a form changes.
+   * @param {any} root The form's tree of nodes.
+   * @param {any[]} values The value of each node of `submitted(root)`.
+   * @param {object} shown The data that the form would have without the user's input.
+   * @param {string[]} onlyLocal The variables that reach the process only if they are submitted.
+   */
+  merge(root, values, shown, onlyLocal) {
+    const merged = copyExact(this.#loaded);
+    for (const { path } of listsIn(root)) {
+      const items = at(this.#stored, path);
+      if (items !== undefined) write(merged, path, copyExact(items));
+    }
+    const fields = submitted(root).map((node, index) => ({ ...node, value: values[index] }));
+    for (const { part, path, value } of fields) {
+      if (part.type !== 'expression' && same(value, at(shown, path))) continue;
+      write(merged, path, isMultiple(part) ? withUnseen(value, at(shown, path), at(merged, path)) : value);
+    }
+    for (const field of fields) if (isUnset(merged, field)) write(merged, field.path, field.value);
+    const isPassedOn = (name) => onlyLocal.includes(name) && fields.some(({ path }) => path[0] === name);
+    return Object.fromEntries(
+      Object.entries(merged).filter(([name, value]) => isPassedOn(name) || !same(value, at(this.#loaded, [name]))),
+    );
+  }
+
+  /** What to offer for a variable if the form is edited as JSON: the stored value, unless the user has changed it. */
+  offer(name, data) {
+    const isUntouched = Object.hasOwn(this.#loaded, name) && same(data[name], this.#initial[name]);
+    return isUntouched ? this.#loaded[name] : data[name];
+  }
+
+  /** Like `merge`, for variables that were edited as JSON. It throws once for those that have changed meanwhile. */
+  mergeJson(entered, current, onlyLocal) {
+    const loaded = (name) => at(this.#loaded, [name]);
+    const edited = Object.keys(entered).filter((name) => !same(entered[name], loaded(name)));
+    const conflicts = edited.filter((name) => !same(loaded(name), at(current, [name]))).map((name) => [name]);
+    for (const path of conflicts) put(this.#loaded, path, at(current, path));
+    if (conflicts.length > 0) throw conflict(conflicts, current);
+    const passedOn = onlyLocal.filter((name) => Object.hasOwn(entered, name)).map((name) => [name, current[name]]);
+    return Object.fromEntries([...passedOn, ...edited.map((name) => [name, entered[name]])]);
+  }
+}

@@ -1,0 +1,78 @@
+// Connects this page's buttons and dialogs to the function that runs actions. An action returns its
+// outcome or the dialog for its next step, and leaves the page itself alone: by the time that it
+// ends, the user may be elsewhere.
+
+import { NO_CHANGE, isBusy, runAction, wireActions } from '../action.js';
+import { address, go } from './address.js';
+import { Dialog } from './dialog.js';
+import { keepFocus, reload, viewHeading } from './live.js';
+import { retire, notice } from './notice.js';
+
+/** Counts the user's actions and changes of view. */
+let steps = 0;
+
+/** Keeps the actions that are still running from opening a dialog or a view. */
+export function moveOn() {
+  steps += 1;
+}
+
+/** @param {Dialog} dialog */
+function open(dialog) {
+  const subject = dialog.title.replace(/\?$/, '');
+  const perform = () => dialog.submit(() => dialog.close());
+  dialog.open((control) => act({ control, subject, perform, dialog, showFailure: (why) => dialog.showFailure(why) }));
+}
+
+/**
+ * Runs an action as `runAction` does. Its outcome may name the view to `go` to next.
+ * @param {object} action
+ * @param {Element} [action.control]
+ * @param {string} action.subject
+ * @param {() => any} action.perform
+ * @param {(message: string) => boolean} [action.showFailure]
+ * @param {Dialog} [action.dialog] The dialog that it was submitted in.
+ */
+export async function act({ control, subject, perform, showFailure, dialog }) {
+  if (isBusy(control)) return;
+  moveOn();
+  retire();
+  const began = { steps, path: address().path, heading: viewHeading()?.textContent };
+  let isLate = false;
+  const performInPlace = async () => {
+    let result;
+    try {
+      result = await perform();
+    } finally {
+      isLate = steps !== began.steps || (dialog !== undefined && !dialog.isOpen);
+    }
+    dialog?.close();
+    if (!(result instanceof Dialog)) return result;
+    if (isLate) return { tone: 'warn', message: `The dialog “${result.title}” was not opened: you had moved on.` };
+    open(result);
+    return NO_CHANGE;
+  };
+  const report = (outcome) => {
+    const message = address().path === began.path ? outcome.message : `${began.heading}: ${outcome.message}`;
+    const link = outcome.link ?? (isLate && outcome.go && [outcome.go, 'Open']);
+    if (outcome.go && !isLate) go(outcome.go);
+    notice({ tone: outcome.tone, message, link }, isLate);
+  };
+  await runAction({ control, subject, perform: performInPlace, showFailure, report });
+  keepFocus(control);
+}
+
+/** Returns the click handler that runs an action, which is named by its button. */
+export const buttonAction =
+  (perform) =>
+  ({ currentTarget: control }) =>
+    act({ control, subject: control.textContent.replace('…', ''), perform });
+
+/**
+ * The outcome of an action that has succeeded.
+ * @returns {import('../action.js').Outcome}
+ */
+export const done = (message, more = {}) => ({ tone: 'good', message, ...more });
+
+export function wireActing() {
+  wireActions({ report: notice, refresh: reload });
+}
