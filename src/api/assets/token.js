@@ -31,8 +31,8 @@ export function showLogin() {
   $('token').focus();
 }
 
-/** Forgets the credentials and the inputs that the tab remembers. The reload removes the data that it shows. */
-function forget() {
+/** Removes the credentials and the inputs that the tab remembers. The reload clears the data that it shows. */
+function endSession() {
   for (const key of Object.keys(sessionStorage)) {
     if (key.startsWith('beegate-')) sessionStorage.removeItem(key);
   }
@@ -42,7 +42,7 @@ function forget() {
 /** Connects the form with the id `login-form`, and adds "Sign out" to the header. `then` is called after a login. */
 export function login(then) {
   signOut.hidden = !sessionStorage.getItem(STORAGE_KEY);
-  signOut.addEventListener('click', forget);
+  signOut.addEventListener('click', endSession);
   document.querySelector('header .controls').append(signOut);
   $('login-form').addEventListener('submit', (event) => {
     event.preventDefault();

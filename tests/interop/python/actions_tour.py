@@ -29,6 +29,12 @@ window.fetch = async (url, request) => {
   return send(url, request);
 };
 """
+# Opens a dialog that starts with a field, and returns whether Enter is ignored there at once.
+SECOND_ENTER = """
+const enter = new KeyboardEvent('keydown', { key: 'Enter', bubbles: true, cancelable: true });
+[...document.querySelectorAll('#waits-rows button')].find((one) => one.textContent === 'Fail…').click();
+return new Promise((resolve) => setTimeout(() => resolve(!document.activeElement.dispatchEvent(enter))));
+"""
 CENTRE = """
 const found = [...document.querySelectorAll(`#${arguments[0]} button`)].find((one) => one.textContent === arguments[1]);
 if (!found || found.disabled || found.ariaDisabled) return null;
@@ -93,7 +99,9 @@ def keeps_the_filter(page: Page) -> None:
 
 
 def ignores_repeats(page: Page) -> None:
-    open_instance(page, start("errand"), "'fetch'")
+    open_instance(page, start("errand"), "Fail…")
+    check(page.browser.run(SECOND_ENTER), "a second press of Enter does not submit a dialog that has just opened")
+    press(page, "dialog", "Close")
     click(page, "instance", "Cancel…")
     eventually("a dialog opens", lambda: has_dialog(page))
     check(page.focused() == "dialog-close", "in which another Enter would not confirm")
@@ -238,7 +246,7 @@ def counts_called_instances(page: Page) -> None:
         press(page, "instance-list", "Select all matches")
         press(page, "instance-list", "Cancel…")
         press(page, "dialog", "Cancel 6 instances")
-        has(page, "the question and the result count all that end", "notice", "Canceled 6 instances.")
+        has(page, "the dialog and the result count all that end", "notice", "Canceled 6 instances.")
         eventually("and they do", lambda: running("leaf") == 0)
 
 

@@ -153,6 +153,22 @@ def shows_that_another_was_first(page: Page) -> None:
     page.browser.console()  # 404 is an error to the console.
 
 
+def leaves_anothers_task(page: Page) -> None:
+    instance = open_form(page, [field("checkbox", "agreed")], {})
+    press(page, "#task", "Claim")
+    has(page, "a task is claimed", "task-state", "assigned to demo")
+    press(page, "header", "Pause updates")
+    page.live("paused")
+    (task,) = find("user-tasks", processInstanceKey=instance)
+    post(f"user-tasks/{task['userTaskKey']}/assignment", {"assignee": "bo", "allowOverride": True})
+    eventually("someone else takes it", lambda: find("user-tasks", processInstanceKey=instance, assignee="bo"))
+    press(page, "#task", "Release")
+    has(page, "and keeps it", "notice", "Release failed", "assigned to bo meanwhile")
+    press(page, "#task", "Release")
+    has(page, "until the user has seen that", "task-state", "unassigned")
+    press(page, "header", "Pause updates")
+
+
 def merges_without_feel(page: Page) -> None:
     page.browser.run(WITHOUT_FEEL)
     components = [field("textfield", "code", conditional={"hide": "=unknown"}), field("number", "amount")]
@@ -173,6 +189,7 @@ def main() -> None:
             asks_about_a_conflict,
             follows_mappings,
             shows_that_another_was_first,
+            leaves_anothers_task,
             merges_without_feel,
         )
 

@@ -2,6 +2,9 @@
 
 import { $, make, text } from '../dom.js';
 
+/** In milliseconds, as for a double click. */
+const REPEAT_WITHIN = 500;
+
 /** The dialog whose content the element has. */
 let current = null;
 
@@ -50,6 +53,13 @@ export class Dialog {
     $('dialog').showModal();
     // A second press of Enter must not confirm what the user has not read.
     if (document.activeElement === button) $('dialog-close').focus();
+    const first = document.activeElement;
+    const readableAt = performance.now() + REPEAT_WITHIN;
+    $('dialog-form').onkeydown = (event) => {
+      const isInFirstField = event.target === first && first.matches('input, select');
+      if (event.key === 'Enter' && isInFirstField && event.timeStamp < readableAt) event.preventDefault();
+      else $('dialog-form').onkeydown = null;
+    };
   }
 
   close() {
