@@ -1,5 +1,6 @@
 //! `beegate verify` against healthy, secured and misconfigured gateways.
 
+mod access_rules;
 mod leftovers;
 
 use std::time::{SystemTime, UNIX_EPOCH};
