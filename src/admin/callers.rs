@@ -1,5 +1,7 @@
 //! The usage by caller, as `/callers` and as metrics.
 
+use std::time::Duration;
+
 use actix_web::HttpResponse;
 
 use super::responses::json;
@@ -9,6 +11,16 @@ use beegate_rest_model::callers::{Callers, Usage};
 
 const REQUESTS: &str = "beegate_caller_requests_total";
 const BYTES: &str = "beegate_caller_bytes_total";
+/// A caller keeps its place for at least this long after its last call.
+const IDLE: Duration = Duration::from_secs(3_600);
+
+/// Keeps making room for new callers, because names such as those of builds never return.
+pub(super) async fn forget_idle(gateway: &Gateway) {
+    loop {
+        tokio::time::sleep(IDLE).await;
+        gateway.request_log().forget_idle_callers();
+    }
+}
 
 pub(super) fn list(gateway: &Gateway) -> HttpResponse {
     json(&Callers { callers: gateway.request_log().usage() })

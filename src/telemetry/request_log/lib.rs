@@ -99,6 +99,12 @@ impl RequestLog {
         usage::sum(self.writers.iter().map(|writer| &writer.usage))
     }
 
+    /// If the usage has no room for another name, drops the callers that have been idle since the
+    /// last call of this.
+    pub fn forget_idle_callers(&self) {
+        usage::forget_idle(|| self.writers.iter().map(|writer| &writer.usage), &self.sinks.places);
+    }
+
     /// Waits a few seconds at most for queued lines to be written.
     pub fn flush(&self) {
         self.sinks.logs().for_each(|(_, lines)| lines.flush());

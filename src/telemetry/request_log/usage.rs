@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use parking_lot::Mutex;
 
 use super::entry::{Entry, Status};
@@ -49,6 +49,12 @@ impl Counts {
         }
     }
 
+    /// Grows with everything that is counted.
+    fn total(&self) -> u64 {
+        let requests = self.ok + self.denied + self.rejected + self.failed + self.cancelled;
+        requests + self.request_bytes + self.response_bytes
+    }
+
     fn add_to(&self, usage: &mut Usage) {
         usage.ok += self.ok;
         usage.denied += self.denied;
@@ -79,8 +85,8 @@ impl Tenant {
     }
 }
 
-/// The callers and their tenants, in the order of their first calls. None is removed, so that no
-/// counter starts again.
+/// The callers and their tenants, in the order of their first calls. Only [`forget_idle`] removes
+/// any.
 #[derive(Debug, Default)]
 pub(super) struct Places {
     list: Mutex<Vec<Place>>,
@@ -109,6 +115,18 @@ struct CallerRows {
     without_tenant: Row,
     tenants: Vec<(Tenant, Row)>,
     other: Row,
+    /// The total of its counts at the last search for idle callers.
+    earlier_total: u64,
+}
+
+impl CallerRows {
+    /// Whether anything was counted since this was last asked.
+    fn take_activity(&mut self) -> bool {
+        let of_tenants = self.tenants.iter().map(|(_, row)| row);
+        let rows = of_tenants.chain([&self.without_tenant, &self.other]);
+        let total = rows.flatten().map(Counts::total).sum();
+        std::mem::replace(&mut self.earlier_total, total) != total
+    }
 }
 
 impl Table {
@@ -202,6 +220,17 @@ impl Table {
         }
     }
 
+    /// Removes the rows of all other callers.
+    fn keep(&mut self, names: &HashSet<Arc<str>>) {
+        let mut earlier = std::mem::take(&mut self.callers);
+        self.positions.retain(|name, _| names.contains(name));
+        for position in self.positions.values_mut() {
+            self.callers.push(std::mem::take(&mut earlier[*position]));
+            *position = self.callers.len() - 1;
+        }
+        self.pairs = self.callers.iter().map(|rows| rows.tenants.len()).sum();
+    }
+
     /// Each row with the labels of its caller and its tenant.
     fn rows(&self) -> Vec<(String, String, Row)> {
         let mut rows = vec![(OTHER.to_owned(), OTHER.to_owned(), self.other)];
@@ -215,6 +244,40 @@ impl Table {
             rows.push((name, OTHER.to_owned(), caller.other));
         }
         rows
+    }
+}
+
+/// If all places are taken, frees those of the callers for which nothing was counted since the last
+/// call of this. Their counts are dropped, because adding them to `other` would look like new usage.
+pub(super) fn forget_idle<'a, T>(tables: impl Fn() -> T, places: &Places)
+where
+    T: Iterator<Item = &'a Mutex<Table>>,
+{
+    // The same order of locks as in a call.
+    let mut locked = Vec::from_iter(tables().map(Mutex::lock));
+    let mut list = places.list.lock();
+    // A thread that has just begun to count may have copied the list.
+    if tables().count() > locked.len() {
+        return;
+    }
+    let mut active = HashSet::default();
+    let mut is_full = false;
+    for table in &mut locked {
+        table.copy(&list);
+        let Table { positions, callers, pairs, .. } = &mut **table;
+        is_full |= callers.len() == CALLERS_MAX || *pairs == PAIRS_MAX;
+        for (name, position) in positions {
+            if callers[*position].take_activity() {
+                active.insert(Arc::clone(name));
+            }
+        }
+    }
+    if is_full {
+        list.retain(|(Place::Caller(name) | Place::Tenant(name, _))| active.contains(name));
+        places.length.store(list.len(), Relaxed);
+        for table in &mut locked {
+            table.keep(&active);
+        }
     }
 }
 

@@ -59,6 +59,34 @@ fn all_threads_together_name_a_bounded_number_of_callers_and_lose_no_call() {
 }
 
 #[test]
+fn idle_callers_lose_their_places_only_when_all_are_taken() {
+    let log = log();
+    let call = |caller: &str| begin(&log, Some(caller), Some("a")).end(OK);
+    let call_elsewhere = |caller| std::thread::scope(|scope| scope.spawn(|| call(caller)).join());
+    call("nightly");
+    call("steady");
+    log.forget_idle_callers();
+    log.forget_idle_callers();
+    assert_eq!(of(&log, "nightly", "a").ok, 1);
+
+    for number in 0..198 {
+        call(&format!("build-{number}"));
+    }
+    log.forget_idle_callers();
+    assert_eq!([of(&log, "nightly", "a").ok, of(&log, "build-7", "a").ok], [0, 1]);
+    for caller in ["steady", "last", "surplus"] {
+        call(caller);
+    }
+    call_elsewhere("build-7").unwrap();
+    log.forget_idle_callers();
+    call("new");
+    call("build-7");
+    call_elsewhere("new").unwrap();
+    let rows = Vec::from_iter(log.usage().into_iter().map(|it| format!("{} {}", it.caller, it.ok)));
+    assert_eq!(rows, ["build-7 3", "last 1", "new 2", "other 1", "steady 1"]);
+}
+
+#[test]
 fn tenants_are_bounded_and_take_no_callers_place() {
     let log = log();
     for number in 0..1_005 {
