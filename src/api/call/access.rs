@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::account;
 use super::caller::{Caller, is_blank};
 use super::kind::CallKind;
 use super::large::offload_if_large;
@@ -94,7 +95,7 @@ impl<'a> Asker<'a> {
     }
 
     /// Applies the rules, and records only their reports.
-    fn denial(self, asked: Asked<'_>) -> Option<Denial> {
+    pub(crate) fn denial(self, asked: Asked<'_>) -> Option<Denial> {
         let rules = self.gateway.access().rules();
         let request = self.request(asked, &rules);
         let Decision { reported_by, refusal } = rules.decide(&request, wall());
@@ -162,7 +163,6 @@ impl<'a> Asker<'a> {
 }
 
 /// Whether the rules let a caller take jobs of this type and tenant now. It records nothing.
-#[allow(dead_code, reason = "for the status of job types")]
 pub(crate) fn may_work(gateway: &Gateway, caller: &Caller, job_type: &str, tenant: &str) -> bool {
     let rules = gateway.access().rules();
     let asked = Asked {
@@ -184,7 +184,7 @@ fn is_exempt(command: &Command) -> Result<bool, DecodeError> {
 }
 
 fn of_command(command: &Command, bytes: usize) -> Result<Asked<'_>, DecodeError> {
-    let text = |name| Reader::new(&command.value).property(name)?.map_or(Ok(""), |mut it| it.str());
+    let text = |name| account::text(Reader::new(&command.value), name);
     let mut asked = Asked::plain(AccessOperation::of(command.kind), Ok(bytes as u64));
     let value_type = command.kind.value_type();
     asked.names = match value_type {
@@ -222,10 +222,15 @@ fn ids_in_deployment(record: &Bytes) -> Result<Names<'static>, DecodeError> {
 }
 
 impl Denial {
+    /// Whether a call whose facts are all known might pass.
+    pub(crate) fn has_doubt(&self) -> bool {
+        self.refusal.has_doubt
+    }
+
     /// Counts, logs and audits it, and returns the caller's error.
     #[cold]
     pub(crate) fn record(self, gateway: &Gateway) -> GatewayError {
-        let Self { rules, refusal: Refusal { rule, message }, call } = self;
+        let Self { rules, refusal: Refusal { rule, message, .. }, call } = self;
         // A request may be checked more than once, as when it goes to every partition.
         let mut is_new = true;
         note(|note| {

@@ -120,7 +120,7 @@ fn log_key(record: &Bytes, property: &str) -> Result<(), DecodeError> {
 }
 
 /// A string property of a record; empty if it is absent.
-fn text<'a>(record: Reader<'a>, name: &str) -> Result<&'a str, DecodeError> {
+pub(super) fn text<'a>(record: Reader<'a>, name: &str) -> Result<&'a str, DecodeError> {
     record.property(name)?.map_or(Ok(""), |mut value| value.str())
 }
 

@@ -15,18 +15,19 @@ use serde::de::IgnoredAny;
 use super::access::{Checked, NO_SIZE, NOT_READ, asker, has_rules, in_query, unread};
 use super::endpoint::MULTIPART;
 use super::exchange::Exchange;
-use super::forward::operation::plainest;
+use super::forward::operation::{is_of_application, plainest};
 use super::forward::{MCP, RequestBody, Target};
 use super::mcp::calls;
 use super::request::body::announced_length;
 use super::request::media;
+use super::response::rejection::Rejection;
 use super::router::Found;
 use crate::call::access::{Asked, Asker, NO_PROCESS_ID, NO_RESOURCE_ID};
 use crate::call::{CallKind, offload_if_large};
 use crate::physical_tenant;
-use beegate_access::Doubt;
+use beegate_access::{Doubt, Names};
 use beegate_error::GatewayError;
-use beegate_model::AccessOperation::{Deploy, Operate, Read, Start};
+use beegate_model::AccessOperation::{Operate, Read, Start};
 use beegate_model::{CommandKind, DEFAULT_PHYSICAL_TENANT};
 use beegate_request_log::note;
 
@@ -66,7 +67,7 @@ pub(super) async fn check_forwarded(
     exchange: &Exchange<'_>,
     target: &Target,
     body: &RequestBody,
-) -> Checked {
+) -> Result<(), Rejection> {
     if !is_mcp(target) && (!has_rules(exchange) || target.operation.is_exempt) {
         return Ok(());
     }
@@ -74,7 +75,12 @@ pub(super) async fn check_forwarded(
     for asked in Box::pin(asked_of_cluster(exchange, target, body)).await? {
         let physical_tenant =
             physical_tenant::named_in(&target.path).unwrap_or(DEFAULT_PHYSICAL_TENANT);
-        Asker { physical_tenant, ..asker(exchange) }.check(asked)?;
+        let asker = Asker { physical_tenant, ..asker(exchange) };
+        let Some(denial) = asker.denial(asked) else { continue };
+        // Clients log in, or renew their token, only after a 401. That helps only against a doubt.
+        let login = exchange.needs_login.clone().filter(|_| denial.has_doubt());
+        let error = denial.record(asker.gateway);
+        return Err(login.map_or_else(|| error.into(), Rejection::Unauthenticated));
     }
     Ok(())
 }
@@ -130,29 +136,39 @@ fn of_unknown_route(
     target: &Target,
     plain: Asked<'static>,
 ) -> Vec<Asked<'static>> {
-    match plain.operation {
-        Start => {
-            // Tasklist takes an id or a key here, depending on its version. No id begins with a digit.
-            let process = target.path.strip_suffix("/start").and_then(|it| it.rsplit('/').next());
-            let is_id = |id: &&str| id.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
-            let id = process.filter(is_id).filter(|id| !id.contains('%'));
-            let names = id.map(|id| vec![id.to_owned().into()]).ok_or(NO_PROCESS_ID);
-            return vec![Asked { names, tenants: in_query(exchange), ..plain }];
+    if !target.operation.changes {
+        return vec![plain];
+    }
+    if plain.operation != Operate {
+        let mut asked = vec![match plain.operation {
+            Start => Asked { names: started(&target.path), tenants: in_query(exchange), ..plain },
+            _ => Asked { names: Err(NO_RESOURCE_ID), ..plain },
+        }];
+        // Any other path only ends like a start or a deletion.
+        if !is_of_application(&target.path) {
+            asked.push(Asked::plain(Operate, plain.bytes));
         }
-        Deploy => return vec![Asked { names: Err(NO_RESOURCE_ID), ..plain }],
-        _ if !target.operation.changes => return vec![plain],
-        _ => {}
+        return asked;
     }
     let path = plainest(&target.path);
     let in_v2 = path.find("/v2/").map_or("", |start| &path[start..]);
     let similar = exchange.frontend.router.lookup_relative(&target.method, in_v2);
     let possible = match similar.and_then(|row| row.endpoint.operation().access) {
-        _ if path.ends_with("/graphql") => vec![Start, Read],
+        _ if path.ends_with("/graphql") || path.contains("/mcp/") => vec![Start, Read],
         Some(operation) if operation != Operate => vec![operation],
         _ => Vec::new(),
     };
     let others = possible.into_iter().map(|operation| unread(operation, plain.bytes));
     [plain.clone()].into_iter().chain(others).collect()
+}
+
+/// The process in a path of Tasklist, which takes an id or a key, depending on its version.
+fn started(path: &str) -> Names<'static> {
+    let process = path.strip_suffix("/start").and_then(|it| it.rsplit('/').next());
+    // No id begins with a digit.
+    let is_id = |id: &&str| id.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+    let id = process.filter(is_id).filter(|id| !id.contains('%'));
+    id.map(|id| vec![id.to_owned().into()]).ok_or(NO_PROCESS_ID)
 }
 
 /// What rules need of a command's JSON. Unlike the cluster's parser, this one refuses a field twice.

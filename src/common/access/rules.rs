@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use sha2::{Digest as _, Sha256};
 
 use beegate_config::{AccessEffect, AccessRule};
+use beegate_model::text::shortened;
 use beegate_model::{AccessOperation, Millis, NamePattern, RuleIndex, UtcTime};
 
 /// Why a fact of a call is not known, and what its caller can send instead.
@@ -44,6 +45,8 @@ pub struct Refusal {
     pub rule: usize,
     /// The error message for the caller.
     pub message: String,
+    /// Whether a call whose facts are all known might pass.
+    pub has_doubt: bool,
 }
 
 /// A list of rules, prepared for deciding.
@@ -97,7 +100,7 @@ impl RuleSet {
         let mut earlier_doubt = None;
         for index in self.index.candidates(values) {
             let rule = &self.rules[index];
-            if !rule.concerns(request.operation) || !self.periods[index].contains(&now) {
+            if !self.applies(index, request.operation, now) {
                 continue;
             }
             match (rule.effect, holds(rule, request)) {
@@ -107,12 +110,72 @@ impl RuleSet {
                 (AccessEffect::Report, _) => decision.reported_by.push(index + 1),
                 (AccessEffect::Deny, held) => {
                     let doubt = held.err().or(earlier_doubt);
-                    decision.refusal = Some(refusal(index + 1, rule, request.operation, doubt));
+                    decision.refusal = Some(self.refusal(index, request, doubt, now));
                     break;
                 }
             }
         }
         decision
+    }
+
+    fn applies(&self, index: usize, operation: AccessOperation, now: Millis) -> bool {
+        self.rules[index].concerns(operation) && self.periods[index].contains(&now)
+    }
+
+    #[cold]
+    fn refusal(
+        &self,
+        index: usize,
+        request: &Request<'_>,
+        doubt: Option<Doubt>,
+        now: Millis,
+    ) -> Refusal {
+        let rule = index + 1;
+        let operation = request.operation.name();
+        let mut message = format!("Access rule {rule} denies the operation '{operation}'");
+        if let Some(id) = self.refused_id(index, request, now) {
+            message += &format!(" for the id '{}'", shortened(id));
+        }
+        let reason = &self.rules[index].reason;
+        if !reason.is_empty() {
+            message += &format!(": {reason}");
+        }
+        if let Some(Doubt(advice)) = doubt {
+            message += if message.ends_with('.') { " " } else { ". " };
+            message += advice;
+        }
+        Refusal { rule, message, has_doubt: doubt.is_some() }
+    }
+
+    /// The id for which a deployment is refused: one that the `deny` lists, or else one that is in
+    /// no earlier `allow` for such a call. Its caller may not know that a file has this id.
+    fn refused_id<'a>(
+        &self,
+        deny: usize,
+        request: &'a Request<'_>,
+        now: Millis,
+    ) -> Option<&'a str> {
+        if request.operation != AccessOperation::Deploy {
+            return None;
+        }
+        let mut ids = request.names.as_deref().ok()?.iter().map(|id| &**id);
+        if let Some(denied) = &self.rules[deny].names {
+            return ids.find(|id| denied.iter().any(|pattern| pattern.matches(id)));
+        }
+        let with_any_ids = Request { names: Err(Doubt("")), ..request.clone() };
+        let mut allowed = Vec::new();
+        for (index, rule) in self.rules[..deny].iter().enumerate() {
+            if rule.effect == AccessEffect::Allow
+                && self.applies(index, request.operation, now)
+                && holds(rule, &with_any_ids) != Ok(false)
+            {
+                allowed.extend(rule.names.iter().flatten());
+            }
+        }
+        if allowed.is_empty() {
+            return None;
+        }
+        ids.find(|id| !allowed.iter().any(|pattern| pattern.matches(id)))
     }
 
     /// The rules, as they were configured.
@@ -196,23 +259,6 @@ fn lists(
         return Ok(!names.is_empty() && names.iter().all(is_listed));
     }
     Ok(names.iter().any(is_listed))
-}
-
-fn refusal(
-    number: usize,
-    rule: &AccessRule,
-    operation: AccessOperation,
-    doubt: Option<Doubt>,
-) -> Refusal {
-    let mut message = format!("Access rule {number} denies the operation '{}'", operation.name());
-    if !rule.reason.is_empty() {
-        message += &format!(": {}", rule.reason);
-    }
-    if let Some(Doubt(advice)) = doubt {
-        message += if message.ends_with('.') { " " } else { ". " };
-        message += advice;
-    }
-    Refusal { rule: number, message }
 }
 
 fn digest(rules: &[AccessRule]) -> u64 {

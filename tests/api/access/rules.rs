@@ -160,7 +160,10 @@ async fn a_team_keeps_to_its_names_and_other_teams_are_not_affected() {
 
     let own = empty_process("a-new");
     let foreign = empty_process("b-order");
-    assert_eq!(deploy(&a, &[("a-new.bpmn", &foreign)]).await.status, 403);
+    assert_eq!(
+        deploy(&a, &[("a-new.bpmn", &foreign)]).await.json()["detail"],
+        "Access rule 2 denies the operation 'deploy' for the id 'b-order': Only a-*"
+    );
     assert_eq!(
         deploy(&a, &[("1.bpmn", &own), ("2.form", r#"{"id": "b-form"}"#)]).await.status,
         403

@@ -65,6 +65,8 @@ async fn a_path_says_what_a_request_does() {
         ("POST /v2/things/1/polishing", "operate"),
         ("POST /v2/jobs/all/completion", "operate"),
         ("POST /v2/login", "operate"),
+        ("POST /v2/api/login", "operate"),
+        ("POST /operate/api/login", "passes"),
         ("DELETE /v1/process-instances/1", "operate"),
         ("PATCH /v1/internal/processes/order/start", "start"),
         ("PATCH /v1/external/process/order/%73tart/", "start"),
@@ -91,6 +93,8 @@ async fn another_spelling_of_a_start_is_a_start_without_a_name() {
         ("POST /v2/process-instances;a=b", "start"),
         ("POST /operate/v2/process-instances", "start"),
         ("POST /graphql", "start"),
+        ("POST /operate/mcp/cluster", "start"),
+        ("POST /v2/things/process/b-order/start", "start"),
         ("PATCH /v1/internal/processes/2251799813685249/start", "start"),
         ("PATCH /v1/internal/processes/b-order/start", "start"),
         ("PATCH /v1/internal/processes/a-order/start", "passes"),
@@ -98,6 +102,22 @@ async fn another_spelling_of_a_start_is_a_start_without_a_name() {
     ] {
         let request = of_demo(line).json(r#"{"processDefinitionId": "a-order"}"#);
         assert_eq!(fenced.verdict(request).await, expected, "{line}");
+    }
+}
+
+#[actix_rt::test]
+async fn an_unknown_change_is_operate_even_if_its_path_ends_like_another_operation() {
+    let fenced = Fenced::by(&["effect = 'deny', operations = ['operate']"]).await;
+    for (line, expected) in [
+        ("PATCH /v1/internal/processes/order/start", "passes"),
+        ("PATCH /operate/v1/external/process/order/start", "passes"),
+        ("DELETE /operate/api/processes/1", "passes"),
+        ("POST /v2/things/process/order/start", "operate"),
+        ("POST /v2/things/v1/internal/processes/order/start", "operate"),
+        ("DELETE /v1/things/a%2Fprocess%2Fb%2Fstart", "operate"),
+        ("DELETE /v2/things/api/decisions/1", "operate"),
+    ] {
+        assert_eq!(fenced.verdict(of_demo(line)).await, expected, "{line}");
     }
 }
 
@@ -166,8 +186,10 @@ async fn credentials_that_the_cluster_checks_are_identified_and_a_session_is_not
 }
 
 #[actix_rt::test]
-async fn a_refused_caller_without_credentials_is_asked_to_log_in() {
-    let fenced = Fenced::by(&["effect = 'deny', callers = ['team-*']"]).await;
+async fn a_refused_caller_without_credentials_is_asked_to_log_in_if_that_may_help() {
+    let stopped = "effect = 'deny', operations = ['start'], names = ['order']";
+    let fenced = Fenced::by(&[stopped, "effect = 'deny', callers = ['team-*']"]).await;
+    assert_eq!(fenced.verdict(request("PATCH /v1/external/process/order/start")).await, "start");
     for line in ["POST /mcp/cluster", "POST /v1/tasks/search"] {
         let response = request(line).json("{}").send(fenced.fixture.rest).await;
         assert_eq!(response.status, 401, "{line}");

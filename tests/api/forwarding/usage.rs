@@ -1,8 +1,9 @@
 //! What the usage and the audit log learn from a cluster's responses.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{Cluster, SEARCH};
+use super::access::SESSION;
+use super::{Cluster, SEARCH, prefixes};
 use crate::fixture::Fixture;
 use crate::http::{Request, exchange};
 use beegate::config::AuthenticationMode;
@@ -19,6 +20,7 @@ fn chunked(body: &str) -> String {
 async fn gateway(cluster: &Cluster, audit_file: &std::path::Path) -> Fixture {
     Fixture::start(|config| {
         config.rest.reads_from = vec![cluster.base()];
+        config.rest.forward_paths = prefixes(["/operate"]);
         config.authentication.mode = AuthenticationMode::None;
         config.audit_log.enabled = true;
         config.audit_log.file = audit_file.display().to_string();
@@ -57,4 +59,27 @@ async fn a_batch_is_audited_with_its_key_even_if_its_client_accepts_compression(
     let entry = || std::fs::read_to_string(log.path()).expect("the log").parse::<Value>();
     eventually("it is audited", || entry().is_ok()).await;
     assert_eq!(entry().expect("an entry")["batch_operation_key"], "2251799813684321");
+}
+
+#[actix_rt::test]
+async fn a_sessions_deployment_is_audited_with_every_id_in_the_response() {
+    let deployed = json!({"deploymentKey": "1", "deployments": [
+        {"processDefinition": {"processDefinitionId": "order"}, "form": null},
+        {"processDefinition": {"processDefinitionId": "refund"}},
+        {"decisionDefinition": {"decisionDefinitionId": "rate"}},
+        {"decisionRequirements": {"decisionRequirementsId": "rates"}},
+        {"form": {"formId": "approval"}},
+        {"resource": {"resourceId": "robot"}},
+    ]});
+    let cluster = Cluster::with(move |_| Some(chunked(&deployed.to_string()))).await;
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let fixture = gateway(&cluster, log.path()).await;
+    let request = Request::new("POST", "/v2/deployments").header("Cookie", SESSION);
+    let request = request.body("multipart/form-data; boundary=b", "--b--\r\n");
+    assert_eq!(request.send(fixture.rest).await.status, 200);
+    let entry = || std::fs::read_to_string(log.path()).expect("the log").parse::<Value>();
+    eventually("it is audited", || entry().is_ok()).await;
+    let entry = entry().expect("an entry");
+    let ids = ["process_ids", "decision_ids", "form_ids", "resource_ids"].map(|it| &entry[it]);
+    assert_eq!(ids, ["order,refund", "rate", "approval", "robot"]);
 }

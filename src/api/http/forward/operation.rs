@@ -35,7 +35,8 @@ pub(super) fn classify(
     let is_login = segments.iter().any(|segment| LOGINS.contains(segment));
     let (access, is_exempt) = match segments[..] {
         _ if !is_api && (method.is_safe() || is_login) => (Read, true),
-        ["api", "login" | "logout"] | [_, "api", "login" | "logout"] => (Read, true),
+        ["api", "login" | "logout"] => (Read, true),
+        [application, "api", "login" | "logout"] if !APIS.contains(&application) => (Read, true),
         ["cluster", "v2", "status" | "topology"] if method.is_safe() => (Read, true),
         // A login begins with this metadata, whose path ends with that of an API.
         [".well-known", ..] if method.is_safe() => (Read, true),
@@ -48,6 +49,18 @@ pub(super) fn classify(
     };
     operation.access = Some(access);
     operation.is_exempt = is_exempt;
+}
+
+/// Whether a path is exactly that of a start in Tasklist or a deletion in Operate, below any prefix
+/// that is no API.
+pub(in crate::http) fn is_of_application(path: &str) -> bool {
+    let segments = Vec::from_iter(path.split('/').skip_while(|segment| !APIS.contains(segment)));
+    matches!(
+        segments[..],
+        ["v1", "internal", "processes", _, "start"]
+            | ["v1", "external", "process", _, "start"]
+            | ["api", "processes" | "decisions", _]
+    )
 }
 
 /// The path as the most lenient server would read it: decoded, in lower case, and without empty

@@ -41,7 +41,8 @@ fn the_first_allow_or_deny_decides_and_a_report_does_not() {
     assert_eq!(rules.decide(&request(), Millis(0)), allowed);
     let bob = Request { caller: names("bob"), ..request() };
     let message = "Access rule 4 denies the operation 'deploy'".to_owned();
-    let denied = Decision { reported_by: vec![1, 3], refusal: Some(Refusal { rule: 4, message }) };
+    let refusal = Some(Refusal { rule: 4, message, has_doubt: false });
+    let denied = Decision { reported_by: vec![1, 3], refusal };
     assert_eq!(rules.decide(&bob, Millis(0)), denied);
     assert_eq!(refused_by(&rules, &Request { operation: AccessOperation::Read, ..bob }), None);
 }
@@ -63,6 +64,21 @@ fn deny_needs_one_name_or_tenant_and_allow_needs_all() {
             assert_eq!(refused_by(&deny, &request).is_some(), is_denied, "{list}: {given}");
             assert_eq!(refused_by(&allow, &request).is_none(), is_allowed, "{list}: {given}");
         }
+    }
+}
+
+#[test]
+fn a_refused_deployment_names_an_id_only_if_that_is_the_cause() {
+    let deployment = Request { names: names("a-order partner b-order"), ..request() };
+    let own = "{effect = 'allow', callers = ['ann'], names = ['a-*']}";
+    let foreign = "{effect = 'allow', callers = ['bob'], names = ['partner']}";
+    for (rules, expected) in [
+        ("{effect = 'deny', names = ['b-*']}".to_owned(), "'deploy' for the id 'b-order'"),
+        (format!("{foreign}, {own}, {{effect = 'deny'}}"), "'deploy' for the id 'partner'"),
+        (format!("{foreign}, {{effect = 'deny'}}, {own}"), "'deploy'"),
+    ] {
+        let message = set(&rules).decide(&deployment, Millis(0)).refusal.unwrap().message;
+        assert!(message.ends_with(expected), "{rules}: {message}");
     }
 }
 
