@@ -76,10 +76,15 @@ pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], count: Count) -
     let rules: Vec<_> = rules.iter().filter(|rule| name_of(rule) == report.name).collect();
     let is_paused =
         rules.iter().any(|rule| rule.kind() == RuleKind::Pause && rule.scope.tenant.is_none());
+    let is_failing = report
+        .workers
+        .iter()
+        .flat_map(|worker| worker.recent_parts())
+        .any(|jobs| jobs.is_failing());
     let state = match state_of(&report, &count, is_paused) {
         State::Paused => State::Paused,
         _ if report.held_ms().is_some() => State::Held,
-        _ if report.workers.iter().any(|worker| worker.last_minute.is_failing()) => State::Failing,
+        _ if is_failing => State::Failing,
         state => state,
     };
     JobType { state, rules: rules.into_iter().map(rule_report).collect(), backlog: count, report }

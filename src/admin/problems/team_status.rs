@@ -5,9 +5,8 @@ use futures::future::LocalBoxFuture;
 
 use super::diagnosis::Diagnosis;
 use super::facts::Facts;
-use super::jobs;
 use super::kinds::Kind;
-use super::team_view::TeamView;
+use super::{jobs, team_view};
 use crate::listing::{name_of, type_name};
 use beegate_actors::gateway::{Effect, JobTypeReport, Rule};
 use beegate_api::http::{JobStatusSource, Viewer};
@@ -15,9 +14,6 @@ use beegate_rest_model::admin::{JobType, State};
 use beegate_rest_model::items::is_connector_type;
 use beegate_rest_model::job_status::{JobTypeStatus, LikelyCause};
 use beegate_rest_model::problems::{Problem, Severity};
-
-const SHARED_WORKER: &str = "A worker of this type also serves other tenants, so this may concern \
-    their jobs. Only the admin port has the details.";
 
 impl JobStatusSource for Diagnosis {
     fn statuses<'a>(
@@ -52,7 +48,7 @@ async fn statuses(
         let report = fleet.job_types.iter().find(|report| report.name == name).cloned();
         let report = report.unwrap_or(JobTypeReport { name, ..JobTypeReport::default() });
         let limit = binding_limit(&report, &rules, viewer.tenant);
-        let view = TeamView::new(report, &rules, count, viewer);
+        let view = team_view::seen_by(viewer, report, &rules, count);
         let mut status = status(&view, limit, &facts);
         if fleet.truncated {
             doubt_absent_workers(&mut status);
@@ -63,9 +59,9 @@ async fn statuses(
     statuses
 }
 
-pub(super) fn status(view: &TeamView, limit: Option<String>, facts: &Facts) -> JobTypeStatus {
-    let JobType { report, state, backlog, .. } = &view.job_type;
-    let mut likely_cause = jobs::likely_cause(&view.job_type, facts).map(|finding| LikelyCause {
+pub(super) fn status(view: &JobType, limit: Option<String>, facts: &Facts) -> JobTypeStatus {
+    let JobType { report, state, backlog, .. } = view;
+    let likely_cause = jobs::likely_cause(view, facts).map(|finding| LikelyCause {
         kind: finding.kind.definition().name.to_owned(),
         severity: finding.severity,
         summary: finding.summary,
@@ -73,19 +69,15 @@ pub(super) fn status(view: &TeamView, limit: Option<String>, facts: &Facts) -> J
         job_error: finding.job_error,
         next_step: finding.next_step.to_owned(),
     });
-    if let Some(cause) = likely_cause.as_mut().filter(|_| view.has_foreign_jobs) {
-        cause.evidence = SHARED_WORKER.to_owned();
-        cause.job_error = None;
-    }
     JobTypeStatus {
         job_type: report.name.job_type.clone(),
         state: *state,
-        reason: reason(&view.job_type, limit.as_deref()),
+        reason: reason(view, limit.as_deref()),
         is_limited: limit.is_some(),
         is_served: !report.is_unserved(),
         connected_workers: report.workers.iter().filter(|worker| worker.connected).count(),
         open_jobs: backlog.current(),
-        jobs_in_progress: (!view.has_foreign_jobs).then_some(report.jobs.in_progress),
+        jobs_in_progress: report.jobs.in_progress,
         oldest_age_ms: backlog.current().and(backlog.oldest_age_ms),
         likely_cause,
     }
@@ -98,7 +90,9 @@ fn binding_limit(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> Option
     };
     rules.iter().filter(covers).find_map(|rule| match rule.effect {
         Effect::Limit(rate) => Some(format!("{rate} per second")),
-        Effect::Concurrency(most) if report.jobs.in_progress >= u64::from(most) => {
+        Effect::Concurrency(most)
+            if report.in_progress_of(rule.scope.tenant.as_deref()) >= u64::from(most) =>
+        {
             Some(format!("{most} at a time"))
         }
         _ => None,

@@ -17,7 +17,7 @@ pub trait JobStatusSource: Debug + Send + Sync {
 }
 
 /// A caller that asks about the jobs of one tenant.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Viewer<'a> {
     /// Its name; `None` if it is anonymous.
     pub name: Option<&'a str>,
@@ -27,12 +27,4 @@ pub struct Viewer<'a> {
     pub tenant: &'a str,
     /// Whether tenants other than the default one exist.
     pub has_multi_tenancy: bool,
-    /// Whether it may work on a job type, for a tenant.
-    pub may_work: &'a dyn Fn(&str, &str) -> bool,
-}
-
-impl Debug for Viewer<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Viewer").field("tenant", &self.tenant).finish_non_exhaustive()
-    }
 }

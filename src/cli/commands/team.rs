@@ -70,13 +70,12 @@ impl Command<'_> {
 }
 
 fn text(status: &JobTypeStatus) -> String {
-    let count = |count: Option<u64>| count.map_or("?".to_owned(), |count| count.to_string());
     let row = object! {
         "job type": status.job_type,
         "state": status.state,
         "workers": format!("{} connected", status.connected_workers),
-        "open": count(status.open_jobs),
-        "in progress": count(status.jobs_in_progress),
+        "open": status.open_jobs.map_or("?".to_owned(), |count| count.to_string()),
+        "in progress": status.jobs_in_progress,
         "oldest": status.oldest_age_ms.map(duration),
     };
     let mut text = format!("{}\n{}", table([row]).trim_start(), cell(&status.reason));

@@ -30,8 +30,7 @@ pub struct JobTypeStatus {
     pub connected_workers: usize,
     /// Includes the jobs in progress. Null without a current count.
     pub open_jobs: Option<u64>,
-    /// Null if a worker also serves a tenant that the caller may not see.
-    pub jobs_in_progress: Option<u64>,
+    pub jobs_in_progress: u64,
     pub oldest_age_ms: Option<i64>,
     pub likely_cause: Option<LikelyCause>,
 }
@@ -39,7 +38,7 @@ pub struct JobTypeStatus {
 impl JobTypeStatus {
     /// Whether a job that needs a worker may not get one at once.
     pub fn has_obstacle(&self) -> bool {
-        let is_busy = self.connected_workers == 0 && self.jobs_in_progress != Some(0);
+        let is_busy = self.connected_workers == 0 && self.jobs_in_progress > 0;
         let is_stuck =
             matches!(self.state, State::Paused | State::Held | State::Failing | State::Stalled);
         is_busy || is_stuck || self.is_limited || !self.is_served

@@ -19,6 +19,7 @@ pub mod problems;
 pub mod recent_jobs;
 pub mod tree;
 mod whole;
+pub mod worker_shares;
 pub mod workers;
 
 pub use json::{Json, Object};

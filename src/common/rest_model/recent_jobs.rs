@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::error_message::without_ids;
+use beegate_model::DEFAULT_TENANT;
 
 /// How many different error messages are counted.
 const ERRORS_MAX: usize = 4;
-/// For how many tenants the failures are counted separately.
-const TENANTS_MAX: usize = 64;
+/// For how many tenants the jobs are counted separately.
+const TENANTS_MAX: usize = 256;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -23,16 +24,20 @@ pub struct RecentJobs {
     pub timed_out: u64,
     /// Error messages with an upper bound of their number, the most common first.
     pub job_errors: Vec<(String, u64)>,
-    /// The failures by tenant, because teams share worker names such as `default`.
+    /// The counts by tenant, because teams share worker names such as `default`. The default
+    /// tenant has only its failures here, so that its other jobs cost no lookup.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub tenants: BTreeMap<String, TenantFailures>,
+    pub tenants: BTreeMap<String, TenantCounts>,
 }
 
+/// One tenant's part of the counts in [`RecentJobs`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct TenantFailures {
+pub struct TenantCounts {
+    pub finished: u64,
     pub failed: u64,
     pub incidents: u64,
+    pub timed_out: u64,
 }
 
 impl RecentJobs {
@@ -45,25 +50,35 @@ impl RecentJobs {
         other.tenants.iter().for_each(|(tenant, counts)| self.count_for_tenant(tenant, *counts));
     }
 
-    pub fn count_for_tenant(&mut self, tenant: &str, counts: TenantFailures) {
+    pub fn count_for_tenant(&mut self, tenant: &str, counts: TenantCounts) {
         if let Some(total) = self.tenants.get_mut(tenant) {
+            total.finished += counts.finished;
             total.failed += counts.failed;
             total.incidents += counts.incidents;
+            total.timed_out += counts.timed_out;
         } else if self.tenants.len() < TENANTS_MAX {
             self.tenants.insert(tenant.to_owned(), counts);
         }
     }
 
-    /// The same with only one tenant's failures, as far as they are known.
-    #[must_use]
-    pub fn for_tenant(&self, tenant: &str) -> Self {
-        let is_complete = (1..TENANTS_MAX).contains(&self.tenants.len());
-        match self.tenants.get(tenant).copied().or(is_complete.then(TenantFailures::default)) {
-            Some(TenantFailures { failed, incidents }) => {
-                Self { failed, incidents, ..self.clone() }
-            }
-            None => self.clone(),
+    /// One tenant's counts, and the errors unless another tenant may have some of them.
+    pub(crate) fn for_tenant(&self, tenant: &str) -> Self {
+        let others = self.tenants.iter().filter(|(name, _)| *name != tenant).map(|(_, it)| it);
+        let is_complete = self.tenants.len() < TENANTS_MAX;
+        let mut own = self.tenants.get(tenant).copied().unwrap_or_default();
+        let is_counted = tenant != DEFAULT_TENANT && self.tenants.contains_key(tenant);
+        if !is_counted && !is_complete {
+            // It may have finished any of the jobs.
+            own.finished = self.finished;
+        } else if tenant == DEFAULT_TENANT {
+            own.finished = self.finished.saturating_sub(others.clone().map(|it| it.finished).sum());
+            own.timed_out =
+                self.timed_out.saturating_sub(others.clone().map(|it| it.timed_out).sum());
         }
+        let has_all_errors = is_complete && others.clone().all(|it| it.failed == 0);
+        let job_errors = if has_all_errors { self.job_errors.clone() } else { Vec::new() };
+        let TenantCounts { finished, failed, incidents, timed_out } = own;
+        Self { finished, failed, incidents, timed_out, job_errors, tenants: BTreeMap::new() }
     }
 
     /// Messages that differ only in their ids count as one. In a full list, a new one inherits

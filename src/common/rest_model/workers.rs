@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::recent_jobs::RecentJobs;
+use crate::worker_shares::TenantJobs;
 
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
@@ -159,6 +160,9 @@ pub struct WorkerReport {
     /// The gateways at which many of its jobs have timed out in the last minute.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timing_out_at: Vec<String>,
+    /// The jobs of each tenant but the default one, which has the rest.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tenants: BTreeMap<String, TenantJobs>,
     /// The programs that use this name.
     pub clients: Vec<ClientReport>,
 }
@@ -303,6 +307,11 @@ impl JobTypeReport {
                 all.longest_held_ms = all.longest_held_ms.max(next.longest_held_ms);
                 all.timeouts_ms_ago.append(&mut next.timeouts_ms_ago);
                 all.timing_out_at.append(&mut next.timing_out_at);
+                for (tenant, jobs) in std::mem::take(&mut next.tenants) {
+                    let sum = all.tenants.entry(tenant).or_default();
+                    sum.in_progress = sum.in_progress.saturating_add(jobs.in_progress);
+                    sum.timeouts_ms_ago.extend(jobs.timeouts_ms_ago);
+                }
                 all.clients.append(&mut next.clients);
             }
             is_same

@@ -121,7 +121,7 @@ async fn a_failing_worker_concerns_only_its_own_team() {
         "maxJobsToActivate": 1, "tenantIds": ["b"]});
     assert_eq!(teams.post("bob", "jobs/activation", poll).await.0, 200);
     let neighbour = teams.status("bob", "b", "running", 1).await;
-    assert!(neighbour["jobsInProgress"].is_null() && neighbour["likelyCause"].is_null());
+    assert!(neighbour["jobsInProgress"] == 1 && neighbour["likelyCause"].is_null(), "{neighbour}");
     teams.0.admin_json("/problems").await;
     let metrics = teams.0.get(&teams.0.monitoring, "/metrics").await;
     assert_eq!(Vec::from_iter(metrics.lines().filter(firing)), [format!("{series} 1")]);
@@ -133,7 +133,7 @@ async fn a_failing_worker_concerns_only_its_own_team() {
     assert!(output.contains("the admin port is out of reach"), "{output}");
     let rest = format!("--rest-address {}", teams.0.rest);
     let (code, output) = teams.command("bob", &format!("workers pay --tenant b {rest}"));
-    assert!(code == 0 && output.contains("pay running 0 connected 1 ?"), "{output}");
+    assert!(code == 0 && output.contains("pay running 0 connected 1 1"), "{output}");
     let (code, output) = teams.command("bob", &format!("doctor {rest}"));
     assert!(code == 2 && output.contains("name a TYPE"), "{output}");
 
@@ -141,6 +141,22 @@ async fn a_failing_worker_concerns_only_its_own_team() {
     let (code, output) = teams.command("ann", &callers);
     assert!(code == 0 && output.contains(" ann a work 3 0 0 0 0 "), "{output}");
     assert!(teams.command("ann", &(callers + " --json")).1.contains(r#""caller": "bob""#));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_tenants_jobs_neither_show_nor_reach_a_tenants_limit() {
+    let teams = Teams::start("").await;
+    change(&teams.0, "POST", "pay/limit", json!({"tenant": "a", "concurrent": 1})).await;
+    let before = teams.status("ann", "a", "ok", 0).await;
+    teams.create("bob", "b", 2).await;
+    let asked = json!({"jobTypes": ["pay"], "tenantId": "a"});
+    let now =
+        async || teams.post("ann", "job-types/status", asked.clone()).await.1["items"][0].take();
+    assert_eq!(now().await, before);
+    let poll = json!({"type": "pay", "worker": "default", "timeout": 600_000,
+        "maxJobsToActivate": 1, "tenantIds": ["b"]});
+    assert_eq!(teams.post("bob", "jobs/activation", poll).await.0, 200);
+    assert_eq!(now().await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,7 +168,7 @@ async fn a_team_sees_its_own_pause_without_its_operator_and_only_types_that_it_m
     assert!(!paused.contains("carol") && !paused.contains("127.0.0.1"), "{paused}");
     teams.status("bob", "b", "ok", 0).await;
 
-    let asked = json!({"jobTypes": ["a-mail", "pay"], "tenantId": "b"});
+    let asked = json!({"jobTypes": ["a-mail", "pay", "pay"], "tenantId": "b"});
     let (_, body) = teams.post("bob", "job-types/status", asked).await;
     let listed = body["items"].as_array().expect("items").iter().map(|item| &item["jobType"]);
     assert_eq!(Vec::from_iter(listed), ["pay"]);

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::super::team_status::{outage, status};
-use super::super::team_view::TeamView;
+use super::super::team_view::seen_by;
 use super::*;
 use beegate_api::http::Viewer;
 use beegate_metrics::Exposition;
@@ -21,7 +21,7 @@ fn failing(name: &str, clients: &[Value]) -> Value {
         "last_minute": {"failed": 77, "incidents": 77, "job_errors": [["secret", 77]]}})
 }
 
-/// The status for `ann`, who may work for the tenants `a` and `a2`. `a` has three old jobs.
+/// The status for `ann` of the tenant `a`, which has three old jobs.
 fn seen_by_ann(workers: &[Value]) -> Value {
     let report = json!({"job_type": "pay", "physical_tenant": "default", "asked_ms_ago": 0,
         "finished_ms_ago": 100_000, "workers": workers, "breaker_open_ms": {"b": 9_000}});
@@ -31,11 +31,10 @@ fn seen_by_ann(workers: &[Value]) -> Value {
         physical_tenant: "default",
         tenant: "a",
         has_multi_tenancy: true,
-        may_work: &|_, tenant| ["a", "a2"].contains(&tenant),
     };
     let oldest_age_ms = Some(400_000);
     let count = Count { open: Some(3), oldest_age_ms, counted_ms_ago: Some(0), ..Count::default() };
-    json!(status(&TeamView::new(report, &[], count, viewer), None, &Facts::default()))
+    json!(status(&seen_by(viewer, report, &[], count), None, &Facts::default()))
 }
 
 fn assert_lacks(status: &Value, words: &[&str]) {
@@ -54,28 +53,55 @@ fn a_worker_without_permission_is_stalled_whatever_other_tenants_do() {
     assert_eq!([&status["connectedWorkers"], &status["jobsInProgress"]], [1, 0]);
 }
 
+/// The worker `default` of both `a` and `b`, with each one's counts of the last minute. It holds
+/// one job of `a`, and 11 of `b`.
+fn shared(a: Value, b: Value) -> Value {
+    let mut last_minute = json!({"job_errors": [["secret", 3]], "tenants": {"a": a, "b": b}});
+    for count in ["finished", "failed", "incidents", "timed_out"] {
+        last_minute[count] = json!(a[count].as_u64().unwrap_or(0) + b[count].as_u64().unwrap_or(0));
+    }
+    json!({"name": "default", "clients": [client("ann", &["a"]), client("robert", &["b"])],
+        "jobs": {"in_progress": 12}, "last_minute": last_minute,
+        "tenants": {"a": {"in_progress": 1}, "b": {"in_progress": 11}}})
+}
+
 #[test]
-fn a_worker_name_that_serves_a_foreign_tenant_shows_no_count_and_no_error() {
-    let many = Vec::from_iter((0..16).map(|_| "b"));
-    for clients in [
-        vec![client("ann", &["a"]), client("robert", &["b"])],
-        vec![client("robert", &["a", "b"])],
-        vec![client("robert", &[])],
-        vec![client("robert", &many)],
-    ] {
-        let status = seen_by_ann(&[failing("default", &clients)]);
-        assert_eq!([&status["state"], &status["likelyCause"]["kind"]], ["failing", "jobs_failing"]);
-        assert_lacks(&status, &["77", "11", "secret", "robert", "10.0.0."]);
+fn another_tenants_jobs_under_the_same_worker_name_change_nothing() {
+    let alone = seen_by_ann(&[shared(json!({}), json!({}))]);
+    assert_eq!([&alone["state"], &alone["jobsInProgress"]], [&json!("stalled"), &json!(1)]);
+    for other in [json!({"finished": 77}), json!({"failed": 77, "incidents": 77, "timed_out": 77})]
+    {
+        assert_eq!(seen_by_ann(&[shared(json!({}), other)]), alone);
     }
 }
 
 #[test]
-fn the_callers_own_worker_for_several_of_its_tenants_shows_everything() {
-    for tenants in [&["a", "a2"][..], &[]] {
-        let status = seen_by_ann(&[failing("mine", &[client("ann", tenants)])]);
-        assert_eq!(status["likelyCause"]["jobError"], "secret");
-        assert_eq!(status["jobsInProgress"], 11);
+fn a_shared_worker_name_shows_its_errors_only_if_no_other_tenant_has_any() {
+    let own = || json!({"failed": 3, "incidents": 3});
+    let status = seen_by_ann(&[shared(own(), json!({"finished": 770}))]);
+    assert_eq!([&status["state"], &status["likelyCause"]["jobError"]], ["failing", "secret"]);
+    assert_lacks(&status, &["77", "robert", "10.0.0.6"]);
+    let status = seen_by_ann(&[shared(own(), json!({"failed": 77}))]);
+    assert_eq!(status["state"], "failing");
+    assert_lacks(&status, &["77", "secret"]);
+}
+
+#[test]
+fn another_caller_that_names_no_tenant_counts_only_once_it_has_had_the_tenants_jobs() {
+    let many = Vec::from_iter((0..16).map(|_| "b"));
+    for tenants in [&[][..], &many] {
+        let mut worker = json!({"name": "theirs", "clients": [client("robert", tenants)]});
+        let status = seen_by_ann(std::slice::from_ref(&worker));
+        assert_eq!(
+            [&status["state"], &status["connectedWorkers"]],
+            [&json!("no_worker"), &json!(0)]
+        );
+        worker["last_minute"] = json!({"finished": 1, "tenants": {"a": {"finished": 1}}});
+        let status = seen_by_ann(&[worker]);
+        assert_eq!([&status["state"], &status["connectedWorkers"]], [&json!("busy"), &json!(1)]);
     }
+    let own = json!({"name": "mine", "clients": [client("ann", &[])]});
+    assert_eq!(seen_by_ann(&[own])["connectedWorkers"], 1);
 }
 
 #[test]
@@ -110,6 +136,22 @@ fn a_backlog_names_the_tenant_of_its_jobs_and_not_that_of_another_worker() {
     let expected =
         r#"beegate_problems{kind="no_worker",severity="notice",type="pay",tenant="a"} 1"#;
     assert_eq!(lines, [expected]);
+}
+
+#[test]
+fn a_shared_worker_name_alerts_only_the_tenant_that_has_the_problem() {
+    let lines = series(|stage| {
+        let worker = shared(json!({"failed": 3, "incidents": 3}), json!({"finished": 770}));
+        *stage.worker() = serde_json::from_value(worker).unwrap();
+    });
+    let labels = r#"kind="jobs_failing",severity="critical",type="pay",tenant="a""#;
+    assert_eq!(lines, [format!("beegate_problems{{{labels}}} 1")]);
+    let lines = series(|stage| {
+        let worker = shared(json!({"finished": 770}), json!({"timed_out": 5}));
+        *stage.worker() = serde_json::from_value(worker).unwrap();
+    });
+    let labels = r#"kind="jobs_timing_out",severity="warning",type="pay",tenant="b""#;
+    assert_eq!(lines, [format!("beegate_problems{{{labels}}} 1")]);
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! `POST /v2/job-types/status`: why the jobs of a type wait. This decides what a caller may ask
 //! about. The diagnosis of the admin port supplies the status.
 
+use std::collections::BTreeSet;
+
 use super::super::exchange::Exchange;
 use super::super::job_status::Viewer;
 use super::super::problem::Problem;
@@ -12,7 +14,7 @@ use beegate_rest_model::job_status::{JobTypeStatus, JobTypes};
 /// Maximum number of types in a request.
 const TYPES_MAX: usize = 200;
 
-/// Leaves out the types that the caller may not work on.
+/// Leaves out repeated types, and those that the caller may not work on.
 pub(in crate::http) async fn status(
     exchange: &Exchange<'_>,
     body: &[u8],
@@ -25,17 +27,16 @@ pub(in crate::http) async fn status(
     let caller = exchange.caller();
     let tenant = tenant_id.unwrap_or_else(|| DEFAULT_TENANT.to_owned());
     let tenant = caller.own_tenant("Get Job Type Status", &tenant)?;
-    let may_work = |job_type: &str, other: &str| {
-        (other == tenant || caller.has_tenant(other))
-            && access::may_work(exchange.gateway(), caller, job_type, other)
-    };
-    job_types.retain(|job_type| may_work(job_type, &tenant));
+    let mut seen = BTreeSet::new();
+    job_types.retain(|job_type| {
+        seen.insert(job_type.clone())
+            && access::may_work(exchange.gateway(), caller, job_type, &tenant)
+    });
     let viewer = Viewer {
         name: caller.name().map(|name| &**name),
         physical_tenant: exchange.gateway().physical_tenant(),
         tenant: &tenant,
         has_multi_tenancy: caller.has_multi_tenancy(),
-        may_work: &may_work,
     };
     Ok(Items { items: exchange.frontend.job_status.statuses(job_types, viewer).await })
 }

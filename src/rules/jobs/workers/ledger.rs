@@ -20,8 +20,9 @@ use crate::job_rules::{JobRules, Scope};
 use crate::job_timing::{POLLER_REMINDER, RESULT_FORWARDING};
 use beegate_model::last_minute::LastMinute;
 use beegate_model::text::shortened;
-use beegate_model::{Key, Millis};
-use beegate_rest_model::recent_jobs::RecentJobs;
+use beegate_model::{DEFAULT_TENANT, Key, Millis};
+use beegate_rest_model::recent_jobs::{RecentJobs, TenantCounts};
+use beegate_rest_model::worker_shares::TenantJobs;
 use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report, WorkerReport,
 };
@@ -30,6 +31,8 @@ use beegate_rest_model::workers::{
 pub const SERIES_MAX: usize = 200;
 /// A worker that was seen this recently counts as connected, because it may be between two polls.
 const BETWEEN_POLLS: Millis = Millis(10_000);
+/// How many of a worker's timeouts are kept.
+const TIMEOUTS_MAX: usize = 3;
 /// The minimum interval between two searches for jobs that have timed out.
 const EXPIRY_INTERVAL: Millis = Millis(250);
 
@@ -46,8 +49,8 @@ struct WorkerState {
     worker: Arc<Worker>,
     jobs: JobCounts,
     recent: LastMinute<RecentJobs>,
-    /// When its last jobs timed out, the latest first.
-    timeouts: [Option<Millis>; 3],
+    /// When its last jobs timed out and their tenants, the latest first.
+    timeouts: Vec<(Millis, Option<Arc<str>>)>,
     has_series: bool,
     last_poll: Option<(PollerId, PollSize)>,
 }
@@ -177,7 +180,7 @@ impl Ledger {
             worker: Arc::clone(worker),
             jobs: JobCounts::default(),
             recent: LastMinute::default(),
-            timeouts: [None; 3],
+            timeouts: Vec::new(),
             has_series: false,
             last_poll: None,
         };
@@ -195,12 +198,24 @@ impl Ledger {
         recent.finished += jobs.completed + jobs.errors_thrown;
         recent.failed += jobs.failed;
         recent.timed_out += jobs.timed_out;
-        if jobs.timed_out > 0 {
-            let [last, earlier, _] = row.value.timeouts;
-            row.value.timeouts = [Some(at), last, earlier];
-        }
         if !row.value.has_series {
             self.others.add(&jobs);
+        }
+    }
+
+    /// Counts a job that has been finished or has timed out, for its tenant.
+    fn count_end(&mut self, job: &Activation, result: &JobResult) {
+        let Some(row) = self.workers.0.get_mut(&job.worker.id) else { return };
+        let mut counts = TenantCounts::default();
+        if result.outcome == Outcome::TimedOut {
+            counts.timed_out = 1;
+            row.value.timeouts.truncate(TIMEOUTS_MAX - 1);
+            row.value.timeouts.insert(0, (result.at, job.tenant.clone()));
+        } else {
+            counts.finished = 1;
+        }
+        if let Some(tenant) = &job.tenant {
+            row.value.recent.current(result.at).count_for_tenant(tenant, counts);
         }
     }
 
@@ -327,6 +342,10 @@ impl Ledger {
                 job.watch.iter_mut().for_each(|watch| watch.timed_out = true);
                 let timed_out = JobCounts { timed_out: 1, ..JobCounts::default() };
                 self.count(job.worker.id, timed_out, result.at);
+                self.count_end(&job, &result);
+            }
+            Outcome::Completed | Outcome::ErrorThrown if job.tenant.is_some() => {
+                self.count_end(&job, &result);
             }
             _ => {}
         }
@@ -403,10 +422,10 @@ impl Ledger {
     pub fn count_in(&mut self, rules: &mut JobRules, limits: &[Scope], now: Millis) {
         for scope in limits {
             let type_id = id(&(scope.physical_tenant.as_str(), scope.job_type.as_str()));
-            let tenant = scope.tenant.as_deref().map(TenantId::of);
             for job in self.jobs.values_mut() {
-                let is_covered =
-                    job.worker.type_id == type_id && (tenant.is_none() || tenant == job.tenant);
+                let tenant = job.tenant.as_deref().unwrap_or(DEFAULT_TENANT);
+                let is_covered = job.worker.type_id == type_id
+                    && scope.tenant.as_ref().is_none_or(|only| only == tenant);
                 if is_covered && !job.is_released && now < job.deadline {
                     let slots = &mut job.watch.get_or_insert_default().slots;
                     rules.count(slots, scope, job.deadline - now, now);
@@ -461,9 +480,13 @@ impl Ledger {
             });
         }
         let mut held_since = BTreeMap::new();
+        let mut held_of_tenant = BTreeMap::<u64, BTreeMap<&str, u64>>::new();
         for job in self.jobs.values() {
             let earliest = held_since.entry(job.worker.id).or_insert(job.since);
             *earliest = job.since.min(*earliest);
+            if let Some(tenant) = &job.tenant {
+                *held_of_tenant.entry(job.worker.id).or_default().entry(tenant).or_default() += 1;
+            }
         }
         let mut workers = BTreeMap::<u64, Vec<WorkerReport>>::new();
         for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts().into_values()) {
@@ -471,14 +494,24 @@ impl Ledger {
             row.value.recent.values(now).for_each(|slot| last_minute.add(slot));
             let timing_out_at =
                 Vec::from_iter(last_minute.is_timing_out().then(|| gateway.to_owned()));
+            let mut tenants = BTreeMap::<String, TenantJobs>::new();
+            for (tenant, count) in held_of_tenant.remove(id).unwrap_or_default() {
+                tenants.entry(tenant.to_owned()).or_default().in_progress = count;
+            }
+            for (at, tenant) in &row.value.timeouts {
+                if let Some(tenant) = tenant {
+                    tenants.entry(tenant.to_string()).or_default().timeouts_ms_ago.push(age(*at));
+                }
+            }
             workers.entry(row.value.worker.type_id).or_default().push(WorkerReport {
                 name: row.value.worker.name.clone(),
                 last_seen_ms_ago: age(row.last_seen),
                 jobs,
                 last_minute,
                 longest_held_ms: held_since.remove(id).map_or(0, age),
-                timeouts_ms_ago: row.value.timeouts.into_iter().flatten().map(age).collect(),
+                timeouts_ms_ago: row.value.timeouts.iter().map(|(at, _)| age(*at)).collect(),
                 timing_out_at,
+                tenants,
                 clients: clients.remove(id).unwrap_or_default(),
                 ..WorkerReport::default()
             });

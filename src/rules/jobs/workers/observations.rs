@@ -2,7 +2,7 @@
 //!
 //! Names are copied once per collection, so recording a job allocates nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
@@ -13,8 +13,8 @@ use super::pollers::{PollSize, PollerId};
 use super::table::id;
 use super::watch::Watch;
 use beegate_model::text::shortened;
-use beegate_model::{Frontend, Key, Millis};
-use beegate_rest_model::recent_jobs::{RecentJobs, TenantFailures};
+use beegate_model::{DEFAULT_TENANT, Frontend, Key, Millis};
+use beegate_rest_model::recent_jobs::{RecentJobs, TenantCounts};
 use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
 /// Maximum number of names of each kind, and of jobs, between two collections.
@@ -140,7 +140,7 @@ pub enum Outcome {
     TimedOut,
 }
 
-/// The name of a tenant or a physical tenant, in a form that needs no allocation.
+/// The name of a physical tenant, in a form that needs no allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TenantId(u64);
 
@@ -198,11 +198,11 @@ impl JobResult {
 
 /// A job that is on its way to a worker.
 #[derive(Debug)]
-pub struct NewJob {
+pub struct NewJob<'a> {
     /// Its key.
     pub key: Key,
-    /// Its tenant, if that is known.
-    pub tenant: Option<TenantId>,
+    /// Its tenant.
+    pub tenant: &'a str,
     /// Its deadline by the broker's clock, which distinguishes its activations.
     pub broker_deadline: Option<Millis>,
     /// Its trace context, if it is traced.
@@ -214,7 +214,8 @@ pub struct NewJob {
 #[derive(Debug)]
 pub(super) struct Activation {
     pub(super) key: Key,
-    pub(super) tenant: Option<TenantId>,
+    /// `None` for the default tenant.
+    pub(super) tenant: Option<Arc<str>>,
     /// Whether its worker is done with it or was disconnected, so that no limit counts it.
     pub(super) is_released: bool,
     /// When it was activated.
@@ -283,6 +284,8 @@ pub struct Observations {
     pub(super) calls: BTreeMap<u64, Arc<Calls>>,
     pub(super) announced: BTreeMap<u64, (JobTypeName, Millis)>,
     pub(super) activations: Vec<Activation>,
+    /// The names that those share.
+    tenants: BTreeSet<Arc<str>>,
     /// Each with whether another gateway sent it.
     pub(super) results: Vec<(JobResult, bool)>,
     /// Whether results were dropped.
@@ -317,6 +320,7 @@ impl Observations {
     /// Moves everything but the results out.
     #[must_use]
     pub fn take_rest(&mut self) -> Self {
+        self.tenants.clear();
         Self {
             workers: std::mem::take(&mut self.workers),
             calls: std::mem::take(&mut self.calls),
@@ -376,10 +380,10 @@ impl Observations {
     }
 
     /// Records jobs that are on their way to a worker.
-    pub fn activated(
+    pub fn activated<'a>(
         &mut self,
         worker: WorkerRef<'_>,
-        jobs: impl ExactSizeIterator<Item = NewJob>,
+        jobs: impl ExactSizeIterator<Item = NewJob<'a>>,
         timeout: Millis,
         now: Millis,
     ) {
@@ -390,17 +394,23 @@ impl Observations {
     }
 
     /// Records a job that a stopping gateway has activated and counted.
-    pub fn adopted(&mut self, worker: WorkerRef<'_>, job: NewJob, time_left: Millis, now: Millis) {
+    pub fn adopted(
+        &mut self,
+        worker: WorkerRef<'_>,
+        job: NewJob<'_>,
+        time_left: Millis,
+        now: Millis,
+    ) {
         self.activity(worker, now);
         self.track(Worker::new(worker), job, time_left, now);
     }
 
-    fn track(&mut self, worker: Arc<Worker>, job: NewJob, timeout: Millis, now: Millis) {
+    fn track(&mut self, worker: Arc<Worker>, job: NewJob<'_>, timeout: Millis, now: Millis) {
         let NewJob { key, tenant, broker_deadline, traceparent, watch } = job;
         let deadline = now + timeout;
         let job = Activation {
             key,
-            tenant,
+            tenant: (tenant != DEFAULT_TENANT).then(|| self.shared_name(tenant)),
             is_released: false,
             since: now,
             deadline,
@@ -412,6 +422,15 @@ impl Observations {
         if self.activations.len() < JOBS_MAX || job.is_limited() {
             self.activations.push(job);
         }
+    }
+
+    fn shared_name(&mut self, tenant: &str) -> Arc<str> {
+        if let Some(name) = self.tenants.get(tenant) {
+            return Arc::clone(name);
+        }
+        let name = Arc::from(tenant);
+        self.tenants.insert(Arc::clone(&name));
+        name
     }
 
     /// Records a result, and counts it for the worker that the broker's reply names.
@@ -439,7 +458,8 @@ impl Observations {
         let Some(Activity { failures, .. }) = self.activity(worker, now) else { return };
         let incidents = u64::from(retries <= 0);
         failures.incidents += incidents;
-        failures.count_for_tenant(tenant, TenantFailures { failed: 1, incidents });
+        failures
+            .count_for_tenant(tenant, TenantCounts { failed: 1, incidents, ..Default::default() });
         if let Some(line) = error.trim_start().lines().next() {
             failures.count_error(&shortened(line), 1);
         }

@@ -2,10 +2,11 @@
 
 mod limits;
 mod retries;
+mod tenants;
 
 use std::sync::Arc;
 
-use beegate_model::{ActivateJobs, Frontend, Key, Millis};
+use beegate_model::{ActivateJobs, DEFAULT_TENANT, Frontend, Key, Millis};
 use parking_lot::Mutex;
 
 use super::*;
@@ -41,7 +42,7 @@ impl Gateway {
     fn activate(&mut self, name: &str, keys: &[i64], now: i64) {
         let job = |key| NewJob {
             key,
-            tenant: Some(TenantId::of(name)),
+            tenant: name,
             broker_deadline: None,
             traceparent: None,
             watch: None,
@@ -382,7 +383,7 @@ fn an_adopted_job_times_out_for_its_observer_unless_its_worker_was_released() {
         let watch = Watch::new(Some(ends.clone()), Default::default());
         let job = NewJob {
             key: Key(1),
-            tenant: None,
+            tenant: DEFAULT_TENANT,
             broker_deadline: None,
             traceparent: Some("trace".into()),
             watch,

@@ -39,7 +39,7 @@ fn a_new_limit_counts_the_running_jobs_of_its_scope_once() {
         gateway.finish("a", 3, Outcome::ResultFailed, 0);
         let other = NewJob {
             key: Key(6),
-            tenant: None,
+            tenant: DEFAULT_TENANT,
             broker_deadline: None,
             traceparent: None,
             watch: None,
@@ -57,8 +57,13 @@ fn a_new_limit_counts_the_running_jobs_of_its_scope_once() {
 fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_it_names_none() {
     let mut gateway = Gateway::new(false);
     gateway.activate("a", &[1], 0);
-    let twin =
-        NewJob { key: Key(1), tenant: None, broker_deadline: None, traceparent: None, watch: None };
+    let twin = NewJob {
+        key: Key(1),
+        tenant: DEFAULT_TENANT,
+        broker_deadline: None,
+        traceparent: None,
+        watch: None,
+    };
     let of_billing = WorkerRef { physical_tenant: "billing", ..worker("t", "a") };
     gateway.seen.adopted(of_billing, twin, Millis(1_000), Millis(0));
     let rules = limited(&mut gateway, None);

@@ -37,8 +37,13 @@ impl Gateway {
             };
             self.seen.finished(result, Some(worker("t", "w")));
         } else {
-            let job =
-                NewJob { key: JOB, tenant: None, broker_deadline, traceparent: None, watch: None };
+            let job = NewJob {
+                key: JOB,
+                tenant: DEFAULT_TENANT,
+                broker_deadline,
+                traceparent: None,
+                watch: None,
+            };
             self.seen.activated(worker("t", "w"), [job].into_iter(), Millis(TIMEOUT), at);
         }
     }
