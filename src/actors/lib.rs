@@ -51,6 +51,7 @@
 //! microseconds and never block, and no actor holds a future or a timer per command.
 
 pub mod dispatcher;
+mod events;
 pub mod fleet;
 pub mod gateway;
 pub mod idempotency;

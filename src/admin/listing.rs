@@ -52,6 +52,26 @@ impl Listing {
             )
         })
     }
+
+    /// A warning for a tenant that none of the type's workers and jobs is known to have.
+    pub(super) fn tenant_warning(
+        &self,
+        name: &JobTypeName,
+        tenant: &str,
+        backlog: &Backlog,
+    ) -> Option<String> {
+        let mut known = backlog.count(name).tenants;
+        let of_type = self.report.job_types.iter().filter(|report| report.name == *name);
+        for worker in of_type.flat_map(|report| &report.workers) {
+            known.extend(worker.clients.iter().flat_map(|it| it.client.tenants.iter().cloned()));
+        }
+        (!known.contains(tenant)).then(|| {
+            format!(
+                "the rule covers only the tenant '{tenant}', of which no worker or job is known{}",
+                suggestion(tenant, known.iter().map(String::as_str))
+            )
+        })
+    }
 }
 
 /// Like [`job_type_of`] for each report, with one pass over the rules.

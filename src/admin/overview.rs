@@ -66,6 +66,7 @@ impl Overview {
             "mode": self.mode,
             "dev": self.is_dev,
             "dev_cluster": gateway.config().broker.dev_cluster,
+            "tap_payloads": gateway.config().admin.tap_payloads,
             "cluster": self.cluster,
             "processes_page": self.processes_page,
             "member": member,

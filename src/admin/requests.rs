@@ -23,7 +23,7 @@ pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
             if index > 0 {
                 body.push(',');
             }
-            entry.json(&mut body);
+            entry.admin_json(&mut body);
         }
         body.push(']');
     }

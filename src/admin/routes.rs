@@ -22,12 +22,14 @@ pub(super) static ROUTES: &[Route] = &[
         .listed("this process: version, uptime, limits and their usage"),
     get(Exact("/problems"), Endpoint::Problems)
         .listed("what is wrong in the fleet, and the next steps: ?job_type=, ?scope=local"),
+    get(Exact("/events"), Endpoint::Events)
+        .listed("recent changes of leaders, members, actors and rules, newest first"),
     get(Exact("/history"), Endpoint::History)
         .listed("request rate, errors and latency of the last ten minutes"),
     get(Exact("/partitions"), Endpoint::Partitions)
         .listed("each partition: leader, requests in flight, latency, errors"),
     get(Exact("/sessions"), Endpoint::Sessions)
-        .listed("client connections with their open requests, busiest first"),
+        .listed("client connections with their open requests, busiest first: ?filter=, ?limit="),
     any(Rest("/sessions/{id}"), Endpoint::EndSession)
         .listed("DELETE ends this session and closes its connection"),
     get(Exact("/workers"), Endpoint::Workers)
@@ -83,6 +85,7 @@ pub(super) enum Endpoint {
     UnknownActuator,
     Gateway,
     Problems,
+    Events,
     History,
     Partitions,
     Sessions,

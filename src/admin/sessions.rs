@@ -3,35 +3,65 @@
 use std::cmp::Reverse;
 
 use actix_web::http::{Method, StatusCode, header};
+use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
-use serde::Serialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::audit;
-use super::responses::problem;
+use super::responses::{bad_request, json as json_response, problem};
 use beegate_actors::gateway::{Gateway, SessionStatus};
 use beegate_model::{ActorSnapshot, event};
 use beegate_request_log::{Operation, Status};
 
-/// How many sessions are listed; there may be thousands.
-const LISTED_MAX: usize = 200;
+/// How many sessions are listed by default; there may be thousands.
+const LISTED: usize = 200;
 /// How ending a session appears in the request and audit logs.
 const TERMINATE: Operation = Operation::of_operator("DELETE", "/sessions/{id}");
 
-/// The totals of all sessions, and the busiest sessions.
-pub(super) fn all(gateway: &Gateway) -> Value {
+#[derive(Deserialize)]
+struct Parameters {
+    /// A session's id after `#`, or a part of its client's address, user agent or name.
+    #[serde(default)]
+    filter: String,
+    limit: Option<usize>,
+}
+
+/// The totals of all sessions, the busiest of those that match, and the clients that have just left.
+pub(super) fn all(request: &HttpRequest, gateway: &Gateway) -> HttpResponse {
+    let Parameters { filter, limit } = match Query::from_query(request.query_string()) {
+        Ok(Query(parameters)) => parameters,
+        Err(error) => return bad_request(request, &error),
+    };
     let mut sessions = gateway.statuses::<SessionStatus>();
     let total = sessions.len();
     let polls: u64 = sessions.iter().map(|session| session.observed.open_polls).sum();
     let streams: u64 = sessions.iter().map(|session| session.observed.open_streams).sum();
+    let filter = filter.to_lowercase();
+    sessions.retain(|session| filter.is_empty() || matches(session, &filter));
+    let matching = sessions.len();
     sessions.sort_by_cached_key(|session| {
         let status = &session.observed;
         let waiting = status.in_flight as u64 + status.open_polls + status.open_streams;
         (Reverse((status.bytes, waiting)), session.idle_ms, session.name.clone())
     });
-    sessions.truncate(LISTED_MAX);
+    sessions.truncate(limit.unwrap_or(LISTED));
     let listed: Vec<Entry> = sessions.into_iter().map(Entry::from).collect();
-    json!({ "total": total, "open_polls": polls, "open_streams": streams, "sessions": listed })
+    json_response(&json!({
+        "total": total,
+        "open_polls": polls,
+        "open_streams": streams,
+        "matching": matching,
+        "sessions": listed,
+        "closed": gateway.closed_connections(),
+    }))
+}
+
+fn matches(session: &ActorSnapshot<SessionStatus>, filter: &str) -> bool {
+    match filter.strip_prefix('#') {
+        Some(wanted) => session.labels.get("id").is_some_and(|id| id == wanted),
+        None => session.observed.names().any(|name| name.to_lowercase().contains(filter)),
+    }
 }
 
 /// What a session publishes, plus its id, times and mailbox depth.

@@ -196,3 +196,83 @@ async fn overview_and_partitions_report_statistics() {
     assert_eq!(one["latency"]["buckets"][0]["le_ms"], 5.0);
     assert_eq!(one["latency"]["p99_ms_at_most"], Value::Null);
 }
+
+#[tokio::test]
+async fn every_session_can_be_listed() {
+    let fixture = start(config());
+    let to = fixture.open_admin();
+    let open = |port| {
+        let peer = Some(([10, 0, 0, 1], port).into());
+        let info = SessionInfo { frontend: Frontend::Grpc, peer, principal: None };
+        fixture.gateway.open_session(info).expect("a session")
+    };
+    let _sessions = Vec::from_iter((1001..=1201).map(open));
+    for (query, matching, listed) in [
+        ("", 201, 200),
+        ("?limit=400", 201, 201),
+        ("?filter=%2320", 1, 1),
+        ("?filter=10.0.0.1:120", 2, 2),
+        ("?filter=curl", 0, 0),
+    ] {
+        let body = get(to, &format!("/sessions{query}")).await.json();
+        assert_eq!(body["total"], 201, "{query}");
+        assert_eq!(body["matching"], matching, "{query}");
+        assert_eq!(body["sessions"].as_array().map(Vec::len), Some(listed), "{query}");
+    }
+    assert_eq!(get(to, "/sessions?limit=all").await.status, 400);
+}
+
+#[tokio::test]
+async fn a_client_that_has_called_stays_listed_after_its_connections_close() {
+    let fixture = start(config());
+    let to = fixture.open_admin();
+    drop(tokio::net::TcpStream::connect(fixture.rest).await.expect("a probe connects"));
+    for _ in 0..3 {
+        Request::new("GET", "/v2/topology").header("User-Agent", "curl/8").send(fixture.rest).await;
+    }
+    let mut retry = Retry::default();
+    let closed = loop {
+        let body = get(to, "/sessions").await.json();
+        if body["total"] == 0 && body["closed"][0]["connections"] == 3 {
+            break body["closed"].clone();
+        }
+        retry.pause("the connections have closed").await;
+    };
+    assert_eq!(closed.as_array().map(Vec::len), Some(1), "{closed}");
+    assert_eq!(closed[0]["user_agent"], "curl/8");
+    assert_eq!(closed[0]["last_address"], "127.0.0.1");
+}
+
+#[tokio::test]
+async fn changes_between_two_readings_are_events() {
+    let fixture = start(config());
+    let to = fixture.open_admin();
+    let mut without_leader = one_broker(2, "127.0.0.1:1");
+    without_leader.partitions[1].leader = None;
+    fixture.gateway.publish(without_leader);
+    fixture.gateway.publish(one_broker(2, "127.0.0.1:1"));
+    for action in ["pause?reason=repair", "resume"] {
+        let path = format!("/job-types/pay/{action}");
+        assert_eq!(Request::new("POST", &path).send(to).await.status, 200);
+    }
+    let mut with_rule = config();
+    with_rule.access.rules = serde_json::from_str(r#"[{"effect": "report"}]"#).expect("a rule");
+    fixture.gateway.reconfigure(with_rule);
+    fixture.gateway.reconfigure(config());
+
+    let body = get(to, "/events").await.json();
+    let events = body["events"].as_array().expect("a list").iter().rev();
+    let text = |value: &Value| value.as_str().expect("text").to_owned();
+    let lines = events.map(|event| text(&event["kind"]) + ": " + &text(&event["summary"]));
+    let expected = [
+        "gateway_started: This gateway started",
+        "leader_lost: Partition 2 lost its leader, broker 0",
+        "leader_changed: Partition 2 is led by broker 0 again",
+        "job_rule_began: The pause for pay began: repair",
+        "job_rule_ended: The pause for pay was removed",
+        "access_rule_began: Access rule 1 (report) began",
+        "access_rule_ended: Access rule 1 (report) ended",
+    ];
+    assert_eq!(Vec::from_iter(lines), expected);
+    assert_eq!(body["dropped"], 0);
+}

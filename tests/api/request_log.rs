@@ -196,6 +196,41 @@ async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     fixture.end().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_call_has_its_cause_and_its_message_only_with_tap_payloads() {
+    for tap_payloads in [false, true] {
+        let fixture = Fixture::start(|config| config.admin.tap_payloads = tap_payloads).await;
+        let mut tap = Tap::open(fixture.open_admin(), "", "*/*").await;
+        let mut client = fixture.client().await;
+        let mut expect = async |cause: &str, quoted: &str| {
+            let call = tap.call("").await;
+            assert_eq!(call["cause"], cause);
+            let message = call["error"].as_str();
+            assert_eq!(
+                message.map(|it| it.contains(quoted)),
+                tap_payloads.then_some(true),
+                "{call}"
+            );
+        };
+        let rejected = "the broker rejected CREATE: NOT_FOUND";
+        let invalid = "the gateway found the request invalid";
+        client.create_process_instance(creation("nobody", "{}")).await.expect_err("no process");
+        expect(rejected, "'nobody'").await;
+        fixture.post("/v2/process-instances", br#"{"processDefinitionId":"nobody"}"#).await;
+        expect(rejected, "'nobody'").await;
+        client.create_process_instance(creation("nobody", "[1]")).await.expect_err("no object");
+        expect(invalid, "variables").await;
+        fixture.post("/v2/process-instances", b"{}").await;
+        expect(invalid, "processDefinitionId").await;
+
+        fixture.deploy(&empty_process("quick")).await.expect("deployed");
+        let success = tap.call("").await;
+        assert!(success["cause"].is_null() && success["error"].is_null(), "{success}");
+        drop((tap, client));
+        fixture.end().await;
+    }
+}
+
 #[tokio::test]
 async fn an_idle_tap_gets_a_heartbeat_that_its_format_ignores() {
     let fixture = Fixture::without_brokers(crate::setup::config());

@@ -436,3 +436,39 @@ fn run_deploys_nothing_if_it_cannot_follow_the_instance() {
     assert_has(&dev.fails(&run, 2), "use `deploy` and `start --wait`");
     dev.fails("start pay", 2);
 }
+
+#[tokio::test]
+async fn a_gateway_lists_the_faults_that_nobody_has_watched() {
+    let [command, internal] = fixed_ports();
+    let dev = Dev::start(&["--brokers=2", "--gateways=2", &command, &internal]);
+    for words in ["kill broker 1", "stop gateway 1", "panic dispatcher"] {
+        fault(&dev, words);
+    }
+    let events = success(dev.request("admin", "GET /events", Value::Null)).await;
+    let summaries = |kind: &str| {
+        let all = events["events"].as_array().expect("a list").iter();
+        let of_kind = all.filter(|event| event["kind"] == kind);
+        Vec::from_iter(of_kind.map(|event| event["summary"].as_str().expect("text"))).join("; ")
+    };
+    assert_has(&summaries("leader_changed"), "Partition 2 moved from broker 1 to broker 0");
+    assert_has(&summaries("member_joined"), "Gateway gateway-1 joined the fleet");
+    assert_has(&summaries("member_left"), "Broker 1 at ");
+    assert_has(&summaries("actor_restarted"), "dispatcher restarted after a panic");
+    let mut retry = harness::Retry::default();
+    let events = || success(dev.request("admin", "GET /events", Value::Null));
+    while !events().await.to_string().contains("Gateway gateway-1 left the fleet") {
+        retry.pause("the stopped gateway has left").await;
+    }
+}
+
+#[tokio::test]
+async fn a_members_settings_name_dev_as_their_source() {
+    let dev = Dev::start(&["--gateways=1", "--set=limits.in_flight=77"]);
+    let config = success(dev.request("admin", "GET /config", Value::Null)).await;
+    let keys = &config["keys"];
+    for key in ["cluster.initial_contact_points", "fleet.secret", "broker.enabled"] {
+        assert_eq!(keys[key]["source"], "beegate dev", "{key}");
+    }
+    assert_eq!(keys["broker.enabled"]["value"], false);
+    assert_eq!(keys["limits.in_flight"]["source"], "--set");
+}

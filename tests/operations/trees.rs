@@ -76,7 +76,11 @@ struct Shop {
 impl Shop {
     /// One partition, so that subscriptions open in the transaction of their instance.
     fn start() -> Self {
-        let dev = Dev::start(&["--set", "broker.partitions=1"]);
+        Self::with(&[])
+    }
+
+    fn with(arguments: &[&str]) -> Self {
+        let dev = Dev::start(&[&["--set", "broker.partitions=1"], arguments].concat());
         let folder = Folder::new();
         folder.write("order.bpmn", &order());
         folder.write("pay.bpmn", &pay());
@@ -260,7 +264,8 @@ async fn a_large_tree_keeps_its_incidents() {
 
 #[tokio::test]
 async fn a_job_type_says_why_its_jobs_wait() {
-    let shop = Shop::start();
+    // Another tenant's pause changes none of the states.
+    let shop = Shop::with(&["--set", "workers.paused=pick tenant=other"]);
     let state = async || {
         let response = shop.dev.post("job-types/status", json!({"jobTypes": ["pick"]})).await;
         let status = &response["items"][0];
@@ -286,8 +291,6 @@ async fn a_job_type_says_why_its_jobs_wait() {
     rule("PUT", "limit", json!({"concurrent": 2})).await;
     assert_eq!(state().await, "waiting", "the limit is not reached");
     rule("PUT", "limit", json!({"concurrent": 1})).await;
-    assert_eq!(state().await, "limited");
-    rule("POST", "pause", json!({"tenant": "other"})).await;
     assert_eq!(state().await, "limited");
     rule("POST", "pause", json!({})).await;
     assert_eq!(state().await, "paused");

@@ -21,6 +21,7 @@ use actix::{Actor, Context, Handler, Supervised};
 pub use board::Listeners;
 pub use handle::FleetHandle;
 
+use crate::events::{Events, Kind};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::FLEET;
@@ -160,7 +161,7 @@ impl FleetActor {
             Peer::new(&member.id, member.state, &member.properties).at(&member.address)
         });
         if self.fleet.update(now, own_id.as_ref().zip(self.announced.as_ref()), peers) {
-            log_changes(&board.view(), self.fleet.view());
+            log_changes(&board.view(), self.fleet.view(), shared.events());
             board.publish(Arc::clone(self.fleet.view()));
             board.refused.store(self.fleet.refused(), Relaxed);
             self.parts.mailbox.cell().sent();
@@ -256,11 +257,14 @@ impl FleetParts {
     }
 }
 
-fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
+fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView, events: &Events) {
     for member in new.members.iter().filter(|member| !member.own) {
         let Announcement { member_id: id, rack, grpc, draining, .. } = &member.announcement;
         match old.member(id) {
-            None => event!(Info, "fleet_member_joined", id, rack, grpc),
+            None => {
+                event!(Info, "fleet_member_joined", id, rack, grpc);
+                events.record(Kind::MemberJoined, id, format!("Gateway {id} joined the fleet"));
+            }
             Some(before) if before.is_usable() != member.is_usable() => {
                 let suspect = member.suspect;
                 event!(Info, "fleet_member", id, draining, suspect);
@@ -269,7 +273,9 @@ fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
         }
     }
     for gone in old.members.iter().filter(|one| new.member(&one.announcement.member_id).is_none()) {
-        event!(Info, "fleet_member_left", id = gone.announcement.member_id);
+        let id = &gone.announcement.member_id;
+        event!(Info, "fleet_member_left", id);
+        events.record(Kind::MemberLeft, id, format!("Gateway {id} left the fleet"));
     }
     for peer in new.unauthenticated.iter().filter(|one| !old.unauthenticated.contains(one)) {
         let beegate_fleet::UnauthenticatedPeer { member_id: id, gossip_id, grpc, reason } = peer;

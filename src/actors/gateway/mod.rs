@@ -7,6 +7,7 @@ mod start;
 pub use handle::{Gateway, Reloadable};
 pub use start::Shutdown;
 
+pub use crate::events::RecentEvents;
 pub use crate::fleet::{FleetHandle, Listeners};
 pub use crate::jobs::delivery::{
     ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, Returned,
@@ -18,6 +19,7 @@ pub use crate::leader::{CommandPath, Concurrency, LeaderStatus};
 pub use crate::runtime::spawner::{Executor, ServingThread};
 pub use crate::runtime::supervise::Fatal;
 pub use crate::session::activity::{ActiveCall, Activity};
+pub use crate::session::closed::ClosedConnections;
 pub use crate::session::control::ConnectionControl;
 pub use crate::session::handle::{CallScope, OpenCall, PhysicalTenantPath, SessionHandle};
 pub use crate::session::jobs::JobDeliveries;

@@ -12,6 +12,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod actor;
+pub(crate) mod closed;
 pub(crate) mod control;
 pub(crate) mod handle;
 pub(crate) mod job_call;

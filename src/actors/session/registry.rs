@@ -8,10 +8,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::actor::{Message, Session};
+use super::closed::{Closed, ClosedConnections};
 use super::job_call::WorkerSelector;
 use super::state::SessionState;
 use crate::runtime::mailbox::Mailbox;
-use beegate_model::Frontend;
+use beegate_model::{Frontend, Millis};
 
 type Table = BTreeMap<u64, (Mailbox<Session>, Arc<SessionState>)>;
 
@@ -20,6 +21,7 @@ type Table = BTreeMap<u64, (Mailbox<Session>, Arc<SessionState>)>;
 pub(crate) struct Sessions {
     last_id: AtomicU64,
     open: Mutex<Table>,
+    closed: Mutex<Closed>,
 }
 
 impl Sessions {
@@ -31,8 +33,16 @@ impl Sessions {
         self.open.lock().insert(state.id, (mailbox, state));
     }
 
-    pub(super) fn remove(&self, id: u64) {
-        self.open.lock().remove(&id);
+    pub(super) fn remove(&self, state: &SessionState, now: Millis) {
+        self.open.lock().remove(&state.id);
+        if state.has_recent_call() {
+            self.closed.lock().add(state.info.frontend, &state.client, now);
+        }
+    }
+
+    /// The clients whose connections have closed in the last minute.
+    pub(crate) fn closed(&self, now: Millis) -> Vec<ClosedConnections> {
+        self.closed.lock().list(now)
     }
 
     /// Sends a message to a session. Returns `false` if there is none with this id.

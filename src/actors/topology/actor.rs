@@ -8,6 +8,7 @@ use arc_swap::ArcSwapOption;
 
 use super::discovery::DiscoveryMonitor;
 use super::observe::TopologyState;
+use crate::events::Kind;
 use crate::leader::{Evidence, LeaderHint, Target};
 use crate::paths::Paths;
 use crate::runtime::alarm::Alarm;
@@ -144,6 +145,7 @@ impl Topology {
 
     fn gossip(&mut self, event: &Event, context: &mut Context<Self>) {
         log_event(event);
+        self.record_event(event);
         let changes = self.learn(event);
         // One datagram can add hundreds of members. The view after its first event has them all.
         let members = self.parts.membership.members();
@@ -163,6 +165,21 @@ impl Topology {
         }
         self.learn_physical_tenants(event);
         self.arm(context);
+    }
+
+    fn record_event(&self, event: &Event) {
+        let (kind, verb, member) = match event {
+            Event::MemberAdded(member) => (Kind::MemberJoined, "joined", member),
+            Event::MemberRemoved(member) => (Kind::MemberLeft, "left", member),
+            _ => return,
+        };
+        let is_broker = member.id.is_of_broker();
+        // The fleet records its gateways, under the names that operators know.
+        if is_broker || self.parts.shared.config().fleet.cluster_id.is_empty() {
+            let role = if is_broker { "Broker" } else { "Gateway" };
+            let summary = format!("{role} {} at {} {verb}", member.id, member.address);
+            self.parts.shared.events().record(kind, member.id.as_str(), summary);
+        }
     }
 
     pub(super) fn publish(&mut self, context: &mut Context<Self>) {

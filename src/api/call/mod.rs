@@ -29,6 +29,7 @@ pub(crate) mod access;
 pub(crate) mod account;
 pub(crate) mod business_id;
 mod caller;
+pub(crate) mod cause;
 mod execute;
 pub(crate) mod fields;
 mod guard;

@@ -51,6 +51,7 @@ pub(super) fn explained_status(
     explanation: Option<&str>,
     compatibility: Compatibility,
 ) -> Status {
+    crate::call::cause::record(error);
     let attempts = match error {
         GatewayError::AllPartitionsFailed { attempts } => attempts.iter().map(attempt).collect(),
         _ => Vec::new(),
@@ -86,7 +87,10 @@ pub(super) fn explained_status(
 /// gateway sends no details with it (gateway-behaviour §2).
 #[must_use]
 pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility) -> Status {
-    note(|note| note.blame = Blame::Size);
+    note(|note| {
+        note.blame = Blame::Size;
+        note.cause = Some("the message is larger than grpc.max_message_size".into());
+    });
     let text = match size {
         Some(size) => format!("gRPC message exceeds maximum size {limit}: {size}"),
         None => format!("Decompressed gRPC message exceeds maximum size {limit}"),
@@ -135,6 +139,7 @@ pub fn method_not_found(path: &str) -> Status {
 
 /// The status of a message that is not valid protobuf, in the JVM gateway's wording.
 pub fn undecodable() -> Status {
+    note(|note| note.cause = Some("the message is not valid Protobuf".into()));
     Status::unknown("Application error processing RPC")
 }
 

@@ -259,7 +259,7 @@ fn man_pages(folder: &Path) -> ExitCode {
     written.map_or_else(|error| CallError::file(folder, error).report(), |()| ExitCode::SUCCESS)
 }
 
-fn key_and_value(argument: &str) -> Result<(String, String), String> {
+pub(crate) fn key_and_value(argument: &str) -> Result<(String, String), String> {
     let (key, value) = argument.split_once('=').ok_or("is not KEY=VALUE")?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
@@ -332,9 +332,7 @@ impl Arguments {
             ("port_offset", self.port_offset.map(|offset| offset.to_string())),
         ];
         let short = short.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
-        let member = self.dev().into_iter().flat_map(|dev| &dev.member);
-        let member = member.filter_map(|setting| key_and_value(setting).ok());
-        let overrides = self.set.iter().cloned().chain(short).chain(member).collect();
+        let overrides = self.set.iter().cloned().chain(short).collect();
         let preset = self.dev().map_or_else(Preset::default, dev::DevArguments::preset);
         Loader { file: self.config.clone(), overrides, preset }
     }

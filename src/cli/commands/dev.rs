@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
+use crate::arguments::key_and_value;
 use crate::output::{json_line, printable, warn};
 use crate::project::{models, releases};
 use beegate_config::{Config, ConfigError, Loaded, Loader, Preset, Source};
@@ -55,8 +56,8 @@ pub struct DevArguments {
     pub(crate) gateways: Option<u16>,
 
     /// A setting that the supervisor of a cluster gives to this process. It overrides all others.
-    #[arg(long, value_name = "KEY=VALUE", hide = true)]
-    pub(crate) member: Vec<String>,
+    #[arg(long, value_name = "KEY=VALUE", hide = true, value_parser = key_and_value)]
+    member: Vec<(String, String)>,
 
     /// The control address of the supervisor, which it gives to its gateways.
     #[arg(long, value_name = "ADDRESS", hide = true, requires = "member")]
@@ -175,6 +176,7 @@ impl DevArguments {
         Preset {
             defaults,
             fixed,
+            member: self.member.clone(),
             ignores_default_file: self.ephemeral,
             is_ephemeral: self.ephemeral,
             dev_control: self.control,

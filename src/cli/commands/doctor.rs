@@ -17,8 +17,9 @@ use beegate_config::Loader;
 use beegate_rest_model::problems::{Problem, Problems, Severity};
 
 /// The admin paths in a report. `/config` masks secrets, and none has variables.
-const REPORTED: [&str; 10] = [
+const REPORTED: [&str; 11] = [
     "problems",
+    "events",
     "gateway",
     "config",
     "authentication",

@@ -104,6 +104,7 @@ pub(super) fn gateway(loaded: &Loaded, data: &Path, name: Name, brokers: &[Urls]
     let config = &loaded.config;
     let mut settings = unless_set(loaded, &GATEWAY_DEFAULTS);
     settings.extend([
+        ("broker.enabled", "false".to_owned()),
         ("cluster.initial_contact_points", contact_points(brokers)),
         ("cluster.host", config.broker.host.clone()),
         ("cluster.port", "0".to_owned()),

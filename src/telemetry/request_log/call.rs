@@ -154,6 +154,7 @@ impl Call {
             operation,
             traced_since: traced.then_some(began),
             wants_payload: sinks.taps.want_payloads(),
+            keeps_message: sinks.keeps_messages,
             ..Note::default()
         };
         let has_parent = trace.is_some_and(|trace| trace.parent.is_some());

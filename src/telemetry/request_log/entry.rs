@@ -1,5 +1,6 @@
 //! The request log's entry for one call.
 
+use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -14,6 +15,8 @@ use beegate_model::{AccessOperation, DispatchInfo, Frontend, Key, Millis, Partit
 const AGENT_MAX: usize = 200;
 /// Maximum stored length of a name, in bytes. Camunda's ids have at most 256 characters.
 const NAME_MAX: usize = 512;
+/// Maximum stored length of an error message, in bytes.
+const MESSAGE_MAX: usize = 1024;
 
 /// An API operation. The set is fixed, so that it can serve as a label and in filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +69,7 @@ pub enum Status {
 impl Status {
     /// The status as it appears in entries: the name for gRPC, the number for REST.
     #[must_use]
-    pub fn label(self) -> std::borrow::Cow<'static, str> {
+    pub fn label(self) -> Cow<'static, str> {
         match self {
             Self::Grpc(code) => CODES.get(usize::from(code)).copied().unwrap_or("UNKNOWN").into(),
             Self::Http(code) => code.to_string().into(),
@@ -261,6 +264,12 @@ pub struct Note {
     pub blame: Blame,
     /// The error message. It is in no log, because it may quote variables.
     pub error: Option<Box<str>>,
+    /// Why it has failed, in words that quote nothing of the request.
+    pub cause: Option<Cow<'static, str>>,
+    /// Whether the admin port may show error messages (`admin.tap_payloads`).
+    pub keeps_message: bool,
+    /// The error message that the client gets, if those are kept.
+    pub message: Option<String>,
 }
 
 impl Note {
@@ -273,12 +282,8 @@ impl Note {
             }
             snake_case.push(letter.to_ascii_lowercase());
         }
-        let mut stored = name[..name.floor_char_boundary(NAME_MAX)].to_owned();
-        if stored.len() < name.len() {
-            stored.push('…');
-        }
         self.names.retain(|(other, _)| *other != snake_case);
-        self.names.push((snake_case, stored));
+        self.names.push((snake_case, prefix(name, NAME_MAX)));
     }
 
     /// Names several things, however many. Ids have no commas.
@@ -289,12 +294,24 @@ impl Note {
         }
     }
 
-    /// Keeps the first error, which is the most specific.
+    /// Keeps the first error, which is the most specific, and the last, which the client gets.
     pub fn fail(&mut self, message: &dyn std::fmt::Display) {
         if self.blame != Blame::Counted {
             self.error.get_or_insert_with(|| message.to_string().into());
         }
+        if self.keeps_message {
+            self.message = Some(prefix(&message.to_string(), MESSAGE_MAX));
+        }
     }
+}
+
+/// At most `max` bytes of a text, and a mark if there was more.
+fn prefix(text: &str, max: usize) -> String {
+    let mut stored = text[..text.floor_char_boundary(max)].to_owned();
+    if stored.len() < text.len() {
+        stored.push('…');
+    }
+    stored
 }
 
 /// Everything that is known about a finished call.
@@ -339,6 +356,16 @@ impl Entry {
             (number > 0).then_some(PartitionId(number))
         };
         self.note.dispatch.partition.or_else(of_key)
+    }
+
+    /// Why the call has failed, if it has and its status does not say it all.
+    #[must_use]
+    pub fn cause(&self) -> Option<&str> {
+        match self.status {
+            _ if self.status.is_success() => None,
+            Status::Cancelled => Some("the client cancelled the call or disconnected"),
+            _ => self.note.cause.as_deref(),
+        }
     }
 
     /// Whether the call waits by design, so that its duration says nothing about performance.

@@ -120,6 +120,9 @@ impl Entry {
             verb => visit("method", Value::String(&format!("{verb} {}", note.operation.name))),
         }
         visit("status", Value::String(&self.status.label()));
+        if let Some(cause) = self.cause() {
+            visit("cause", Value::String(cause));
+        }
         visit("total_us", micros(self.total));
         let dispatch = &note.dispatch;
         if let Some(time) = dispatch.queue {
@@ -223,6 +226,17 @@ impl Entry {
         out.push('}');
     }
 
+    /// Like [`Self::json`], with the error message if that was kept. It is not for logs.
+    pub fn admin_json(&self, out: &mut String) {
+        self.json(out);
+        if let Some(message) = self.note.message.as_ref().filter(|_| !self.status.is_success()) {
+            out.pop();
+            out.push_str(",\"error\":");
+            json_string(out, message);
+            out.push('}');
+        }
+    }
+
     /// Appends the entry as `name=value` pairs.
     pub fn text(&self, out: &mut String) {
         let mut first = true;
@@ -284,6 +298,26 @@ mod tests {
         assert_eq!(text, expected);
         assert!(full().line("audit", true).starts_with(r#"{"log":"audit","time":"2023"#));
         serde_json::from_str::<serde_json::Value>(&json).expect("JSON");
+    }
+
+    #[test]
+    fn only_a_failed_call_has_a_cause_and_no_log_has_its_message() {
+        let mut entry = full();
+        entry.note.cause = Some("why".into());
+        entry.note.keeps_message = true;
+        entry.note.fail(&"s3cret");
+        let for_admin = |entry: &Entry| {
+            let mut json = String::new();
+            entry.admin_json(&mut json);
+            serde_json::from_str::<serde_json::Value>(&json).expect("JSON")
+        };
+        assert!(for_admin(&entry)["cause"].is_null() && for_admin(&entry)["error"].is_null());
+        entry.status = crate::Status::Grpc(5);
+        assert_eq!(for_admin(&entry)["error"], "s3cret");
+        for json in [false, true] {
+            let line = entry.line("access", json);
+            assert!(line.contains("why") && !line.contains("s3cret"), "{line}");
+        }
     }
 
     #[test]

@@ -46,6 +46,8 @@ pub(super) struct Sinks {
     pub jobs: OnceLock<Box<dyn Fn(JobSpan) + Send + Sync>>,
     /// Whether trace contexts are stored in a process variable.
     pub stores_context: bool,
+    /// Whether entries keep their error message for the admin port.
+    pub keeps_messages: bool,
 }
 
 /// The span exporter and its sampling settings.
@@ -73,6 +75,7 @@ impl Sinks {
         let slow = &config.slow_log;
         let audit = &config.audit_log;
         Self {
+            keeps_messages: config.admin.tap_payloads,
             clock,
             taps: Arc::default(),
             places: Places::default(),

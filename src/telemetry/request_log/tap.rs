@@ -219,7 +219,7 @@ impl Tap {
             return;
         };
         let mut json = String::with_capacity(512);
-        entry.json(&mut json);
+        entry.admin_json(&mut json);
         json.pop();
         json.push_str(",\"payload\":");
         match &entry.note.payload {

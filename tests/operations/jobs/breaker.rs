@@ -117,7 +117,7 @@ async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
         ("job-types protect pay --grace 1h", r#"list: [workers] protected = ["pay grace=1h"]"#),
         ("job-types protect ship --grace 1m", "the longer grace period of workers.protected"),
         ("job-types protect pay,mail", "a rule has no lists or patterns"),
-        ("job-types pause mail --tenant a,b", "`a,b` is taken as one exact name"),
+        ("job-types pause mail --tenant a,b", "no job has the tenant `a,b`"),
         ("job-types unprotect pay,mail", "may now become incidents"),
         ("job-types resume pay", "pay protected"),
         ("job-types unprotect pay", "pay is not protected."),
@@ -136,7 +136,7 @@ async fn commands_set_and_remove_a_breaker_but_not_a_configured_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_line_that_protect_prints_configures_the_same_rule() {
-    let gateway = Process::embedded("").await;
+    let gateway = Process::embedded("[multi_tenancy]\nenabled = true").await;
     let protect = r#"job-types protect a"b\c --grace 90s --after 2 --rate 7 --tenant t --for 1h"#;
     let said = printed(&gateway, protect);
     let (_, line) = said.split_once("[workers] ").expect("a line for the configuration");

@@ -24,10 +24,10 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
         printed("job-types pause a/b --for 15m --reason outage")
             .contains("a/b paused in 15m, or when all gateways stop admin outage")
     );
-    printed("job-types limit a/b 0.5 --tenant acme");
+    printed("job-types limit a/b 0.5 --tenant <default>");
     let listed = printed("workers a/b");
     assert!(
-        listed.contains("a/b paused; limited to 0.5/s for tenant acme 1 of 1 connected 0 0 -"),
+        listed.contains("a/b paused; limited to 0.5/s for tenant <default> 1 of 1 connected 0 0 -"),
         "{listed}"
     );
     assert!(
@@ -42,10 +42,10 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
     let (code, _, errors) = command("workers --disconnect nobody");
     assert!(code != 0 && errors.contains("no worker has the name 'nobody'"), "{errors}");
 
-    let (code, _, errors) = command("job-types resume a/b --tenant acme");
+    let (code, _, errors) = command("job-types resume a/b --tenant <default>");
     assert!(code != 0 && errors.contains("still paused for all tenants"), "{errors}");
     printed("job-types resume a/b");
-    printed("job-types unlimit a/b --tenant acme");
+    printed("job-types unlimit a/b --tenant <default>");
     let both = printed("job-types limit a/b 2 --concurrent 4");
     assert!(both.contains("limited to 2/s") && both.contains("limited to 4 at once"), "{both}");
     let rest = printed("job-types unlimit a/b --rate");

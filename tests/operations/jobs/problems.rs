@@ -75,6 +75,7 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     }
     let report = std::fs::read_to_string(file.path()).unwrap();
     assert!(report.contains("jobs_failing") && report.contains("fleet.secret"));
+    assert!(report.contains("member_joined"), "the report has the recent events");
     assert!(!report.contains("private word") && !report.contains("31mcard"), "{report}");
     let (code, output) = doctor(&second, &["other", "--local", "--json", "--fail-on", "warning"]);
     let (json, warning) = output.split_once("\n}\n").expect("JSON, and then standard error");

@@ -138,7 +138,13 @@ async fn a_tenants_pause_leaves_the_other_tenants_of_a_worker_alone() {
     };
     let worker = Worker::streaming(&gateway, request).await;
     registered(&gateway).await;
-    change(&gateway, "POST", "one-task-job/pause?tenant=a", json!({})).await;
+    connected(&gateway, "one-task-job", 1).await;
+    let unknown = change(&gateway, "POST", "one-task-job/pause?tenant=all", json!({})).await;
+    let warning = "the rule covers only the tenant 'all', of which no worker or job is known";
+    assert_eq!(unknown["warning"], warning);
+    change(&gateway, "POST", "one-task-job/resume?tenant=all", json!({})).await;
+    let known = change(&gateway, "POST", "one-task-job/pause?tenant=a", json!({})).await;
+    assert_eq!(known["warning"], Value::Null);
     let mut client = gateway.client().await;
     for tenant_id in tenant_ids {
         let content = include_bytes!("../../interop/resources/one_task.bpmn").as_slice().into();
@@ -186,7 +192,11 @@ async fn invalid_and_foreign_requests_change_nothing() {
         ("PUT", "t/limit", json!({ "jobs_per_second": 0 }), 400, "pause the job type"),
         ("PUT", "t/limit?jobs_per_second=NaN", json!({}), 400, "between 0.001 and"),
         ("PUT", "t/limit?concurrent=0", json!({}), 400, "between 1 and 1000000 jobs in progress"),
-        ("PUT", "t/limit", json!({ "concurrent": 1.5 }), 400, "expected u32"),
+        ("PUT", "t/limit", json!({ "concurrent": 1.5 }), 400, "must be a whole number"),
+        ("PUT", "t/limit", json!({ "concurrent": 99_999_999_999_u64 }), 400, "between 1 and"),
+        ("POST", "t/protect?after=-1", json!({}), 400, "between 1 and 100 failed jobs"),
+        ("POST", "t/pause?tenant=all", json!({}), 400, "no job has the tenant `all`"),
+        ("POST", "t/resume?tenant=all", json!({}), 400, "no job has the tenant `all`"),
         ("PUT", "t/limit?concurrent=1&only=concurrent", json!({}), 400, "for removing a limit"),
         ("DELETE", "t/limit?concurrent=1", json!({}), 400, "only for setting a limit"),
         ("POST", "t/pause", json!({ "tennant": "a" }), 400, "unknown field `tennant`"),
