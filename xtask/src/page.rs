@@ -59,7 +59,7 @@ pub fn run_tour() -> Result<()> {
     }
     guarded.stop()?;
     open.stop()?;
-    for name in ["trouble_tour.py", "map_tour.py"] {
+    for name in ["trouble_tour.py", "map_tour.py", "admin_tour.py"] {
         let mut tour = script(&python, name);
         run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
     }

@@ -1,7 +1,7 @@
 // The gateways of this fleet.
 
 import { $, code, link, num, rows, state, text } from './dom.js';
-import { NONE, count, span } from './format.js';
+import { NONE, count, plural, span } from './format.js';
 import { show } from './gateway.js';
 
 export const VANISHED = state('bad', 'vanished');
@@ -25,7 +25,7 @@ function note({ cluster_id: id, members, internal_load_balancing: internal, igno
   const balancing = internal
     ? 'Clients receive the address of each gateway.'
     : 'Clients receive only the advertised listener.';
-  return `Fleet ${id}, ${members.length} gateways. ${balancing}${left.length ? ` Ignored: ${left.join(', ')}.` : ''}`;
+  return `Fleet ${id}, ${plural(members.length, 'gateway')}. ${balancing}${left.length ? ` Ignored: ${left.join(', ')}.` : ''}`;
 }
 
 /** The admin URLs of the other gateways. One that stops responding keeps its link. */

@@ -1,12 +1,14 @@
 // Turns the admin port's JSON into the lanes of the map: one for each kind of client, and one for each broker.
 
-import { NONE, count, span, sum } from './format.js';
+import { NONE, count, plural, span, sum } from './format.js';
 
 /**
- * @typedef {{ key: string, label: string, name: string, tone: string }} Chip A session or a leader connection.
+ * @typedef {{ key: string, label: string, name: string, tone: string, filter?: string }} Chip
+ *   A session or a leader connection; with `filter`, the sessions that have no chip.
  * @typedef {{ key: string, title: string, note: string, chips: Chip[], rate: number, wire: string, tone: string }} Lane
  * @typedef {{ id: number, frontend: string, user_agent: string | null, commands: number, polls: number,
  *   open_polls: number, open_streams: number, peer: string | null }} Session
+ * @typedef {{ frontend: string, user_agent: string | null, connections: number, last_address: string }} Closed
  * @typedef {{ id: number, leader: number | null, health?: string, requests: number, latency_ms?: number,
  *   connection?: { state: string } }} Partition
  * @typedef {{ missing_brokers: string[], brokers: { id: number, internal_address: string }[],
@@ -16,13 +18,12 @@ import { NONE, count, span, sum } from './format.js';
 /** Puts 2 before 10. */
 export const NATURAL = new Intl.Collator('en', { numeric: true });
 const CLIENT_LANES = 5;
-const SESSION_CHIPS = 4;
+/** Among more sessions, the last chip leads to their table. */
+const SESSION_CHIPS = 8;
 /** A broker is marked as slow above this latency, or above a fifth of it and five times the median. */
 const SLOW_MS = 250;
 const FAULTS = { silent: 'not responding', stuck: 'not responding' };
 
-/** @type {(number: number, noun: string) => string} */
-export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 /** @type {(rate: number) => string} */
 export const perSecond = (rate) => (Number.isNaN(rate) ? NONE : `${count(rate < 10 ? rate : Math.round(rate))}/s`);
 
@@ -46,35 +47,52 @@ class Rates {
 const sessionRates = new Rates();
 const partitionRates = new Rates();
 
-/** @type {(session: Session) => string} The session that deploys watched models has no peer. */
-const library = ({ user_agent: agent, peer }) => agent?.split(/[/ ]/)[0] || (peer ? 'unnamed client' : 'this process');
+/** The session that deploys watched models has no address. */
+function library({ user_agent: agent, peer, last_address: address }) {
+  return agent?.split(/[/ ]/)[0] || (peer || address ? 'unnamed client' : 'this process');
+}
+
+/** @type {(title: string, open: Session[]) => Chip[]} */
+function sessionChips(title, open) {
+  const chips = open.map(({ id }) => ({ key: `session ${id}`, label: `#${id}`, name: `Session #${id}`, tone: '' }));
+  if (chips.length <= SESSION_CHIPS) return chips;
+  const more = chips.length - SESSION_CHIPS + 1;
+  const filter = open.every((one) => one.user_agent?.startsWith(title)) ? title : '';
+  const rest = { key: `more ${title}`, label: `+${more}`, name: `${more} more sessions of ${title}`, tone: '', filter };
+  return [...chips.slice(0, SESSION_CHIPS - 1), rest];
+}
 
 /**
- * Groups the sessions by their library. The smallest groups share the last lane.
- * @param {Session[]} sessions
+ * Groups the sessions by their library, with the connections that have closed in the last minute.
+ * The smallest groups share the last lane.
+ * @param {{ sessions: Session[], closed: Closed[] }} clients
  * @returns {Lane[]}
  */
-export function clientLanes(sessions) {
+export function clientLanes({ sessions, closed }) {
   const rates = sessionRates.update(sessions.map((one) => [one.id, one.commands + one.polls]));
-  const ordered = sessions.toSorted((a, b) => a.id - b.id);
-  const groups = [...Map.groupBy(ordered, library)];
+  /** @type {any[]} */
+  const all = [...sessions.toSorted((a, b) => a.id - b.id), ...closed];
+  const groups = [...Map.groupBy(all, library)].sort(([a], [b]) => NATURAL.compare(a, b));
   if (groups.length > CLIENT_LANES) {
-    const smallest = groups.sort(([, a], [, b]) => b.length - a.length).splice(CLIENT_LANES - 1);
+    const size = (group) => sum(group, (one) => one.connections ?? 1);
+    const smallest = groups.sort(([, a], [, b]) => size(b) - size(a)).splice(CLIENT_LANES - 1);
     groups.push(['other clients', smallest.flatMap(([, group]) => group)]);
   }
   return groups.map(([title, group]) => {
     const protocols = new Set(group.map((one) => (one.frontend === 'grpc' ? 'gRPC' : 'REST')));
-    const rate = sum(group, (one) => rates.get(one.id));
-    const awaitsJobs = group.some((one) => one.open_polls + one.open_streams > 0);
+    const open = group.filter((one) => 'id' in one);
+    const gone = sum(group, (one) => one.connections ?? 0);
+    const counts = [open.length > 0 && plural(open.length, 'session'), gone > 0 && `${count(gone)} closed`];
+    const rate = sum(open, (one) => rates.get(one.id));
+    const awaitsJobs = open.some((one) => one.open_polls + one.open_streams > 0);
+    const idle = awaitsJobs ? 'awaits jobs' : gone > 0 && `${count(gone)}/min`;
     return {
       key: title,
       title,
-      note: `${[...protocols].join(', ')} · ${counted(group.length, 'session')}`,
-      chips: group
-        .slice(0, SESSION_CHIPS)
-        .map(({ id }) => ({ key: `session ${id}`, label: `#${id}`, name: `Session #${id}`, tone: '' })),
+      note: `${[...protocols].sort().join(', ')} · ${counts.filter(Boolean).join(', ')}`,
+      chips: sessionChips(title, open),
       rate,
-      wire: !rate && awaitsJobs ? 'awaits jobs' : perSecond(rate),
+      wire: (!rate && idle) || perSecond(rate),
       tone: '',
     };
   });
@@ -94,7 +112,7 @@ function fault({ leader, health, connection }) {
 /** @param {Partition[]} partitions */
 function named(partitions) {
   if (partitions.length === 0) return 'nothing';
-  if (partitions.length > 3) return counted(partitions.length, 'partition');
+  if (partitions.length > 3) return plural(partitions.length, 'partition');
   return `partition${partitions.length > 1 ? 's' : ''} ${partitions.map((one) => one.id).join(', ')}`;
 }
 

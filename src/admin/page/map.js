@@ -1,17 +1,17 @@
 // The live map: clients, this gateway's actors, the other gateways, and the brokers.
 
-import { health, restarted } from './cluster.js';
-import { $, fill, make, text, tone } from './dom.js';
+import { drawPanel } from './actor-panel.js';
+import { health } from './cluster.js';
+import { $, make, text, tone } from './dom.js';
 import { VANISHED, connections, status, urls } from './fleet.js';
-import { count, span, sum } from './format.js';
-import { get, show } from './gateway.js';
-import { brokerLanes, clientLanes, counted, perSecond } from './map-lanes.js';
+import { count, plural, span, sum } from './format.js';
+import { show } from './gateway.js';
+import { brokerLanes, clientLanes, perSecond } from './map-lanes.js';
+import { go, onAddress, parameter, setParameter } from './router.js';
 
 /**
- * @import { Lane } from './map-lanes.js'
- * @typedef {{ kind: string, labels: Record<string, string>, state: string, stalled: boolean, depth: number,
- *   messages_in: number, idle_ms: number, restarts: { panic: number, error: number }, last_panic: string | null,
- *   age_ms: number, observed: { commands?: number } | null }} Actor
+ * @import { Actor } from './actor-panel.js'
+ * @import { Closed, Lane, Session } from './map-lanes.js'
  * @typedef {{ member_id: string, own: boolean, load: { connections: number, rest_connections: number } }} Member
  * @typedef {{ members: Member[], vanished: { member_id: string, age_ms: number }[] }} Fleet
  */
@@ -24,8 +24,8 @@ const ARROWS = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 };
 
 /** @type {Map<string, Actor[]>} The actors behind each button: one for each thread. */
 let actors = new Map();
-/** @type {{ key: string, name: string } | null} */
-let selected = null;
+/** @type {Actor[]} Also those without a button, which the table of actors links to by their name. */
+let allActors = [];
 
 /** @type {(id: string) => HTMLButtonElement[]} */
 const buttonsIn = (id) => [...$(id).querySelectorAll('button')];
@@ -70,6 +70,7 @@ function drawLanes(id, lanes) {
       text(button, chip.label);
       button.title = button.ariaLabel = chip.name;
       button.dataset.tone = chip.tone || actorTone(chip.key);
+      if ('filter' in chip) button.dataset.filter = chip.filter;
     });
   });
   // Each list is one stop for Tab, and the arrow keys move within it.
@@ -93,8 +94,8 @@ function drawCrashes(all) {
   const crashed = all.filter((one) => one.restarts.panic > 0);
   const parts = [...Map.groupBy(crashed, (one) => one.kind)].map(([kind, group]) => {
     const panics = sum(group, (one) => one.restarts.panic);
-    if (kind === 'crashed-sessions') return `${counted(panics, 'session')} closed`;
-    return group.some((one) => one.state === 'failed') ? `${kind} given up` : counted(panics, `${kind} restart`);
+    if (kind === 'crashed-sessions') return `${plural(panics, 'session')} closed`;
+    return group.some((one) => one.state === 'failed') ? `${kind} given up` : plural(panics, `${kind} restart`);
   });
   text($('map-crashes'), parts.length > 0 ? `After panics: ${parts.join(', ')}` : '');
 }
@@ -118,14 +119,17 @@ function drawCurves() {
   });
 }
 
+/** @type {(of: Member['load']) => string} */
+const load = (of) => `${connections(of)} ${of.rest_connections === 1 ? 'connection' : 'connections'}`;
+
 /** @param {Fleet} fleet */
 function drawFleet({ members, vanished }) {
   const own = members.find((one) => one.own);
   text($('map-own'), own?.member_id ?? '');
-  text($('map-load'), own ? `${connections(own.load)} connections` : '');
+  text($('map-load'), own ? load(own.load) : '');
   const others = members
     .filter((one) => !one.own)
-    .map((one) => ({ key: one.member_id, shown: status(one), note: `${connections(one.load)} connections` }));
+    .map((one) => ({ key: one.member_id, shown: status(one), note: load(one.load) }));
   for (const one of vanished) others.push({ key: one.member_id, shown: VANISHED, note: `${span(one.age_ms)} ago` });
   const newGateway = () => make('li', { class: 'node' }, make('a'), make('span'), make('small'));
   keyed($('map-fleet'), others, newGateway, (element, { key, shown, note }) => {
@@ -138,61 +142,32 @@ function drawFleet({ members, vanished }) {
   });
 }
 
-/** Shows the selected actor. Sessions are many, so only the selected one is fetched. */
-async function inspect() {
-  const shown = selected;
-  for (const button of buttonsIn('map-grid')) button.ariaPressed = String(button.dataset.key === shown?.key);
-  $('map-actor').hidden = !shown;
-  if (!shown) return;
-  const [kind, id] = shown.key.split(' ');
-  let found = actors.get(shown.key);
-  let absence = 'It has ended.';
-  if (kind === 'session' && buttonsIn('map-clients').some((button) => button.dataset.key === shown.key)) {
-    try {
-      const session = await get(`/actors/${encodeURIComponent(`session[id=${id}]`)}`);
-      found = session && [session];
-    } catch (error) {
-      absence = error.message;
-    }
-  } else if (kind === 'session') absence = 'It is no longer on the map.';
-  if (shown === selected) fill($('map-actor'), make('b', {}, shown.name), found ? facts(found) : absence);
-}
-
-/** @param {Actor[]} group */
-function facts(group) {
-  const state = health(group);
-  const entries = [
-    ['State', make('span', { class: state.tone }, state.text)],
-    ['Mailbox', `${count(sum(group, (one) => one.depth))} waiting`],
-    ['Handled', count(sum(group, (one) => one.messages_in))],
-    ['Restarts', count(sum(group, restarted))],
-    ['Commands', group[0].kind === 'session' && count(sum(group, (one) => one.observed?.commands ?? 0))],
-    ['Idle', span(Math.min(...group.map((one) => one.idle_ms)))],
-    ['Threads', group.length > 1 && count(group.length)],
-    ['Last panic', group.find((one) => one.last_panic)?.last_panic],
-  ].filter(([, value]) => value);
-  return make(
-    'dl',
-    {},
-    ...entries.map(([name, value]) => make('div', {}, make('dt', {}, name), make('dd', {}, value))),
-  );
+/** Shows the actor that the address names. */
+function inspect() {
+  const key = parameter('actor');
+  const all = buttonsIn('map-grid').filter((button) => !('filter' in button.dataset));
+  for (const button of all) button.ariaPressed = String(button.dataset.key === key);
+  const button = all.find((one) => one.dataset.key === key);
+  const title = button?.ariaLabel ?? button?.firstChild.textContent ?? key.replace(/^session /, 'Session #');
+  drawPanel(key, title, actors.get(key) ?? allActors.filter(({ name }) => name === key));
 }
 
 /**
  * @param {import('./map-lanes.js').Cluster} cluster
  * @param {import('./map-lanes.js').Partition[]} partitions
- * @param {{ total: number, sessions: import('./map-lanes.js').Session[] }} clients
+ * @param {{ total: number, sessions: Session[], closed: Closed[] }} clients
  * @param {Fleet} fleet
  * @param {Actor[]} all
  */
 function draw(cluster, partitions, clients, fleet, all) {
   const focused = buttonsIn('map-grid').find((button) => button === document.activeElement);
+  allActors = all;
   const own = all.filter(({ labels }) => !labels.physical_tenant);
   actors = Map.groupBy(own, ({ kind, labels }) => (labels.partition ? `${kind} ${labels.partition}` : kind));
   const brokers = brokerLanes(cluster, partitions);
   if ($('map-grid').classList.toggle('dense', brokers.length > ROOMY_LANES))
     brokers.sort((a, b) => Number(!a.tone) - Number(!b.tone));
-  drawLanes('map-clients', clientLanes(clients.sessions));
+  drawLanes('map-clients', clientLanes(clients));
   drawLanes('map-brokers', brokers);
   drawFleet(fleet);
   drawCrashes(all);
@@ -200,7 +175,7 @@ function draw(cluster, partitions, clients, fleet, all) {
   const listed = clients.sessions.length;
   text($('map-sessions'), listed < clients.total ? `Busiest ${listed} of ${count(clients.total)}` : 'Sessions');
   text($('map-rate'), perSecond(sum(brokers, (lane) => lane.rate)));
-  text($('map-gossip'), `knows ${counted(cluster.brokers.length, 'broker')}`);
+  text($('map-gossip'), `knows ${plural(cluster.brokers.length, 'broker')}`);
   drawCurves();
   inspect();
   // The focus follows a partition to its new leader.
@@ -211,10 +186,15 @@ function draw(cluster, partitions, clients, fleet, all) {
 $('map-grid').addEventListener('click', ({ target }) => {
   const button = target.closest('button');
   if (!button) return;
-  const { key } = button.dataset;
-  selected = key === selected?.key ? null : { key, name: button.ariaLabel ?? button.firstChild.textContent };
-  inspect();
+  const { key, filter } = button.dataset;
+  if (filter !== undefined) go('sessions', filter ? { filter } : {});
+  else setParameter('actor', key === parameter('actor') ? '' : key);
 });
+$('actor-close').addEventListener('click', () => {
+  $('map-grid').querySelector('[aria-pressed=true]')?.focus();
+  setParameter('actor', '');
+});
+onAddress(inspect);
 for (const id of ['map-clients', 'map-brokers']) {
   $(id).addEventListener('focusin', ({ target }) => {
     for (const chip of buttonsIn(id)) chip.tabIndex = chip === target ? 0 : -1;

@@ -1,6 +1,7 @@
 // Shows the list of /problems below the map, and their summaries in one line above every view.
 
 import { $, fill, make, text, tone } from './dom.js';
+import { plural } from './format.js';
 import { show } from './gateway.js';
 
 /**
@@ -18,7 +19,7 @@ const toneOf = ({ severity }) => (severity === 'critical' ? 'bad' : 'warn');
 function draw({ problems, is_joining: isJoining }) {
   const calm = isJoining ? 'warn' : 'good';
   const worst = problems.length > 0 ? toneOf(problems[0]) : calm;
-  const count = problems.length === 1 ? '1 problem' : `${problems.length || 'No'} problems`;
+  const count = problems.length > 0 ? plural(problems.length, 'problem') : 'No problems';
   const summaries = problems.map((one) => one.summary).join(' · ');
   tone($('verdict'), worst, isJoining && problems.length === 0 ? 'Joining' : count);
   tone($('problem-line'), worst, summaries || (isJoining ? 'Still looking for a broker' : 'No problems found'));

@@ -1,8 +1,13 @@
 // Job types and their workers, and the controls that pause, throttle and protect them.
 
-import { $, buttons, free, num, rows, state, text, tone } from './dom.js';
-import { NONE, count, span } from './format.js';
-import { change, queries, refreshNow, show } from './gateway.js';
+import { $, buttons, free, num, rows, state, text } from './dom.js';
+import { NONE, count, plural, span } from './format.js';
+import { change, queries, show } from './gateway.js';
+import { act, removeOutdated, rowButton } from './notices.js';
+import { onAddress } from './router.js';
+import { steadyRows } from './steady.js';
+
+/** @import { Outcome } from './action.js' */
 
 const ROWS_MAX = 200;
 const VALUES_MAX = 3;
@@ -22,8 +27,30 @@ const TONES = {
   unknown: 'idle',
 };
 
-const UNPROTECTED = 'is not protected. Waiting jobs that fail again may now become incidents';
-const WITHOUT_GRACE = "is protected. Without a grace period, jobs still become incidents if only some of a task's fail";
+const WITHOUT_GRACE = "Without a grace period, jobs still become incidents if only some of a task's fail.";
+/** For each kind of rule: its name, and the requests that set and remove it. */
+const KINDS = {
+  pause: { noun: 'pause', set: ['POST', 'pause'], remove: ['POST', 'resume'], removed: 'is resumed' },
+  limit: {
+    noun: 'limit of the rate',
+    set: ['PUT', 'limit'],
+    remove: ['DELETE', 'limit', { only: 'jobs_per_second' }],
+    removed: 'no longer has this limit',
+  },
+  concurrency: {
+    noun: 'limit of jobs in progress',
+    set: ['PUT', 'limit'],
+    remove: ['DELETE', 'limit', { only: 'concurrent' }],
+    removed: 'no longer has this limit',
+  },
+  breaker: {
+    noun: 'circuit breaker',
+    set: ['POST', 'protect'],
+    remove: ['POST', 'unprotect'],
+    removed: 'is not protected',
+    consequence: 'Waiting jobs that fail again may then become incidents.',
+  },
+};
 
 let latest = null;
 
@@ -46,49 +73,72 @@ const effect = (rule) =>
 /** Whether a rule makes jobs wait. A closed circuit breaker does not. */
 const restricts = (rule) => rule.kind !== 'breaker';
 
-/** Shows the outcome of a change to the fleet. */
-async function report(subject, done, response) {
-  const status = $('rule-state');
-  try {
-    const { gateways, warning } = await response;
-    const failed = gateways.filter((one) => !one.applied);
-    const names = failed.map((one) => one.member_id).join(', ');
-    const caveat = failed.length > 0 ? `not confirmed by ${names}: ${failed[0].error}` : warning;
-    if (caveat) tone(status, 'warn', `${subject} ${done}, but ${caveat}`);
-    else tone(status, 'good', `${subject} ${done}.`);
-  } catch (error) {
-    tone(status, 'bad', `${subject}: ${error.message}`);
-  }
-  status.focus(); // The button may disappear with its row.
-  refreshNow();
+const ruleKey = (rule) => JSON.stringify([keyOf(rule), rule.tenant, rule.kind]);
+const forTenant = ({ tenant }) => (tenant ? ` for the tenant ${tenant}` : '');
+const allRules = () => latest.job_types.flatMap((type) => type.rules);
+const exists = (rule) => allRules().some((one) => ruleKey(one) === ruleKey(rule));
+
+/** @returns {Outcome} A success only if every gateway has confirmed the change, and none has a doubt. */
+function outcome(done, { gateways, warning }) {
+  const failed = gateways.filter((one) => !one.applied);
+  const names = failed.map((one) => one.member_id).join(', ');
+  const caveats = [failed.length > 0 && `not confirmed by ${names}: ${failed[0].error}`, warning].filter(Boolean);
+  if (caveats.length === 0) return { tone: 'good', message: `${done}.` };
+  return { tone: 'warn', message: `${done}, but ${caveats.join(', and ').replace(/[^?]$/, '$&.')}` };
 }
 
-function send(method, jobType, action, options, done) {
-  report(jobType, done, change(method, `/job-types/${encodeURIComponent(jobType)}/${action}`, options));
+function send({ job_type: jobType, tenant, physical_tenant }, [method, action, fixed], options) {
+  const path = `/job-types/${encodeURIComponent(jobType)}/${action}`;
+  return change(method, path, { tenant, physical_tenant, ...fixed, ...options });
 }
 
-function pause(type) {
-  if (!confirm(`Pause ${nameOf(type)} for all workers? Its jobs wait at the brokers until you resume it.`)) return;
-  send('POST', type.job_type, 'pause', { physical_tenant: type.physical_tenant }, 'is paused');
+/** @returns {Promise<Outcome>} It has the values that apply, which need not be those that the operator meant. */
+async function setRule(rule, options) {
+  const response = await send(rule, KINDS[rule.kind].set, options);
+  const applied = response.rules.find((one) => ruleKey(one) === ruleKey(rule));
+  if (!applied) return { tone: 'warn', message: `The ${KINDS[rule.kind].noun} of ${nameOf(rule)} has already ended.` };
+  const result = outcome(`${nameOf(rule)} is ${effect(applied)}${forTenant(rule)}`, response);
+  if (rule.kind === 'breaker' && !applied.grace_ms) result.message += ` ${WITHOUT_GRACE}`;
+  return { ...result, holds: () => exists(rule) };
 }
 
-function remove({ kind, job_type: jobType, tenant, physical_tenant }) {
-  if (kind === 'pause') send('POST', jobType, 'resume', { tenant, physical_tenant }, 'is resumed');
-  else if (kind === 'breaker') send('POST', jobType, 'unprotect', { tenant, physical_tenant }, UNPROTECTED);
-  else {
-    const only = kind === 'limit' ? 'jobs_per_second' : 'concurrent';
-    send('DELETE', jobType, 'limit', { tenant, physical_tenant, only }, 'no longer has this limit');
-  }
+function pauseButton(type) {
+  return rowButton('Pause', {
+    question: `Pause ${nameOf(type)} for all workers? Its jobs wait at the brokers until you resume it.`,
+    subject: `Setting the pause of ${nameOf(type)}`,
+    perform: () => setRule({ ...type, tenant: null, kind: 'pause' }),
+  });
 }
 
-function disconnect(type, { name }) {
-  if (!confirm(`Close the connections of ${name}? It keeps the jobs that it has, and may reconnect.`)) return;
+function removeButton(rule) {
+  const { noun, remove, removed, consequence = '' } = KINDS[rule.kind];
+  const what = `the ${noun} of ${nameOf(rule)}${forTenant(rule)}`;
+  return rowButton(rule.kind === 'pause' ? 'Resume' : 'Remove', {
+    question: `End ${what}? ${consequence}`.trim(),
+    subject: `Ending ${what}`,
+    perform: async () => ({
+      ...outcome(`${nameOf(rule)} ${removed}${forTenant(rule)}`, await send(rule, remove)),
+      holds: () => !exists(rule),
+    }),
+  });
+}
+
+function disconnectButton(type, { name }) {
   const path = `/workers/${encodeURIComponent(name)}?job_type=${encodeURIComponent(type.job_type)}`;
-  report(name, 'is disconnected', change('DELETE', path));
+  return rowButton('Disconnect', {
+    question: `Close the connections of ${name} for ${type.job_type}? It keeps the jobs that it has, and may reconnect.`,
+    subject: `Disconnecting ${name}`,
+    perform: async () => {
+      const response = await change('DELETE', path);
+      const calls = plural(response.open_calls, 'open poll or stream', 'open polls or streams');
+      if (response.open_calls > 0) return outcome(`${name} was disconnected, with ${calls}`, response);
+      return { ...outcome(`${name} had no open poll or stream`, response), tone: 'warn' };
+    },
+  });
 }
 
 function typeState({ rules, state: name, breaker_open_ms: open }) {
-  const words = rules.map((rule) => effect(rule) + (rule.tenant ? ` for ${rule.tenant}` : ''));
+  const words = rules.map((rule) => effect(rule) + forTenant(rule));
   if (name === 'held') words.push(`held for ${span(Math.max(...Object.values(open)))}`);
   else if (name !== 'paused') words.push(name.replace('_', ' '));
   return state(rules.some(restricts) && TONES[name] !== 'bad' ? 'warn' : TONES[name], words.join(', '));
@@ -121,7 +171,7 @@ function typeRow(type) {
       openJobs(type.backlog),
       num(type.backlog.oldest_age_ms === null ? NONE : span(type.backlog.oldest_age_ms)),
       ...counts(type),
-      buttons(paused ? ['Resume', () => remove(paused)] : ['Pause', () => pause(type)]),
+      paused?.source === 'configuration' ? NONE : buttons(paused ? removeButton(paused) : pauseButton(type)),
     ],
   };
 }
@@ -163,7 +213,7 @@ function workerRow(type, worker) {
       free(distinct('caller')),
       free(distinct('library')),
       { text: distinct('gateway'), class: 'code wrap' },
-      worker.connected && worker.name ? buttons(['Disconnect', () => disconnect(type, worker)]) : NONE,
+      worker.connected && worker.name ? buttons(disconnectButton(type, worker)) : NONE,
     ],
   };
 }
@@ -173,15 +223,15 @@ function ruleRow(rule) {
   const inMemory = !fixed && !rule.stored;
   const ends = [rule.expires_at && `in ${span(rule.expires_in_ms)}`, inMemory && 'when all gateways stop'];
   return {
-    key: JSON.stringify([keyOf(rule), rule.tenant, rule.kind]),
+    key: ruleKey(rule),
     cells: [
       free(nameOf(rule)),
-      rule.tenant ?? 'all',
+      rule.tenant ? `only ${rule.tenant}` : state('idle', 'every tenant'),
       effect(rule),
       { text: ends.filter(Boolean).join(', or ') || 'never', title: rule.expires_at, class: 'wrap' },
       fixed ? `configuration of ${rule.gateway}` : rule.set_by,
       free(rule.reason),
-      fixed ? NONE : buttons([rule.kind === 'pause' ? 'Resume' : 'Remove', () => remove(rule)]),
+      fixed ? NONE : buttons(removeButton(rule)),
     ],
   };
 }
@@ -212,16 +262,16 @@ function draw() {
       .join(' ')
       .trim(),
   );
-  rows($('type-rows'), types.slice(0, ROWS_MAX).map(typeRow), 'no job type is known');
+  steadyRows($('type-rows'), types.slice(0, ROWS_MAX).map(typeRow), 'no job type is known');
   const retrying = types.flatMap((type) => type.retrying.map((task) => retryingRow(type, task)));
   $('retrying').hidden = retrying.length === 0;
   rows($('retrying-rows'), retrying.slice(0, ROWS_MAX), 'no job is being retried');
-  rows(
+  steadyRows(
     $('worker-rows'),
     workers.map((pair) => workerRow(...pair)),
     'no worker has asked for jobs',
   );
-  rows($('rule-rows'), latest.job_types.flatMap((type) => type.rules).map(ruleRow), 'no job type has a rule');
+  steadyRows($('rule-rows'), allRules().map(ruleRow), 'no job type has a rule');
 }
 
 $('rule-kind').addEventListener('change', () => {
@@ -231,22 +281,27 @@ $('rule-kind').addEventListener('change', () => {
 });
 $('rule-form').addEventListener('submit', (event) => {
   event.preventDefault();
-  const value = (id) => $(id).value.trim() || null;
-  const options = { tenant: value('rule-tenant'), duration: value('rule-duration'), reason: value('rule-reason') };
-  const jobType = $('rule-type').value.trim();
-  const limit = {
-    limit: { jobs_per_second: Number(value('rule-rate').replace(',', '.')) },
-    concurrency: { concurrent: Number(value('rule-concurrent')) },
-  }[value('rule-kind')];
-  if (limit) send('PUT', jobType, 'limit', { ...options, ...limit }, 'is limited');
-  else if (value('rule-kind') === 'breaker') {
-    const grace = value('rule-grace');
-    send('POST', jobType, 'protect', { ...options, grace }, grace ? 'is protected' : WITHOUT_GRACE);
-  } else send('POST', jobType, 'pause', options, 'is paused');
+  const value = (id) => ($(id).disabled ? null : $(id).value.trim() || null);
+  const number = (id) => value(id) && Number(value(id).replace(',', '.'));
+  const rule = {
+    job_type: $('rule-type').value.trim(),
+    physical_tenant: 'default',
+    tenant: value('rule-tenant'),
+    kind: value('rule-kind'),
+  };
+  const options = {
+    jobs_per_second: number('rule-rate'),
+    concurrent: number('rule-concurrent'),
+    grace: value('rule-grace'),
+    duration: value('rule-duration'),
+    reason: value('rule-reason'),
+  };
+  act($('rule-apply'), `Setting the ${KINDS[rule.kind].noun} of ${nameOf(rule)}`, () => setRule(rule, options));
 });
-$('workers-filter').addEventListener('input', draw);
+onAddress(draw);
 queries.set('/workers', () => `?limit=${ROWS_MAX}&prefer=${encodeURIComponent($('workers-filter').value.trim())}`);
 show(['/workers'], 1, (workers) => {
   latest = workers;
+  removeOutdated();
   draw();
 });

@@ -89,13 +89,13 @@ def drain(calls) -> None:
 
 TABLES = [
     "limits", "role-rows", "members", "partition-rows", "actor-rows", "session-rows", "stream-rows",
-    "level-rows", "config-rows", "slow-rows", "fleet-rows", "mapping-rows",
+    "level-rows", "config-rows", "slow-rows", "fleet-rows", "mapping-rows", "event-rows", "caller-rows",
 ]
 # The sections of each tab.
 VIEWS = {
-    "Map": ["live-map", "problems"], "Overview": ["overview"], "Workers": ["workers"],
+    "Map": ["live-map", "problems"], "Events": ["events"], "Overview": ["overview"], "Workers": ["workers"],
     "Cluster": ["cluster", "partitions"], "Fleet": ["fleet"], "Actors": ["actors"], "Sessions": ["sessions"],
-    "Requests": ["requests"], "Settings": ["config", "levels"],
+    "Requests": ["requests"], "Access": ["access", "callers"], "Settings": ["config", "levels"],
 }
 SHOWN = "return [...document.querySelectorAll('section')].filter((one) => one.checkVisibility()).map((one) => one.id)"
 ON_SCREEN = """const { top, height } = document.getElementById(arguments[0]).getBoundingClientRect();
@@ -109,8 +109,8 @@ def filled(page: Page) -> None:
             continue  # Nothing needs to be slow.
         eventually(f"the table {table} is filled", lambda: page.rows(table) > 0)
     eventually("a request's latency is shown", lambda: "≈" in page.text("partition-rows"))
-    eventually("the parked poll is counted", lambda: "1 polls" in page.text("sessions-note"))
-    eventually("the job stream is counted", lambda: "1 job streams" in page.text("sessions-note"))
+    eventually("the parked poll is counted", lambda: "1 poll " in page.text("sessions-note"))
+    eventually("the job stream is counted", lambda: "1 job stream." in page.text("sessions-note"))
     eventually("a job stream's type is text", lambda: HOSTILE in page.text("stream-rows"))
     eventually("a user agent is text", lambda: HOSTILE in page.text("session-rows"))
     images = "return [document.querySelectorAll('main img').length, window.pwned === undefined]"
@@ -135,7 +135,7 @@ def views(page: Page) -> None:
         check(browser.run(SHOWN) == sections, "it shows only its sections", browser.run(SHOWN))
         check(browser.run(ON_SCREEN, "problem-line"), "below the line of problems")
     browser.run("history.back()")
-    eventually("Back returns to the previous view", lambda: browser.run(SHOWN) == VIEWS["Requests"])
+    eventually("Back returns to the previous view", lambda: browser.run(SHOWN) == VIEWS["Access"])
     for label, sections in VIEWS.items():
         for section in sections:
             browser.open(f"{ADMIN}/#{section}")
@@ -187,7 +187,7 @@ def levels(page: Page) -> None:
     page.browser.write("D")
     page.browser.press("TAB")
     page.browser.press("ENTER")
-    eventually("a level is set by keyboard", lambda: "DEBUG" in page.text("level-state"))
+    eventually("a level is set by keyboard", lambda: "DEBUG" in page.text("notices"))
     level = lambda: fetch(f"{ADMIN}/loggers/beegate%3A%3Anet")[1].get("configuredLevel")
     check(level() == "DEBUG", "the gateway has it")
     select = "select[aria-label='Level of beegate::net']"
@@ -214,9 +214,9 @@ def end_session(page: Page) -> None:
             page.browser.dialog(choice)
 
         press_end("dismiss")
-        check(page.text("session-state") == "" and not stream.done(), "ending needs a confirmation")
+        check("ended" not in page.text("notices") and not stream.done(), "ending needs a confirmation")
         press_end("accept")
-        eventually("the page reports the end", lambda: "was ended" in page.text("session-state"))
+        eventually("the page reports the end", lambda: "was ended" in page.text("notices"))
         check(stream.code() == grpc.StatusCode.OK, "its job stream ends", stream.details())
         eventually("its row disappears", lambda: "to-be-ended" not in page.text("session-rows"))
         check(HOSTILE in page.text("session-rows"), "other sessions stay")

@@ -1,0 +1,65 @@
+// Runs the operator's actions, and shows their outcomes over every view: one may arrive after its view was left.
+
+import { isBusy, runAction, wireActions } from './action.js';
+import { $, make } from './dom.js';
+import { refreshNow } from './gateway.js';
+
+/** @import { Outcome } from './action.js' */
+
+/** Only a plain success goes away by itself. */
+const SUCCESS_MS = 20_000;
+
+/** @type {Map<Element, Outcome>} */
+const shown = new Map();
+
+/** @param {(outcome: Outcome) => boolean} isOver */
+function remove(isOver) {
+  for (const [notice, outcome] of shown) {
+    if (!isOver(outcome)) continue;
+    shown.delete(notice);
+    notice.remove();
+  }
+}
+
+/** @param {Outcome} outcome */
+function report(outcome) {
+  const dismiss = () => remove((one) => one === outcome);
+  const button = make('button', { type: 'button' }, 'Dismiss');
+  button.addEventListener('click', dismiss);
+  const notice = make('p', {}, make('span', { class: outcome.tone }, outcome.message), button);
+  shown.set(notice, outcome);
+  $('notices').append(notice);
+  if (outcome.tone === 'good') setTimeout(dismiss, SUCCESS_MS);
+}
+
+/** Removes the notices that newer data contradicts. Those are the outcomes whose `holds` returns false. */
+export const removeOutdated = () => remove((outcome) => outcome.holds?.() === false);
+
+/**
+ * Runs an action. The failure of another one stays until it is dismissed, because it may have just appeared.
+ * @param {Element} control
+ * @param {string} subject
+ * @param {() => Promise<Outcome | void>} perform
+ */
+export async function act(control, subject, perform) {
+  if (isBusy(control)) return;
+  remove(({ tone, message }) => tone !== 'bad' || message.startsWith(`${subject} failed`));
+  const table = /** @type {HTMLElement} */ (control.closest('.scroll'));
+  await runAction({ control, subject, perform });
+  // A button may have disappeared with its row.
+  if (document.activeElement === document.body) table?.focus({ preventScroll: true });
+}
+
+/**
+ * A button for a table's row. It asks first, because a refresh may have moved another row under the pointer.
+ * @param {string} label
+ * @param {{ question: string, subject: string, perform: () => Promise<Outcome> }} action
+ */
+export function rowButton(label, { question, subject, perform }) {
+  const onClick = ({ currentTarget: button }) => {
+    if (!isBusy(button) && confirm(question)) act(button, subject, perform);
+  };
+  return [label, onClick];
+}
+
+wireActions({ report, refresh: refreshNow });

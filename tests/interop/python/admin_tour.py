@@ -1,0 +1,283 @@
+"""Tests that the admin page changes only what its operator meant, and explains what has happened.
+
+BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
+"""
+
+import http.client
+import re
+import tempfile
+import time
+import urllib.error
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+
+from checks import check
+from launcher import TIMEOUT, Gateway, gateway, request
+from pages import Page, eventually, tour
+
+RULES = """
+[[access.rules]]
+effect = "deny"
+operations = ["signal"]
+reason = "no signals"
+"""
+# Holds back the responses to the requests that start with `window.slow`, until the test calls `release()`.
+HOLD = """
+const send = fetch;
+Object.assign(window, { held: [], sent: [], slow: null, release: () => held.splice(0).forEach((go) => go()) });
+window.fetch = async (path, options) => {
+  const line = `${options.method ?? 'GET'} ${path}`;
+  sent.push(line);
+  if (!slow || !line.startsWith(slow)) return send(path, options);
+  const response = await send(path, { ...options, signal: undefined });
+  await new Promise((go) => held.push(go));
+  return response;
+};
+"""
+# The first click of a double click, or the second.
+CLICK = """document.querySelector(arguments[0])
+  .dispatchEvent(new MouseEvent('click', { bubbles: true, cancelable: true, detail: arguments[1] }))"""
+# Agrees to every question, and keeps it.
+AGREE = "window.questions = []; window.confirm = (question) => questions.push(question) > 0"
+
+
+def shows(page: Page, id: str, pattern: str) -> None:
+    eventually(f"#{id} shows '{pattern}'", lambda: re.search(pattern, page.text(id)), TIMEOUT)
+
+
+def load(page: Page, gate: Gateway, fragment: str) -> None:
+    page.browser.open("about:blank")
+    page.browser.open(f"{gate.admin}/#{fragment}")
+    eventually("the page is live", lambda: page.text("link") == "live", TIMEOUT)
+    page.browser.run(HOLD + AGREE)
+
+
+def hold(page: Page, start: str | None) -> None:
+    page.browser.run("window.slow = arguments[0]", start)
+
+
+def await_held(page: Page) -> None:
+    eventually("a response is held back", lambda: page.browser.run("return held.length"), TIMEOUT)
+
+
+def await_idle(page: Page) -> None:
+    busy = "return document.querySelector('[aria-disabled=true]') !== null"
+    eventually("no action is running", lambda: not page.browser.run(busy), TIMEOUT)
+
+
+def click(page: Page, selector: str, number: int = 1) -> None:
+    page.browser.run(CLICK, selector, number)
+
+
+def submit_rule(page: Page, **fields: str) -> None:
+    for name in ("type", "tenant", "duration"):
+        page.browser.run(f"document.getElementById('rule-{name}').value = arguments[0]", fields.get(name, ""))
+    page.focus("#rule-type")
+    page.browser.press("ENTER")
+
+
+def rules(gate: Gateway) -> list[str]:
+    return sorted(f"{rule['job_type']} {rule['kind']}" for rule in request(f"{gate.admin}/job-types")["rules"])
+
+
+def call(gate: Gateway, path: str, body: dict[str, str] | None = None, agent: str = "script/1") -> None:
+    """Makes a call on a connection of its own. The page shows whether it has failed."""
+    with suppress(urllib.error.HTTPError):
+        request(f"{gate.rest}/v2/{path}", body, {"User-Agent": agent})
+
+
+def address(page: Page, gate: Gateway) -> None:
+    load(page, gate, "config")
+    page.focus("#config-filter")
+    page.browser.write("admin.port")
+    page.focus(".skip")
+    page.browser.press("ENTER")
+    fragment = page.browser.run("return location.hash")
+    check(fragment == "#config?filter=admin.port", "the address has the filter, also after the skip link", fragment)
+    page.tab("Fleet")
+    page.tab("Settings")
+    shows(page, "config-count", "^1 of")
+    load(page, gate, fragment[1:])
+    shows(page, "config-count", "^1 of")
+    page.browser.run("location.hash = 'config'")
+    shows(page, "config-count", r"^(\d+) of \1$")
+
+
+def repeated_clicks(page: Page, gate: Gateway) -> None:
+    request(f"{gate.admin}/job-types/charge/pause", {})
+    request(f"{gate.admin}/job-types/charge/limit", {"jobs_per_second": 2})
+    load(page, gate, "workers")
+    hold(page, "POST")
+    for _ in range(2):
+        click(page, "#rule-rows button")
+    await_held(page)
+    hold(page, None)
+    page.browser.run("release()")
+    eventually("the next row has moved up", lambda: page.rows("rule-rows") == 1, TIMEOUT)
+    await_idle(page)
+    click(page, "#rule-rows button", 2)
+    questions = page.browser.run("return questions")
+    check(questions == ["End the pause of charge?"], "three clicks ask once, and name the rule", questions)
+    check(rules(gate) == ["charge limit"], "the limit stays", rules(gate))
+    click(page, "#rule-rows button")
+    eventually("a click of its own removes it", lambda: not rules(gate), TIMEOUT)
+
+
+def moving_rows(page: Page, gate: Gateway) -> None:
+    order = lambda: page.browser.run("return [...document.querySelectorAll('#rule-rows th')].map((th) => th.innerText)")
+    request(f"{gate.admin}/job-types/b/pause", {})
+    load(page, gate, "workers")
+    page.focus("#rule-apply")
+    page.browser.press("TAB", "TAB")
+    request(f"{gate.admin}/job-types/a/pause", {})
+    eventually("a new row does not push away the one in use", lambda: order() == ["b", "a"], TIMEOUT)
+    page.focus("#rule-type")
+    eventually("afterwards they are in order", lambda: order() == ["a", "b"], TIMEOUT)
+    for name in "ab":
+        request(f"{gate.admin}/job-types/{name}/resume", {})
+
+
+def late_responses(page: Page, gate: Gateway) -> None:
+    load(page, gate, "workers")
+    hold(page, "GET /workers")
+    await_held(page)
+    hold(page, None)
+    submit_rule(page, type="late")
+    shows(page, "rule-rows", "late")
+    page.browser.run("release()")
+    for _ in range(10):
+        check("late" in page.text("rule-rows"), "an older response does not undo a change")
+        time.sleep(0.05)
+    await_idle(page)
+
+    hold(page, "POST")
+    submit_rule(page, type="late", tenant="all")
+    await_held(page)
+    page.tab("Cluster")
+    page.browser.run("release()")
+    shows(page, "notices", "pause of late failed: no job has the tenant `all`")
+    check(rules(gate) == ["late pause"], "a rule for an impossible tenant is not set", rules(gate))
+    request(f"{gate.admin}/job-types/late/resume", {})
+
+
+def stale_notices(page: Page, gate: Gateway) -> None:
+    load(page, gate, "workers")
+    submit_rule(page, type="brief", duration="1h")
+    shows(page, "notices", "brief is paused, but no worker or job")
+    request(f"{gate.admin}/job-types/brief/resume", {})
+    eventually("a notice goes with its rule", lambda: page.text("notices") == "", TIMEOUT)
+
+
+def log_levels(page: Page, gate: Gateway) -> None:
+    request(f"{gate.admin}/loggers/tour", {"configuredLevel": "OFF"})
+    load(page, gate, "levels")
+    hold(page, "POST")
+    page.focus("select[aria-label='Level of tour']")
+    page.browser.press("E")
+    await_held(page)
+    hold(page, None)
+    page.browser.press("\ue015", "\ue015")  # Down, to INFO.
+    page.browser.run("release()")
+    level = lambda: request(f"{gate.admin}/loggers/tour")["configuredLevel"]
+    eventually("the last of several quick choices counts", lambda: level() == "INFO", TIMEOUT)
+
+
+def live_requests(page: Page, gate: Gateway) -> None:
+    missing = {"processDefinitionId": "nobody"}
+    load(page, gate, "requests")
+    click(page, "#tap-start")
+    shows(page, "tap-state", "^watching")
+    call(gate, "topology")
+    shows(page, "tap-rows", "/v2/topology")
+    page.focus("#tap-status")
+    page.browser.press("E")
+    page.focus("#tap-method")
+    page.browser.press("ENTER")
+    shows(page, "tap-state", "^watching")
+    call(gate, "topology")
+    call(gate, "process-instances", missing)
+    shows(page, "tap-rows", "404\\s+the broker rejected CREATE: NOT_FOUND\\s")
+    check(page.rows("tap-rows") == 1, "a new filter applies at once, and Enter stops nothing", page.text("tap-rows"))
+    check("Expected to" not in page.text("tap-rows"), "the broker's own text stays out")
+    page.shoot("requests")
+
+    click(page, "#pause")
+    page.live("paused")
+    call(gate, "process-instances", missing)
+    time.sleep(1)
+    check(page.rows("tap-rows") == 1, "paused, the rows stand still")
+    click(page, "#pause")
+    eventually("afterwards the call is there", lambda: page.rows("tap-rows") == 2, TIMEOUT)
+
+
+def lost_gateway(page: Page, gate: Gateway) -> None:
+    load(page, gate, "requests")
+    conditions = {"latency": 0, "downloadThroughput": -1, "uploadThroughput": -1}
+    page.browser.devtools("Network.enable")
+    page.browser.devtools("Network.emulateNetworkConditions", offline=True, **conditions)
+    click(page, "#tap-start")
+    shows(page, "lost", r"does not respond \(no connection\)")
+    shows(page, "tap-state", "^reconnecting: no connection")
+    page.tab("Workers")
+    submit_rule(page, type="lost")
+    shows(page, "notices", "no connection, so the gateway may or may not have made the change")
+    page.browser.devtools("Network.emulateNetworkConditions", offline=False, **conditions)
+    page.tab("Requests")
+    shows(page, "tap-state", "^watching")
+
+
+def clients(page: Page, gate: Gateway) -> None:
+    with ExitStack() as stack:
+        for _ in range(10):
+            connection = stack.enter_context(closing(http.client.HTTPConnection(gate.rest.removeprefix("http://"))))
+            connection.request("GET", "/v2/topology", headers={"User-Agent": "pool/2"})
+            connection.getresponse().read()
+        for _ in range(3):
+            call(gate, "topology", agent="curl/8")
+        load(page, gate, "live-map")
+        shows(page, "map-clients", r"curl\s+REST · 3 closed")
+        shows(page, "map-clients", r"pool\s+REST · 10 sessions")
+        click(page, "[data-key='leader-connection 1']")
+        observed = request(f"{gate.admin}/actors?kind=leader-connection")[0]["observed"]
+        shows(page, "map-actor", re.escape(observed["address"]))
+        absent = [name for name in observed if name not in page.text("map-actor")]
+        check(not absent, "an actor's panel has all that it publishes", absent)
+        page.shoot("map")
+        click(page, "[data-key='more pool']")
+        shows(page, "sessions-note", "The filter leaves 10|^10 sessions")
+        eventually("the last chip leads to all of them", lambda: page.rows("session-rows") == 10, TIMEOUT)
+        page.shoot("sessions")
+        page.focus("#session-rows tr:last-child a")
+        page.browser.press("ENTER")
+        shows(page, "map-actor", r"(?s)Session #\d+.*user_agent\s+pool/2")
+
+
+def explanations(page: Page, gate: Gateway) -> None:
+    call(gate, "signals/broadcast", {"signalName": "go"})
+    load(page, gate, "access")
+    shows(page, "access-rows", r"Rule 1\s+deny\s+operations: signal\s+in effect\s+1\s+no signals")
+    click(page, "#callers-denied")
+    shows(page, "caller-rows", r"^anonymous\s+–\s+signal\s+0\s+1\s[^\n]*$")
+    page.shoot("access")
+    page.tab("Events")
+    for summary in ("The pause for brief was removed", r"Access rule 1 \(deny\) began", r"Broker 0 at \S+ joined"):
+        shows(page, "event-rows", summary)
+    page.shoot("events")
+    page.tab("Cluster")
+    shows(page, "cluster-note", "1 of 1 broker, 1 partition,")
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        config = Path(folder, "gate.toml")
+        config.write_text(RULES)
+        with gateway("broker.partitions=1", config=config) as gate, tour("admin", 1400) as page:
+            for step in (
+                address, repeated_clicks, moving_rows, late_responses, stale_notices, log_levels, live_requests,
+                lost_gateway, clients, explanations,
+            ):
+                step(page, gate)
+
+
+if __name__ == "__main__":
+    main()
