@@ -5,9 +5,9 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Request, Response};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -24,6 +24,7 @@ use super::table::ROUTES;
 use super::type_first::TypeFirst;
 use crate::commands::Context;
 use crate::search::Search;
+use crate::search::page_memory::{Body, whole};
 use beegate_auth::caller_header;
 use beegate_model::{BrokerCaller, Tenants, event};
 use beegate_runtime::subsystem::Subsystem;
@@ -58,9 +59,8 @@ pub async fn serve(search: Arc<Search>, context: Arc<Context>) -> io::Result<Str
             };
             let server = Arc::clone(&server);
             task::spawn(async move {
-                let handler = |request| async {
-                    Ok::<_, Infallible>(server.respond(request).await.map(Full::new))
-                };
+                let handler =
+                    |request| async { Ok::<_, Infallible>(server.respond(request).await) };
                 // An error only means that the gateway closed the connection.
                 http1::Builder::new().serve_connection(stream, service_fn(handler)).await.ok();
             });
@@ -70,12 +70,12 @@ pub async fn serve(search: Arc<Search>, context: Arc<Context>) -> io::Result<Str
 }
 
 impl Server {
-    async fn respond(&self, request: Request<Incoming>) -> Response<Bytes> {
+    async fn respond(&self, request: Request<Incoming>) -> Response<Body> {
         let Some(path) = request.uri().path().strip_prefix(&self.prefix).map(str::to_owned) else {
-            return problem_at("/", 404, "NOT_FOUND", "There is no such path");
+            return problem_at("/", 404, "NOT_FOUND", "There is no such path").map(whole);
         };
         if path == "openapi.json" {
-            return response(200, "application/json", describe(ROUTES).to_string());
+            return response(200, "application/json", describe(ROUTES).to_string()).map(whole);
         }
         let backend = Backend {
             search: &self.search,
@@ -86,12 +86,19 @@ impl Server {
             Ok(request) => api::respond(backend, request).await,
             Err(error) => (error.into_response(&path), None),
         };
-        let Some(memory) = memory else { return encode(&path, outcome) };
+        let Some(memory) = memory else { return encode(&path, outcome).map(whole) };
         // The engines run on this thread.
         let instance = format!("/v2/{path}");
-        let encode = move || encode(&path, outcome).map(|body| memory.attach_to(body));
-        let encoded = tokio::task::spawn_blocking(encode).await;
-        encoded.unwrap_or_else(|error| problem_at(&instance, 500, "INTERNAL", &error.to_string()))
+        let encoded = tokio::task::spawn_blocking(move || {
+            let mut response = encode(&path, outcome);
+            let length = response.body().len();
+            response.headers_mut().insert(CONTENT_LENGTH, length.into());
+            response.map(|body| memory.keep(body))
+        });
+        match encoded.await {
+            Ok(response) => response,
+            Err(error) => problem_at(&instance, 500, "INTERNAL", &error.to_string()).map(whole),
+        }
     }
 
     async fn read(&self, path: String, request: Request<Incoming>) -> ApiResult<ApiRequest> {

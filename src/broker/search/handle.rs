@@ -1,6 +1,7 @@
 //! The handle of the search database: catches up with the logs, feeds the writer and runs queries.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
@@ -66,6 +67,11 @@ impl Search {
         let Database { path, writer, mut readers, turns, release, .. } = database;
         let searches = Readers::new(readers.split_off(FOR_LOOKUPS), turns.clone());
         let lookups = Readers::new(readers, turns.clone());
+        // A container may have no writable directory but that of the data.
+        let page_memory = match path.as_deref().and_then(Path::parent) {
+            Some(data) => PageMemory::new(data),
+            None => PageMemory::new(&std::env::temp_dir()),
+        };
         let (queue, work) = mpsc::channel();
         let shared = Arc::new(Shared::new(path.clone(), release));
         let writer = Writer::new(writer, Arc::clone(&shared), retention);
@@ -83,7 +89,7 @@ impl Search {
             shared,
             searches,
             lookups,
-            page_memory: PageMemory::default(),
+            page_memory,
             metadata,
             retention,
             batches: Notify::new(),
@@ -97,7 +103,7 @@ impl Search {
 
     /// Opens the tables in a file or a temporary one, without logs.
     #[cfg(test)]
-    pub fn open(path: Option<&std::path::Path>, retention: Retention) -> Result<Self, StoreError> {
+    pub fn open(path: Option<&Path>, retention: Retention) -> Result<Self, StoreError> {
         let temporary = || Database::temporary(&std::env::temp_dir());
         let database = path.map_or_else(temporary, Database::open)?;
         Self::start(database, retention, Metadata::new(None, &[]), Default::default())

@@ -2,23 +2,33 @@
 //!
 //! A query first runs with a small limit. If a page exceeds that, the query gives up its connection,
 //! waits for a [`Reservation`], and runs again. So small searches never wait for large ones.
+//! Unsent pages that do not fit into memory move to files, so that slow readers delay nobody.
 
 use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
+use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use futures::stream;
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt as _, Full, StreamBody};
+use hyper::body::Frame;
+use tokio::io::AsyncReadExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::query::{Failure, QueryResult};
+use beegate_model::event;
 
 /// Maximum size of the text in a page, in MiB.
 const PAGE_MIB: usize = 128;
 /// The same without a reservation.
 const SMALL_PAGE_MIB: usize = 16;
-/// While a response is made, its page exists both as items and as text.
-const RESERVED_MIB: usize = 2 * PAGE_MIB;
-/// One page can be made while a slow client reads another.
-const TOTAL_MIB: usize = RESERVED_MIB + PAGE_MIB;
+/// Maximum size of all unsent pages in files, in MiB.
+const FILES_MIB: usize = 16 * PAGE_MIB;
+/// How much of such a file is read at once.
+const CHUNK_BYTES: usize = 256 << 10;
 
 thread_local! {
     /// Whether the query that this thread runs has no reservation.
@@ -42,40 +52,97 @@ pub(super) fn check(bytes: usize, fitting: usize) -> QueryResult<()> {
     Ok(())
 }
 
-/// The memory for large pages.
-#[derive(Debug)]
-pub struct PageMemory(Arc<Semaphore>);
+/// The body of a response.
+pub type Body = UnsyncBoxBody<Bytes, io::Error>;
 
-impl Default for PageMemory {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(TOTAL_MIB)))
-    }
+/// A body that is in memory.
+pub fn whole(bytes: Bytes) -> Body {
+    Full::new(bytes).map_err(|never| match never {}).boxed_unsync()
+}
+
+/// The room for large pages. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct PageMemory {
+    /// One page is made at a time, because meanwhile it exists both as items and as text.
+    turn: Arc<Semaphore>,
+    /// The MiB that are left for unsent pages.
+    in_memory: Arc<Semaphore>,
+    in_files: Arc<Semaphore>,
+    directory: Arc<Path>,
 }
 
 impl PageMemory {
-    /// Waits until there is room for the largest page.
+    /// Its temporary files are in `directory`.
+    pub fn new(directory: &Path) -> Self {
+        Self {
+            turn: Arc::new(Semaphore::new(1)),
+            in_memory: Arc::new(Semaphore::new(PAGE_MIB)),
+            in_files: Arc::new(Semaphore::new(FILES_MIB)),
+            directory: directory.into(),
+        }
+    }
+
+    /// Waits for the turn to make a large page.
     pub async fn reserve(&self) -> Option<Reservation> {
-        Arc::clone(&self.0).acquire_many_owned(RESERVED_MIB as u32).await.ok().map(Reservation)
+        let turn = Arc::clone(&self.turn).acquire_owned().await.ok()?;
+        Some(Reservation { turn, memory: self.clone() })
     }
 }
 
-/// The memory of one large page.
+/// The turn to make a large page.
 #[derive(Debug)]
-pub struct Reservation(OwnedSemaphorePermit);
+pub struct Reservation {
+    turn: OwnedSemaphorePermit,
+    memory: PageMemory,
+}
 
 impl Reservation {
-    /// Shrinks to the size of a response's body, and ends when that has been sent.
-    pub fn attach_to(mut self, body: Bytes) -> Bytes {
+    /// Keeps a response's body until it has been sent, and ends the turn. Only if neither memory
+    /// nor a file has room, the turn lasts that long too. It blocks while it writes a file.
+    pub fn keep(self, body: Bytes) -> Body {
+        let Self { turn, memory } = self;
+        let mib = body.len().div_ceil(1 << 20);
         // Escapes can make a body larger than any page. Its reader must still not delay the next.
-        let unused = RESERVED_MIB - PAGE_MIB.min(body.len() >> 20);
-        drop(self.0.split(unused));
-        Bytes::from_owner(ReservedBody { body, _reservation: self })
+        if let Some(room) = take(&memory.in_memory, mib.min(PAGE_MIB)) {
+            return whole(Bytes::from_owner(ReservedBody { body, _room: room }));
+        }
+        if let Some(room) = take(&memory.in_files, mib) {
+            match write_file(&memory.directory, &body) {
+                Ok(file) => return read_file(file, room),
+                Err(error) => event!(Warn, "search_page_not_written", cause = quoted(error)),
+            }
+        }
+        whole(Bytes::from_owner(ReservedBody { body, _room: turn }))
     }
+}
+
+fn take(room: &Arc<Semaphore>, mib: usize) -> Option<OwnedSemaphorePermit> {
+    Arc::clone(room).try_acquire_many_owned(u32::try_from(mib).ok()?).ok()
+}
+
+/// The file has no name, so nothing remains of it however the process ends.
+fn write_file(directory: &Path, body: &[u8]) -> io::Result<File> {
+    let mut file = tempfile::tempfile_in(directory)?;
+    file.write_all(body)?;
+    file.rewind()?;
+    Ok(file)
+}
+
+fn read_file(file: File, room: OwnedSemaphorePermit) -> Body {
+    let state = (tokio::fs::File::from_std(file), room);
+    let chunks = stream::try_unfold(state, |(mut file, room)| async move {
+        let mut chunk = BytesMut::with_capacity(CHUNK_BYTES);
+        if file.read_buf(&mut chunk).await? == 0 {
+            return Ok(None);
+        }
+        Ok(Some((Frame::data(chunk.freeze()), (file, room))))
+    });
+    StreamBody::new(chunks).boxed_unsync()
 }
 
 struct ReservedBody {
     body: Bytes,
-    _reservation: Reservation,
+    _room: OwnedSemaphorePermit,
 }
 
 impl AsRef<[u8]> for ReservedBody {
@@ -90,25 +157,45 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
-    async fn one_page_is_made_at_a_time_and_only_several_unsent_ones_delay_the_next() {
-        let memory = PageMemory::default();
-        let reserve = || memory.reserve().now_or_never().flatten();
-        let body = Bytes::from(vec![0; 100 << 20]);
-        let first = reserve().unwrap();
-        assert!(reserve().is_none());
-        let first = first.attach_to(body.clone());
-        let _second = reserve().unwrap().attach_to(body);
-        assert!(reserve().is_none());
-        drop(first);
-        assert!(reserve().is_some());
+    fn reserve(memory: &PageMemory) -> Option<Reservation> {
+        memory.reserve().now_or_never().flatten()
+    }
+
+    /// An unsent page that leaves no memory for others.
+    fn fill(memory: &PageMemory) -> Body {
+        reserve(memory).unwrap().keep(Bytes::from(vec![0; 150 << 20]))
     }
 
     #[tokio::test]
-    async fn one_unsent_page_of_any_size_does_not_delay_the_next() {
-        let memory = PageMemory::default();
-        let reserve = || memory.reserve().now_or_never().flatten();
-        let _unsent = reserve().unwrap().attach_to(Bytes::from(vec![0; 150 << 20]));
-        assert!(reserve().is_some());
+    async fn one_page_is_made_at_a_time_and_unsent_ones_do_not_delay_the_next() {
+        let directory = tempfile::tempdir().unwrap();
+        let memory = PageMemory::new(directory.path());
+        let turn = reserve(&memory).unwrap();
+        assert!(reserve(&memory).is_none());
+        drop(turn);
+
+        let _in_memory = fill(&memory);
+        let page = Bytes::from_iter((0..=250).cycle().take(3 * CHUNK_BYTES + 1));
+        let unsent = Vec::from_iter((0..5).map(|_| reserve(&memory).unwrap().keep(page.clone())));
+        assert_eq!(memory.in_files.available_permits(), FILES_MIB - 5);
+        for body in unsent {
+            assert!(body.collect().await.unwrap().to_bytes() == page);
+        }
+        assert_eq!(memory.in_files.available_permits(), FILES_MIB);
+    }
+
+    #[tokio::test]
+    async fn without_room_in_a_file_a_page_is_still_sent_and_the_next_waits_for_that() {
+        let directory = tempfile::tempdir().unwrap();
+        let unwritable = PageMemory::new(&directory.path().join("missing"));
+        let full = PageMemory::new(directory.path());
+        let _files = take(&full.in_files, FILES_MIB).unwrap();
+        for memory in [&unwritable, &full] {
+            let _in_memory = fill(memory);
+            let unsent = reserve(memory).unwrap().keep(Bytes::from_static(b"page"));
+            assert!(reserve(memory).is_none());
+            assert_eq!(unsent.collect().await.unwrap().to_bytes(), "page");
+            assert!(reserve(memory).is_some());
+        }
     }
 }
