@@ -53,11 +53,11 @@ export async function act(control, subject, perform) {
 /**
  * A button for a table's row. It asks first, because a refresh may have moved another row under the pointer.
  * @param {string} label
- * @param {{ question: string, subject: string, perform: () => Promise<Outcome> }} action
+ * @param {{ confirmation: string, subject: string, perform: () => Promise<Outcome> }} action
  */
-export function rowButton(label, { question, subject, perform }) {
+export function rowButton(label, { confirmation, subject, perform }) {
   const onClick = ({ currentTarget: button }) => {
-    if (!isBusy(button) && confirm(question)) act(button, subject, perform);
+    if (!isBusy(button) && confirm(confirmation)) act(button, subject, perform);
   };
   return [label, onClick];
 }

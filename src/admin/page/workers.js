@@ -104,7 +104,7 @@ async function setRule(rule, options) {
 
 function pauseButton(type) {
   return rowButton('Pause', {
-    question: `Pause ${nameOf(type)} for all workers? Its jobs wait at the brokers until you resume it.`,
+    confirmation: `Pause ${nameOf(type)} for all workers? Its jobs wait at the brokers until you resume it.`,
     subject: `Setting the pause of ${nameOf(type)}`,
     perform: () => setRule({ ...type, tenant: null, kind: 'pause' }),
   });
@@ -114,7 +114,7 @@ function removeButton(rule) {
   const { noun, remove, removed, consequence = '' } = KINDS[rule.kind];
   const what = `the ${noun} of ${nameOf(rule)}${forTenant(rule)}`;
   return rowButton(rule.kind === 'pause' ? 'Resume' : 'Remove', {
-    question: `End ${what}? ${consequence}`.trim(),
+    confirmation: `End ${what}? ${consequence}`.trim(),
     subject: `Ending ${what}`,
     perform: async () => ({
       ...outcome(`${nameOf(rule)} ${removed}${forTenant(rule)}`, await send(rule, remove)),
@@ -126,7 +126,7 @@ function removeButton(rule) {
 function disconnectButton(type, { name }) {
   const path = `/workers/${encodeURIComponent(name)}?job_type=${encodeURIComponent(type.job_type)}`;
   return rowButton('Disconnect', {
-    question: `Close the connections of ${name} for ${type.job_type}? It keeps the jobs that it has, and may reconnect.`,
+    confirmation: `Close the connections of ${name} for ${type.job_type}? It keeps the jobs that it has, and may reconnect.`,
     subject: `Disconnecting ${name}`,
     perform: async () => {
       const response = await change('DELETE', path);
