@@ -103,7 +103,7 @@ function drawCrashes(all) {
 /** Connects the sessions and the leader connections with the dispatcher. */
 function drawCurves() {
   const [origin, hub] = ['map-curves', 'map-dispatcher'].map((id) => $(id).getBoundingClientRect());
-  const curves = [...$('map-grid').querySelectorAll('.chips:has(button)')].map((chips, index) => {
+  const curves = [...$('map-grid').querySelectorAll('#map-clients .chips, .chips:has(button)')].map((chips, index) => {
     const box = chips.getBoundingClientRect();
     const [from, to] = box.left < hub.left ? [box, hub] : [hub, box];
     const [left, right] = [from.right - origin.left, to.left - origin.left];

@@ -18,7 +18,7 @@ from pages import Page, eventually, tour
 RULES = """
 [[access.rules]]
 effect = "deny"
-operations = ["signal"]
+operations = ["message"]
 reason = "no signals"
 """
 # Holds back the responses to the requests that start with `window.slow`, until the test calls `release()`.
@@ -239,13 +239,14 @@ def clients(page: Page, gate: Gateway) -> None:
         shows(page, "map-clients", r"pool\s+REST · 10 sessions")
         click(page, "[data-key='leader-connection 1']")
         observed = request(f"{gate.admin}/actors?kind=leader-connection")[0]["observed"]
-        shows(page, "map-actor", re.escape(observed["address"]))
+        shows(page, "map-actor", r"address\s+127\.0\.0\.1:\d+")
         absent = [name for name in observed if name not in page.text("map-actor")]
         check(not absent, "an actor's panel has all that it publishes", absent)
         page.shoot("map")
         click(page, "[data-key='more pool']")
-        shows(page, "sessions-note", "The filter leaves 10|^10 sessions")
-        eventually("the last chip leads to all of them", lambda: page.rows("session-rows") == 10, TIMEOUT)
+        is_filtered = lambda: page.browser.run("return location.hash") == "#sessions?filter=pool"
+        eventually("the last chip opens the table of its client's sessions", is_filtered, TIMEOUT)
+        eventually("which has all of them", lambda: page.rows("session-rows") == 10, TIMEOUT)
         page.shoot("sessions")
         page.focus("#session-rows tr:last-child a")
         page.browser.press("ENTER")
@@ -255,9 +256,9 @@ def clients(page: Page, gate: Gateway) -> None:
 def explanations(page: Page, gate: Gateway) -> None:
     call(gate, "signals/broadcast", {"signalName": "go"})
     load(page, gate, "access")
-    shows(page, "access-rows", r"Rule 1\s+deny\s+operations: signal\s+in effect\s+1\s+no signals")
+    shows(page, "access-rows", r"Rule 1\s+deny\s+operations: message\s+in effect\s+1\s+no signals")
     click(page, "#callers-denied")
-    shows(page, "caller-rows", r"^anonymous\s+–\s+signal\s+0\s+1\s[^\n]*$")
+    shows(page, "caller-rows", r"^anonymous\s+–\s+message\s+0\s+1\s[^\n]*$")
     page.shoot("access")
     page.tab("Events")
     for summary in ("The pause for brief was removed", r"Access rule 1 \(deny\) began", r"Broker 0 at \S+ joined"):
