@@ -15,10 +15,10 @@ const BYTES: &str = "beegate_caller_bytes_total";
 const IDLE: Duration = Duration::from_secs(3_600);
 
 /// Keeps making room for new callers, because names such as those of builds never return.
-pub(super) async fn forget_idle(gateway: &Gateway) {
+pub(super) async fn drop_idle(gateway: &Gateway) {
     loop {
         tokio::time::sleep(IDLE).await;
-        gateway.request_log().forget_idle_callers();
+        gateway.request_log().drop_idle_callers();
     }
 }
 

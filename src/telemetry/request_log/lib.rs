@@ -101,8 +101,8 @@ impl RequestLog {
 
     /// If the usage has no room for another name, drops the callers that have been idle since the
     /// last call of this.
-    pub fn forget_idle_callers(&self) {
-        usage::forget_idle(|| self.writers.iter().map(|writer| &writer.usage), &self.sinks.places);
+    pub fn drop_idle_callers(&self) {
+        usage::drop_idle(|| self.writers.iter().map(|writer| &writer.usage), &self.sinks.places);
     }
 
     /// Waits a few seconds at most for queued lines to be written.

@@ -85,7 +85,7 @@ impl Tenant {
     }
 }
 
-/// The callers and their tenants, in the order of their first calls. Only [`forget_idle`] removes
+/// The callers and their tenants, in the order of their first calls. Only [`drop_idle`] removes
 /// any.
 #[derive(Debug, Default)]
 pub(super) struct Places {
@@ -249,7 +249,7 @@ impl Table {
 
 /// If all places are taken, frees those of the callers for which nothing was counted since the last
 /// call of this. Their counts are dropped, because adding them to `other` would look like new usage.
-pub(super) fn forget_idle<'a, T>(tables: impl Fn() -> T, places: &Places)
+pub(super) fn drop_idle<'a, T>(tables: impl Fn() -> T, places: &Places)
 where
     T: Iterator<Item = &'a Mutex<Table>>,
 {

@@ -65,20 +65,20 @@ fn idle_callers_lose_their_places_only_when_all_are_taken() {
     let call_elsewhere = |caller| std::thread::scope(|scope| scope.spawn(|| call(caller)).join());
     call("nightly");
     call("steady");
-    log.forget_idle_callers();
-    log.forget_idle_callers();
+    log.drop_idle_callers();
+    log.drop_idle_callers();
     assert_eq!(of(&log, "nightly", "a").ok, 1);
 
     for number in 0..198 {
         call(&format!("build-{number}"));
     }
-    log.forget_idle_callers();
+    log.drop_idle_callers();
     assert_eq!([of(&log, "nightly", "a").ok, of(&log, "build-7", "a").ok], [0, 1]);
     for caller in ["steady", "last", "surplus"] {
         call(caller);
     }
     call_elsewhere("build-7").unwrap();
-    log.forget_idle_callers();
+    log.drop_idle_callers();
     call("new");
     call("build-7");
     call_elsewhere("new").unwrap();
