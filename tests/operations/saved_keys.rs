@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use harness::process::{Broker, Process, creation};
 use tonic::{Code, Status};
 
@@ -63,4 +65,26 @@ async fn a_file_that_cannot_be_read_or_written_is_reported_and_stops_nothing() {
     gateway.signal("TERM");
     gateway.logged("event=idempotency_keys_lost count=1 cause=").await;
     assert_eq!(gateway.ended().await, Some(0));
+}
+
+/// A file of version 1 with the key `a`, which never expires, for the creation in the next test.
+const VERSION_1: &str = "AQEHZGVmYXVsdAEr74SC8nkF2pVsHf06uQwPBP8bfOc3RLdTT1k2RTXJ\
+                         p+W/F4jALPZSfsPHqrgNpM4NrYXg3bPpgJDuZzfl/yze/QAAAAAAAAAQ";
+
+/// The digests of keys and of requests are part of the format. With another digest of the key, a
+/// retry after an upgrade would start a second instance.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_is_recognised_in_a_file_of_version_1() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = harness::ports::next();
+    let file = folder.path().join(format!("idempotency-keys-zeebe-cluster-{port}.bin"));
+    std::fs::write(file, STANDARD.decode(VERSION_1).unwrap()).unwrap();
+    let settings = settings(folder.path(), port);
+    let gateway = Process::start(&settings.each_ref().map(String::as_str)).await;
+    let variables = r#"{"orderId": 1, "amount": 2}"#.to_owned();
+    let mut retry = tonic::Request::new(creation("order", variables));
+    retry.metadata_mut().insert("x-idempotency-key", "a".parse().expect("ASCII"));
+    let refusal = gateway.client().await.create_process_instance(retry).await.expect_err("a retry");
+    assert_eq!(refusal.code(), Code::FailedPrecondition, "{refusal}");
+    assert!(refusal.message().contains("the gateway has restarted since"), "{refusal}");
 }
