@@ -314,9 +314,15 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         command.current_dir(folder.path()).args(["status", "--timeout", "60s"]);
         command
     };
-    folder.write("config.toml", &format!("grpc.port = {port}\nbroker.partitons = 1"));
-    let (code, _, err) = run(&mut status());
-    assert!(code == 78 && err.contains("`broker.partitons`"), "{err}");
+    for (config, cause) in [
+        (format!("grpc.port = {port}\nbroker.partitons = 1"), "`broker.partitons`"),
+        (format!("[grpc]\nport = {port}\n[log]\nlevel = debug"), "config.toml:4"),
+        ("port_offset = 1\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
+    ] {
+        folder.write("config.toml", &config);
+        let (code, _, err) = run(&mut status());
+        assert!(code == 78 && err.contains(cause), "{config}: {err}");
+    }
 
     let runs_with_a_warning = |command: &mut Command| {
         let (code, _, err) = run(command);
@@ -325,8 +331,10 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
     runs_with_a_warning(status().args(["--address", address]));
     runs_with_a_warning(status().env("ZEEBE_ADDRESS", address));
     // Another program's faulty settings leave ours in force.
-    folder.write("config.toml", SITE);
-    runs_with_a_warning(status().env("BEEGATE_GRPC_PORT", port));
+    for foreign in [SITE, "title = Site\n[server]\nport = 1313"] {
+        folder.write("config.toml", foreign);
+        runs_with_a_warning(status().env("BEEGATE_GRPC_PORT", port));
+    }
     folder.write("config.toml", &format!("grpc.port = {port}"));
     runs_with_a_warning(status().env("SPRING_CONFIG_LOCATION", "classpath:/worker.yaml"));
 }
