@@ -91,8 +91,10 @@ fn an_assertion_that_misses_a_steps_evaluation_fails_its_case() {
     let mut bill = create("bill");
     bill["variables"] = json!({"amount": 1});
     folder.write("b.json", &case("two instances", &[bill.clone(), bill, low[1].clone()]));
+    let same = decided(2, "matchedRules", json!([1]));
+    folder.write("c.json", &case("one outcome", &[low, same].concat()));
     let (code, report) = report(folder.path(), &[]);
-    assert_eq!((code, &report["passed"]), (1, &json!(1)), "{report:#}");
+    assert_eq!((code, &report["passed"]), (1, &json!(2)), "{report:#}");
     let failure = &cases(&report)[0]["failure"];
     assert_eq!(failure["step"]["number"], 4);
     assert_has(&failure["actual"].to_string(), &["only the first evaluation of `fee`"]);

@@ -17,7 +17,7 @@ use crate::error::CallError;
 use crate::features::did_you_mean;
 use beegate_model::Behaviour;
 use beegate_operations::Rest as _;
-use beegate_rest_model::explanation::{Flow, Warning};
+use beegate_rest_model::explanation::{Decision, Flow, Warning};
 use beegate_rest_model::items::{Element, Evaluation, Incident, Instance, Item, Job};
 use beegate_rest_model::{Json, Key};
 
@@ -70,7 +70,7 @@ async fn wrong_evaluation(
         return Ok(None);
     };
     let decision = broker.evaluation(&first).await?;
-    if let Some(failure) = decision.evaluation_failure {
+    if let Some(failure) = &decision.evaluation_failure {
         return Ok(Some(format!("the decision has failed: {failure}")));
     }
     // A process may well evaluate it again, but a step does that only to check the result.
@@ -79,13 +79,24 @@ async fn wrong_evaluation(
             && other.process_instance_key.filter(Key::is_set).is_none()
     };
     let all: Vec<Evaluation> = broker.client.all(filter).await?;
-    Ok(all.iter().any(is_of_later_step).then(|| {
-        format!(
-            "the assertion sees only the first evaluation of `{}`; give each EVALUATE_DECISION a \
-             case of its own",
-            decision.decision_definition_id
-        )
-    }))
+    for other in &all {
+        if is_of_later_step(other) && !agree(&decision, &broker.evaluation(other).await?) {
+            return Ok(Some(format!(
+                "the assertion sees only the first evaluation of `{}`; give each \
+                 EVALUATE_DECISION a case of its own",
+                decision.decision_definition_id
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether every assertion about one evaluation also holds for the other.
+fn agree(one: &Decision, other: &Decision) -> bool {
+    let rules = |it: &Decision| Vec::from_iter(it.matched_rules.iter().map(|rule| rule.rule_index));
+    one.result == other.result
+        && one.evaluation_failure == other.evaluation_failure
+        && rules(one) == rules(other)
 }
 
 /// Why a step of a case that has ended had no effect.
