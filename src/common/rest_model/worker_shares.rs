@@ -3,19 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
-
 use crate::recent_jobs::RecentJobs;
-use crate::workers::{JobTypeReport, WorkerReport};
+use crate::workers::{JobTypeReport, TenantJobs, WorkerReport};
 use beegate_model::DEFAULT_TENANT;
-
-/// One tenant's part of a worker's `jobs.in_progress` and `timeouts_ms_ago`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TenantJobs {
-    pub in_progress: u64,
-    pub timeouts_ms_ago: Vec<i64>,
-}
 
 /// All that a worker has of one tenant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

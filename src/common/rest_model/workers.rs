@@ -9,7 +9,6 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::recent_jobs::RecentJobs;
-use crate::worker_shares::TenantJobs;
 
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
@@ -165,6 +164,14 @@ pub struct WorkerReport {
     pub tenants: BTreeMap<String, TenantJobs>,
     /// The programs that use this name.
     pub clients: Vec<ClientReport>,
+}
+
+/// One tenant's part of a worker's `jobs.in_progress` and `timeouts_ms_ago`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TenantJobs {
+    pub in_progress: u64,
+    pub timeouts_ms_ago: Vec<i64>,
 }
 
 /// The jobs of one task that are held or in their grace period.

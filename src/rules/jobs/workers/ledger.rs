@@ -22,9 +22,9 @@ use beegate_model::last_minute::LastMinute;
 use beegate_model::text::shortened;
 use beegate_model::{DEFAULT_TENANT, Key, Millis};
 use beegate_rest_model::recent_jobs::{RecentJobs, TenantCounts};
-use beegate_rest_model::worker_shares::TenantJobs;
 use beegate_rest_model::workers::{
-    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report, WorkerReport,
+    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report, TenantJobs,
+    WorkerReport,
 };
 
 /// Maximum number of workers with their own metric series.
