@@ -20,6 +20,7 @@ mod hosts;
 mod jobs;
 mod keys;
 mod ledger;
+mod logger;
 mod quiet;
 mod scenario;
 mod slots;
@@ -64,7 +65,7 @@ fn seeds(pinned: &str, more: u64) -> Vec<u64> {
 
 /// Runs each seed, and prints its outcome.
 fn run_all(seeds: Vec<u64>, run: impl Fn(u64) -> String + Sync) {
-    let _logger = env_logger::builder().is_test(true).try_init();
+    logger::install();
     let seeds = Mutex::new(seeds.into_iter());
     let next = || seeds.lock().ok().and_then(|mut seeds| seeds.next());
     // A simulation is bound to its thread, so run one per thread.

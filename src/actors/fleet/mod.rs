@@ -89,12 +89,13 @@ pub fn start(
     let started = shared.clock().now();
     let actor_board = Arc::clone(&board);
     let actor_shared = shared.clone();
+    let actor_membership = membership.clone();
     let mailbox = supervise::start(shared.spawner().control(), cell, supervision, move |mailbox| {
         let secret = secret(&actor_shared.config().fleet);
         let parts = FleetParts {
             mailbox,
             shared: actor_shared,
-            membership,
+            membership: actor_membership,
             board: actor_board,
             started,
             secret,
@@ -103,7 +104,8 @@ pub fn start(
     });
     let follower = mailbox.clone();
     shared.on_view(move |_| follower.send(Refresh));
-    FleetHandle::new(shared.clone(), board, move || mailbox.send(Refresh), advertised_host)
+    let refresh = move || mailbox.send(Refresh);
+    FleetHandle::new(shared.clone(), board, membership, refresh, advertised_host)
 }
 
 /// The secret of a configuration.

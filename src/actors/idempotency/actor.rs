@@ -167,6 +167,7 @@ impl Creations {
     fn first(&mut self, request: RelayRequest) {
         let RelayRequest { key, command: Some(command), .. } = &request else { return };
         let IdempotencyParts { peers, promises, .. } = &self.parts;
+        peers.trace(key, "new");
         let withdrawals = promises.take(&[*key]);
         let others = peers.others();
         promises.renew(&others);
@@ -181,7 +182,8 @@ impl Creations {
 
     /// Runs an attempt with a longer timeout than its client's, so that a late response is cached.
     fn run(&self, key: IdempotencyKey, mut command: Command) {
-        let IdempotencyParts { thread, shared, mailbox, submitter, .. } = &self.parts;
+        let IdempotencyParts { thread, shared, mailbox, submitter, peers, .. } = &self.parts;
+        peers.trace(&key, "run");
         command.timeout = Some(attempt_timeout(&command, &shared.config()));
         mailbox.cell().sent();
         let mailbox = mailbox.clone();
@@ -348,6 +350,8 @@ impl Handler<Mail<Ended>> for Creations {
         self.follow_cluster();
         self.looking_up.remove(&key);
         let waiters = self.attempts.finish(key, &response, self.now());
+        let step = if self.attempts.contains(&key) { "stored" } else { "dropped" };
+        self.parts.peers.trace(&key, step);
         self.publish();
         self.set_timer(context);
         for waiter in waiters {

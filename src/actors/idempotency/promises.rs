@@ -34,7 +34,8 @@ pub(super) struct Promises {
     clock: Clock,
     held: Arc<Mutex<HeldPromises<Address>>>,
     given: Arc<Mutex<GivenPromises<Address>>>,
-    /// Until then, the promises of an earlier process at this address may still bind.
+    /// Until then, the promises of an earlier process at this address may still bind. Any other
+    /// gateway may hold one.
     inherited_until: Millis,
 }
 
@@ -43,12 +44,13 @@ pub(super) struct Promises {
 pub(super) struct Withdrawals {
     /// Each holder with the end of its term.
     holders: Vec<(Address, Millis)>,
-    inherited_until: Option<Millis>,
+    /// The end of the terms of holders that this gateway cannot know yet.
+    unknown_until: Option<Millis>,
 }
 
 impl Withdrawals {
     pub fn is_empty(&self) -> bool {
-        self.holders.is_empty() && self.inherited_until.is_none()
+        self.holders.is_empty() && self.unknown_until.is_none()
     }
 }
 
@@ -76,7 +78,12 @@ impl Promises {
         let mut held = self.held.lock();
         let now = self.clock.now();
         held.set_wall_clock(wall(), now);
-        others.retain(|(there, _)| !held.excludes(there, &rank, now));
+        others.retain(|(there, _)| {
+            let is_excluded = held.excludes(there, &rank, now);
+            let step = if is_excluded { "skipped" } else { "asked" };
+            self.peers.trace(key, format_args!("{step}:{there}"));
+            !is_excluded
+        });
         others
     }
 
@@ -101,7 +108,12 @@ impl Promises {
 
     /// Gives a promise, unless it refuses. Returns this gateway's name and the serial.
     pub fn give(&self, request: &PromiseRequest<'_>) -> Option<(String, i64)> {
-        let giver = own_name(&self.peers.fleet.view())?.to_owned();
+        let view = self.peers.fleet.view();
+        let giver = own_name(&view)?.to_owned();
+        // A later process at this address must find the holder among the cluster's members.
+        if view.member(request.holder).is_none_or(|holder| holder.suspect) {
+            return None;
+        }
         let there = request.address.parse().ok()?;
         let serial = self.given.lock().give(there, request.holder.to_owned(), self.clock.now())?;
         Some((giver, serial))
@@ -119,10 +131,15 @@ impl Promises {
         let name = own_name(&view);
         let ranks: Vec<_> = keys.iter().map(|key| Rank::new(name, key.bytes())).collect();
         let now = self.clock.now();
-        Withdrawals {
-            holders: self.given.lock().withdraw_for(&ranks, now),
-            inherited_until: (now < self.inherited_until).then_some(self.inherited_until),
+        let mut holders = self.given.lock().withdraw_for(&ranks, now);
+        let mut unknown_until = None;
+        if now < self.inherited_until {
+            match self.peers.fleet.announcers() {
+                Some(all) => holders.extend(all.into_iter().map(|one| (one, self.inherited_until))),
+                None => unknown_until = Some(self.inherited_until),
+            }
         }
+        Withdrawals { holders, unknown_until }
     }
 
     /// Returns once no other gateway relies on these promises.
@@ -136,7 +153,7 @@ impl Promises {
             }
         };
         join_all(withdrawals.holders.into_iter().map(withdraw)).await;
-        if let Some(until) = withdrawals.inherited_until {
+        if let Some(until) = withdrawals.unknown_until {
             tokio::time::sleep(self.clock.until(until)).await;
         }
     }
