@@ -12,6 +12,7 @@ mod error;
 pub mod features;
 pub mod output;
 mod project;
+mod setting;
 
 pub use commands::{check, dev, events, health};
 pub use error::BAD_CONFIGURATION;

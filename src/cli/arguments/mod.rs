@@ -19,6 +19,7 @@ use crate::commands::{
 };
 use crate::error::CallError;
 use crate::output::print;
+use crate::setting::key_and_value;
 use beegate_config::{ConfigError, Loader, Preset};
 
 const ABOUT: &str = "A gateway for Zeebe: gRPC and REST in front of the brokers, with an embedded \
@@ -257,11 +258,6 @@ fn man_pages(folder: &Path) -> ExitCode {
     let written = std::fs::create_dir_all(folder)
         .and_then(|()| clap_mangen::generate_to(Arguments::command(), folder));
     written.map_or_else(|error| CallError::file(folder, error).report(), |()| ExitCode::SUCCESS)
-}
-
-pub(crate) fn key_and_value(argument: &str) -> Result<(String, String), String> {
-    let (key, value) = argument.split_once('=').ok_or("is not KEY=VALUE")?;
-    Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
 /// Every `--set` of a valid command line. clap keeps only those after the last command with any.

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::arguments::key_and_value;
 use crate::output::{json_line, printable, warn};
 use crate::project::{models, releases};
+use crate::setting::key_and_value;
 use beegate_config::{Config, ConfigError, Loaded, Loader, Preset, Source};
 use beegate_model::Release;
 
