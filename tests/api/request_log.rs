@@ -212,7 +212,7 @@ async fn a_failed_call_has_its_cause_and_its_message_only_with_tap_payloads() {
                 "{call}"
             );
         };
-        let rejected = "the broker rejected CREATE: NOT_FOUND";
+        let rejected = "CREATE was rejected: NOT_FOUND";
         let invalid = "the gateway found the request invalid";
         client.create_process_instance(creation("nobody", "{}")).await.expect_err("no process");
         expect(rejected, "'nobody'").await;

@@ -16,7 +16,7 @@ pub(crate) fn record(error: &GatewayError) {
 fn describe(error: &GatewayError) -> String {
     match error {
         GatewayError::Rejected { intent, rejection, .. } => {
-            format!("the broker rejected {intent}: {}", rejection.name())
+            format!("{intent} was rejected: {}", rejection.name())
         }
         GatewayError::Broker { code, .. } => {
             format!("the broker responded with {}", error.exhausted_reason().unwrap_or(code.name()))
@@ -73,7 +73,7 @@ mod tests {
         let text = || "s3cret".to_owned();
         let rejection = RejectionType::InvalidState;
         let rejected = GatewayError::Rejected { intent: "FAIL", rejection, reason: text() };
-        assert_eq!(describe(&rejected), "the broker rejected FAIL: INVALID_STATE");
+        assert_eq!(describe(&rejected), "FAIL was rejected: INVALID_STATE");
         let full = GatewayError::Broker { code: ErrorCode::ResourceExhausted, message: text() };
         let all = GatewayError::AllPartitionsFailed { attempts: vec![full] };
         let expected =

@@ -24,7 +24,7 @@ pub const OWN: [&str; 4] = ["a", "b", "full", "<default>"];
 
 /// The fields of an entry that describe the transport, or are measured.
 const OF_TRANSPORT: &str = "time frontend method status session peer user_agent request_bytes \
-                            response_bytes total_us queue_us broker_us";
+                            response_bytes total_us queue_us broker_us cause";
 
 pub type Headers = [(&'static str, String)];
 

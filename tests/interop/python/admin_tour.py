@@ -196,7 +196,7 @@ def live_requests(page: Page, gate: Gateway) -> None:
     shows(page, "tap-state", "^watching")
     call(gate, "topology")
     call(gate, "process-instances", missing)
-    shows(page, "tap-rows", "404\\s+the broker rejected CREATE: NOT_FOUND\\s")
+    shows(page, "tap-rows", "404\\s+CREATE was rejected: NOT_FOUND\\s")
     check(page.rows("tap-rows") == 1, "a new filter applies at once, and Enter stops nothing", page.text("tap-rows"))
     check("Expected to" not in page.text("tap-rows"), "the broker's own text stays out")
     page.shoot("requests")
