@@ -43,7 +43,7 @@ const WITHOUT_OBJECT: &[&str] = &[
 
 /// The fields of an audit entry that do not name its object.
 const GENERAL: &str = "log time frontend method status total_us queue_us broker_us partition broker \
-    attempts tenant session peer user_agent subject principal request_bytes response_bytes";
+    attempts tenant session peer user_agent subject principal request_bytes response_bytes cause";
 
 const POLLS: [&str; 2] = ["POST /v2/jobs/activation", "rpc ActivateJobs"];
 
