@@ -222,6 +222,11 @@ async fn a_failed_call_has_its_cause_and_its_message_only_with_tap_payloads() {
         expect(invalid, "variables").await;
         fixture.post("/v2/process-instances", b"{}").await;
         expect(invalid, "processDefinitionId").await;
+        client.activate_jobs(poll("", 1, -1)).await.expect_err("no type");
+        expect("ACTIVATE was rejected: INVALID_ARGUMENT", "blank").await;
+        let stream = harness::process::stream(" ", "w");
+        client.stream_activated_jobs(stream).await.expect_err("no type");
+        expect(invalid, "blank").await;
 
         fixture.deploy(&empty_process("quick")).await.expect("deployed");
         let success = tap.call("").await;

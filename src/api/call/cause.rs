@@ -13,7 +13,8 @@ pub(crate) fn record(error: &GatewayError) {
     note(|note| note.cause = Some(describe(error).into()));
 }
 
-fn describe(error: &GatewayError) -> String {
+/// The cause of a call that ends with this error.
+pub(crate) fn describe(error: &GatewayError) -> String {
     match error {
         GatewayError::Rejected { intent, rejection, .. } => {
             format!("{intent} was rejected: {}", rejection.name())
