@@ -50,6 +50,29 @@ export async function act(control, subject, perform) {
   if (document.activeElement === document.body) table?.focus({ preventScroll: true });
 }
 
+/** @type {Map<Element, { values: string, done: Promise<void> }>} The last submission of each form, until it ends. */
+const submissions = new Map();
+
+/**
+ * Runs the action of a form, after those that it is still busy with. Only the same `input` again is a repetition.
+ * @param {Element} button
+ * @param {unknown} input
+ * @param {string} subject
+ * @param {() => Promise<Outcome>} perform
+ */
+export async function submit(button, input, subject, perform) {
+  const values = JSON.stringify(input);
+  const last = submissions.get(button);
+  if (last?.values === values) return;
+  const done = Promise.allSettled([last?.done]).then(() => act(button, subject, perform));
+  submissions.set(button, { values, done });
+  try {
+    await done;
+  } finally {
+    if (submissions.get(button).done === done) submissions.delete(button);
+  }
+}
+
 /**
  * A button for a table's row. It asks first, because a refresh may have moved another row under the pointer.
  * @param {string} label

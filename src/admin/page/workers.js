@@ -3,7 +3,7 @@
 import { $, buttons, free, num, rows, state, text } from './dom.js';
 import { NONE, count, plural, span } from './format.js';
 import { change, queries, show } from './gateway.js';
-import { act, removeOutdated, rowButton } from './notices.js';
+import { removeOutdated, rowButton, submit } from './notices.js';
 import { onAddress } from './router.js';
 import { steadyRows } from './steady.js';
 
@@ -296,7 +296,8 @@ $('rule-form').addEventListener('submit', (event) => {
     duration: value('rule-duration'),
     reason: value('rule-reason'),
   };
-  act($('rule-apply'), `Setting the ${KINDS[rule.kind].noun} of ${nameOf(rule)}`, () => setRule(rule, options));
+  const subject = `Setting the ${KINDS[rule.kind].noun} of ${nameOf(rule)}`;
+  submit($('rule-apply'), [rule, options], subject, () => setRule(rule, options));
 });
 onAddress(draw);
 queries.set('/workers', () => `?limit=${ROWS_MAX}&prefer=${encodeURIComponent($('workers-filter').value.trim())}`);

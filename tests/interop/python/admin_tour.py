@@ -123,6 +123,23 @@ def repeated_clicks(page: Page, gate: Gateway) -> None:
     eventually("a click of its own removes it", lambda: not rules(gate), TIMEOUT)
 
 
+def quick_submissions(page: Page, gate: Gateway) -> None:
+    load(page, gate, "workers")
+    hold(page, "POST")
+    for name in ("first", "first", "second"):
+        submit_rule(page, type=name)
+    await_held(page)
+    hold(page, None)
+    page.browser.run("release()")
+    shows(page, "notices", "second is paused")
+    await_idle(page)
+    sent = page.browser.run("return sent.filter((line) => line.startsWith('POST'))")
+    expected = ["POST /job-types/first/pause", "POST /job-types/second/pause"]
+    check(sent == expected, "a busy form ignores a repetition, but not other input", sent)
+    for name in ("first", "second"):
+        request(f"{gate.admin}/job-types/{name}/resume", {})
+
+
 def moving_rows(page: Page, gate: Gateway) -> None:
     order = lambda: page.browser.run("return [...document.querySelectorAll('#rule-rows th')].map((th) => th.innerText)")
     request(f"{gate.admin}/job-types/b/pause", {})
@@ -274,8 +291,8 @@ def main() -> None:
         config.write_text(RULES)
         with gateway("broker.partitions=1", config=config) as gate, tour("admin", 1400) as page:
             for step in (
-                address, repeated_clicks, moving_rows, late_responses, stale_notices, log_levels, live_requests,
-                lost_gateway, clients, explanations,
+                address, repeated_clicks, quick_submissions, moving_rows, late_responses, stale_notices, log_levels,
+                live_requests, lost_gateway, clients, explanations,
             ):
                 step(page, gate)
 
