@@ -134,12 +134,22 @@ impl Promises {
         let mut holders = self.given.lock().withdraw_for(&ranks, now);
         let mut unknown_until = None;
         if now < self.inherited_until {
-            match self.peers.fleet.announcers() {
+            match self.inherited_holders() {
                 Some(all) => holders.extend(all.into_iter().map(|one| (one, self.inherited_until))),
                 None => unknown_until = Some(self.inherited_until),
             }
         }
         Withdrawals { holders, unknown_until }
+    }
+
+    /// The gateways that may hold a promise of an earlier process. `None` unless all of them are in
+    /// the fleet's view: a lookup would miss a gateway that is not there yet, and one of another
+    /// fleet would report this one as a stranger.
+    fn inherited_holders(&self) -> Option<Vec<Address>> {
+        let announcers = self.peers.fleet.announcers()?;
+        let others = self.peers.others();
+        let are_known = announcers.iter().all(|one| others.iter().any(|(there, _)| there == one));
+        are_known.then_some(announcers)
     }
 
     /// Returns once no other gateway relies on these promises.

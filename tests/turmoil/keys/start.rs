@@ -45,6 +45,16 @@ fn a_new_gateway_creates_at_once_alone_and_in_a_healthy_fleet() {
 }
 
 #[test]
+fn a_new_gateway_waits_instead_of_calling_one_that_is_not_in_its_fleet() {
+    let elapsed = stage::run(1, async move {
+        // It has the same secret, so it would confirm a withdrawal at once.
+        let _others = stage::gateways(["another"]).await;
+        first_orders(FIRST_PORT + 1, JOINING).await
+    });
+    assert!(elapsed >= TERM, "{elapsed:?}");
+}
+
+#[test]
 fn a_new_gateway_waits_if_another_does_not_confirm_however_early_the_orders_come() {
     for pause in (0..=150).step_by(15).map(Duration::from_millis) {
         let elapsed = stage::run(1, async move {
