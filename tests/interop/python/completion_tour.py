@@ -130,6 +130,23 @@ def asks_about_a_conflict(page: Page) -> None:
     ends_with(page, instance, "and replaced only by submitting again", expected)
 
 
+def shows_an_answer_that_another_gave(page: Page) -> None:
+    output = '<zeebe:output source="=approved" target="vote"/>'
+    instance = open_form(page, [field("checkbox", "approved")], {"approved": False}, output)
+    set_variables(instance, approved=True)
+    press(page, "#task", "Complete")
+    has(page, "a box that was left unticked is not submitted as ticked", "task-wrong", "“approved” was changed to true")
+    tick(page, "[data-component=approved] input")
+    ends_with(page, instance, "and the user's own answer counts", {"approved": True, "vote": False})
+
+
+def fills_nulls_that_stand_for_no_value(page: Page) -> None:
+    components = [field("textfield", "remark"), field("checklist", "tags", values=OPTIONS)]
+    mappings = '<zeebe:input source="=draft" target="remark"/><zeebe:output source="=[remark, tags]" target="result"/>'
+    instance = open_form(page, components, {"tags": None}, mappings)
+    ends_with(page, instance, "an output mapping gets empty values, not null", {"tags": None, "result": ["", []]})
+
+
 def follows_mappings(page: Page) -> None:
     components = [field("number", "amount"), field("textfield", "channel")]
     inputs = '<zeebe:input source="=amount * 2" target="amount"/><zeebe:input source="mail" target="channel"/>'
@@ -187,6 +204,8 @@ def main() -> None:
             edits_lists,
             merges_into_current_values,
             asks_about_a_conflict,
+            shows_an_answer_that_another_gave,
+            fills_nulls_that_stand_for_no_value,
             follows_mappings,
             shows_that_another_was_first,
             leaves_anothers_task,

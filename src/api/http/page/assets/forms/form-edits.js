@@ -24,7 +24,7 @@ function write(data, path, value) {
   put(data, path, value);
 }
 
-/** Whether a field has no value yet, and giving it one replaces nothing. An unticked box stands for false. */
+/** Whether a field has no value yet, and giving it one replaces nothing. Unticked boxes stand for false or []. */
 function isUnset(variables, { part, path }) {
   let value = variables;
   for (const name of path) {
@@ -32,7 +32,7 @@ function isUnset(variables, { part, path }) {
     if (!canHold(value, name)) return false;
     value = at(value, [name]);
   }
-  return value === undefined || (value === null && part.type === 'checkbox');
+  return value === undefined || (value === null && (part.type === 'checkbox' || isMultiple(part)));
 }
 
 /** A selection, with those of the stored entries that the field could not show. */
@@ -44,15 +44,19 @@ function withUnseen(chosen, shown, stored) {
 /** The visible dynamic lists that are not within another. */
 const listsIn = (node) => (isList(node.part) ? [node] : (node.children ?? []).flatMap(listsIn));
 
-/** The error for values that both the user and someone else have changed. */
-function conflict(paths, current) {
+/** Sentences on values that someone else has changed. */
+export function changedMeanwhile(paths, current) {
   const lines = paths.map((path) => {
     const json = JSON.stringify(at(current, path) ?? null);
     const quote = json.length > QUOTE_MAX ? `${json.slice(0, QUOTE_MAX)}…` : json;
     return `“${path.join('.')}” was changed to ${quote} while the form was open.`;
   });
-  return new Error(`${lines.join(' ')} Submit again to replace that with your input.`);
+  return lines.join(' ');
 }
+
+/** The error for values that both the user and someone else have changed. */
+const conflict = (paths, current) =>
+  new Error(`${changedMeanwhile(paths, current)} Submit again to replace that with your input.`);
 
 export class Edits {
   /** The variables and the initial data of the form. */
@@ -135,6 +139,8 @@ export class Edits {
    */
   merge(root, values, shown, onlyLocal) {
     const merged = copyExact(this.#loaded);
+    // A loop creates its output variable as null, and so does an input mapping whose source is missing.
+    for (const name of onlyLocal) if (merged[name] === null) delete merged[name];
     for (const { path } of listsIn(root)) {
       const items = at(this.#stored, path);
       if (items !== undefined) write(merged, path, copyExact(items));

@@ -6,7 +6,7 @@ import { FeelUnavailable, clearResults } from '../client/feel.js';
 import { fieldView, firstLine, hasControl } from './form-controls.js';
 import { initialize, isList, resolve, submitted } from './form-data.js';
 import { displayView } from './form-displays.js';
-import { Edits } from './form-edits.js';
+import { Edits, changedMeanwhile } from './form-edits.js';
 import { validate } from './form-validation.js';
 import { at, isField, put, same } from './form-values.js';
 import { parseExact, parseJson, refuseRounded } from '../client/numbers.js';
@@ -306,14 +306,23 @@ class Form {
     return JSON.stringify(all, refuseRounded);
   }
 
-  /** Gives the fields that the user has not changed their current values, so that computed ones follow. */
+  /**
+   * Gives the fields that the user has not changed their current values, so that computed ones follow.
+   * Throws if that changes an editable one, because leaving a box unticked is an answer too.
+   */
   async #rebase(variables) {
     if (same(variables, this.#edits.variables)) return;
+    const answers = submitted(this.#root).filter(({ part, isLocked }) => !isLocked && part.type !== 'expression');
     this.#initial = initialData(this.#schema, variables);
     const { data, error } = this.#edits.rebase(variables, this.#initial, this.#data);
     this.#data = data;
     this.#changed();
     await this.#updating;
+    const unseen = answers.filter(({ path, value }) => !same(value, at(this.#data, path))).map(({ path }) => path);
+    if (unseen.length > 0) {
+      const message = `${changedMeanwhile(unseen, this.#data)} Check the form, and submit it again.`;
+      throw new Error(error ? `${error.message} ${message}` : message);
+    }
     if (error) throw error;
   }
 
