@@ -5,7 +5,9 @@ Screenshots go to BEEGATE_ARTIFACTS.
 """
 
 import json
+from datetime import UTC, datetime
 from typing import Any
+from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
 from checks import check
@@ -35,6 +37,8 @@ const enter = new KeyboardEvent('keydown', { key: 'Enter', bubbles: true, cancel
 [...document.querySelectorAll('#waits-rows button')].find((one) => one.textContent === 'Fail…').click();
 return new Promise((resolve) => setTimeout(() => resolve(!document.activeElement.dispatchEvent(enter))));
 """
+# Stops the page's clock, so that a click comes right after what precedes it on any machine.
+STOP_CLOCK = "const now = performance.now(); performance.now = () => now"
 CENTRE = """
 const found = [...document.querySelectorAll(`#${arguments[0]} button`)].find((one) => one.textContent === arguments[1]);
 if (!found || found.disabled || found.ariaDisabled) return null;
@@ -120,6 +124,29 @@ def ignores_repeats(page: Page) -> None:
     release(page)
     has(page, "which is reported", "notice", "The instance is canceled.")
     check(page.browser.run(top) == before, "without moving other buttons under the pointer")
+
+
+def refuses_a_click_on_a_moved_row(page: Page) -> None:
+    deploy(page, "chore", in_a_row(f'<userTask id="sweep">{extensions("<zeebe:userTask/>")}</userTask>'))
+    since = urlencode({"show": "free", "after": datetime.now(UTC).isoformat()})
+    for _ in range(2):
+        start("chore")
+    go(page, f"#tasks?{since}")
+    eventually("two tasks are free", lambda: page.rows("tasks-rows") == 2)
+    x, y = page.browser.run(CENTRE, "tasks-rows", "Claim")
+    page.browser.devtools("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+    page.browser.run(STOP_CLOCK)
+    first = page.browser.run("return document.querySelector('#tasks-rows tr').dataset.key")
+    post(f"user-tasks/{first}/assignment", {"assignee": "bo"})
+    eventually("someone else claims the one under the pointer", lambda: page.rows("tasks-rows") == 1)
+    click(page, "tasks-rows", "Claim")
+    has(page, "the click does not claim the one that took its place", "notice", "The rows moved")
+    page.browser.run("delete performance.now")
+    is_read = "return import('/page/dom.js').then(({ $, sinceShift }) => sinceShift($('tasks-rows')) > 1000)"
+    eventually("the user sees that", lambda: page.browser.run(is_read))
+    check(not find("user-tasks", elementId="sweep", assignee="demo"), "and the task is still free")
+    click(page, "tasks-rows", "Claim")
+    has(page, "a later click claims it", "notice", "is assigned to demo")
 
 
 def reports_a_late_failure(page: Page) -> None:
@@ -227,7 +254,12 @@ def names_a_tasks_own_copies(page: Page) -> None:
     has(page, "a retry repeats the hint", "notice", "The incident is resolved", "its own copy of “amount”")
     post(f"jobs/{find('jobs', type='collect')[0]['jobKey']}/completion", {})
     fail_all("note", 1)
+    has(page, "the next task has an incident", "waits-rows", "note", "Retry")
+    hold(page, "resolution$")
     press(page, "waits-rows", "Retry")
+    is_held(page)
+    check("is resolved" not in page.text("notice"), "the earlier result is not shown for the next retry")
+    release(page)
     has(page, "a task without mappings is retried", "notice", "the job can run again")
     check("own copy" not in page.text("notice"), "without it")
 
@@ -296,6 +328,7 @@ def main() -> None:
         page.take(
             keeps_the_filter,
             ignores_repeats,
+            refuses_a_click_on_a_moved_row,
             reports_a_late_failure,
             stays_where_the_user_is,
             drops_an_older_result,

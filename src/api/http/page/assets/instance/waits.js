@@ -8,7 +8,7 @@ import { callTools, canRespond, complete, jobIn, respond } from '../actions/stan
 import { count } from '../format.js';
 import { statusOf } from '../client/job-types.js';
 import { isProcess, itemOf, lineage, pathOf } from './nodes.js';
-import { buttonAction, done } from '../ui/act.js';
+import { buttonAction, done, rowAction } from '../ui/act.js';
 import { go } from '../ui/address.js';
 import { copiesFor, copiesLine, resolveOne, verbOf } from '../actions/resolution.js';
 import { due, when } from '../ui/times.js';
@@ -22,7 +22,7 @@ function openTask({ userTaskKey, jobKey }) {
 
 /** The click handler for a command that needs no input. */
 const command = (path, sentence) =>
-  buttonAction(async () => {
+  rowAction(async () => {
     await send('POST', path);
     return done(sentence);
   });
@@ -46,7 +46,7 @@ const jobActions = (wait, node) => [
 /** The buttons for each kind of wait. */
 const ACTIONS = {
   INCIDENT: (wait, node, hint) => [
-    [verbOf(wait), buttonAction(() => resolveOne(wait, hint))],
+    [verbOf(wait), rowAction(() => resolveOne(wait, hint))],
     ['Set its variables…', buttonAction(() => setVariables(node))],
   ],
   // During a backoff or a suspension, the broker refuses a job's result.

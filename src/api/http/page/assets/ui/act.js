@@ -3,10 +3,14 @@
 // ends, the user may be elsewhere.
 
 import { NO_CHANGE, isBusy, runAction, wireActions } from '../action.js';
+import { sinceShift } from '../dom.js';
 import { address, go } from './address.js';
 import { Dialog } from './dialog.js';
 import { keepFocus, reload, viewHeading } from './live.js';
 import { retire, notice } from './notice.js';
+
+/** The milliseconds that a user needs to notice that a row has moved, and to hold back a click. */
+const REACTION_TIME = 700;
 
 /** Counts the user's actions and changes of view. */
 let steps = 0;
@@ -66,6 +70,13 @@ export const buttonAction =
   (perform) =>
   ({ currentTarget: control }) =>
     act({ control, subject: control.textContent.replace('…', ''), perform });
+
+/** Like `buttonAction`, for a button in a row that acts without a dialog. It refuses a click meant for another row. */
+export const rowAction = (perform) => (event) => {
+  const isByPointer = event.detail > 0;
+  if (!isByPointer || sinceShift(event.currentTarget) > REACTION_TIME) return buttonAction(perform)(event);
+  return notice({ tone: 'warn', message: 'The rows moved just before your click, so nothing was changed.' }, true);
+};
 
 /**
  * The outcome of an action that has succeeded.

@@ -40,8 +40,8 @@ export function showProgress(sentence) {
 
 /** Called when an action begins. An earlier success would be taken for its result; a failure stays until then. */
 export function retire() {
-  if (latest?.tone === 'good') latest = null;
-  else if (latest) latest.isRetired = true;
+  if (latest?.tone === 'bad') latest.isRetired = true;
+  else latest = null;
   draw();
 }
 
