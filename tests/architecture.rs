@@ -8,6 +8,8 @@ mod cycles;
 mod layers;
 #[path = "architecture/manual.rs"]
 mod manual;
+#[path = "architecture/version.rs"]
+mod version;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
