@@ -70,7 +70,7 @@ behaviours! {
     DrainingDeletion: V8_8;
     /// evaluating an unknown decision gets 404 instead of 400
     DecisionNotFound: V8_8;
-    /// a REST command with an unknown or newer field gets 400, if you chose the version yourself
+    /// a REST command with an unknown or newer field gets 400
     UnknownFieldsRejected: V8_8;
 
     /// conditional events
