@@ -11,7 +11,7 @@ const PLACES: &[(&str, &str)] = &[
     ("deploy/helm/worker/Chart.yaml", "\nversion: "),
     ("README.md", "Version "),
     ("docs/getting-started/installation.md", "prints the version, "),
-    ("docs/guides/cluster.md", "/beegate:"),
+    ("docs/guides/cluster.md", "example.com/beegate:"),
     ("docs/development/releasing.md", "beegate-"),
     ("docs/development/releasing.md", "beegate_"),
     ("docs/development/releasing.md", "beegate=="),

@@ -144,7 +144,7 @@ impl Promises {
 
     /// The gateways that may hold a promise of an earlier process. `None` unless all of them are in
     /// the fleet's view: a lookup would miss a gateway that is not there yet, and one of another
-    /// fleet would report this one as a stranger.
+    /// fleet would report this one as unauthenticated.
     fn inherited_holders(&self) -> Option<Vec<Address>> {
         let announcers = self.peers.fleet.announcers()?;
         let others = self.peers.others();
