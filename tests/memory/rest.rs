@@ -145,7 +145,9 @@ async fn fields(client: &mut Client<'_>, route: &Request, document: &Value, sche
     schema["properties"].as_object_mut().map(|fields| fields.remove("filter"));
     for (outer, name, field) in holes(document, &schema) {
         let dense = match field["type"].as_str() {
-            _ if matches!(name, "variables" | "value") => dense_variables(),
+            kind if matches!(name, "variables" | "value") && kind != Some("string") => {
+                dense_variables()
+            }
             Some("array") if resolved(document, &field["items"])["type"] == "object" => {
                 list("{}", MOST)
             }
