@@ -101,7 +101,7 @@ fn failures(caller: &mut Caller<'_>, count: usize) -> Result<()> {
     caller.create("three-tasks", json!({}))?;
     let request = json!({"type": "step", "timeout": 60_000, "maxJobsToActivate": 1});
     let jobs = caller.post("jobs/activation", &request)?;
-    let key = jobs["jobs"][0]["jobKey"].as_str().context("no job")?;
+    let key = jobs["jobs"][0]["jobKey"].as_i64().context("no job")?;
     let failure = json!({"retries": 1, "errorMessage": "try again"});
     (0..count).try_for_each(|_| caller.post(&format!("jobs/{key}/failure"), &failure).map(drop))
 }
