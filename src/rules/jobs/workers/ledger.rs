@@ -456,22 +456,28 @@ impl Ledger {
         std::mem::take(&mut self.to_forward)
     }
 
-    /// Each worker's counts, including the jobs in progress.
-    fn job_counts(&self) -> BTreeMap<u64, JobCounts> {
-        let mut counts: BTreeMap<_, _> =
-            self.workers.0.iter().map(|(id, row)| (*id, row.value.jobs)).collect();
+    /// The counts of each worker of the `wanted` job types, including the jobs in progress.
+    fn job_counts(&self, wanted: impl Fn(&JobTypeName) -> bool) -> BTreeMap<u64, JobCounts> {
+        let workers = self.workers.0.iter().filter(|(_, row)| wanted(&row.value.worker.job_type));
+        let mut counts: BTreeMap<_, _> = workers.map(|(id, row)| (*id, row.value.jobs)).collect();
         for job in self.jobs.values() {
             counts.entry(job.worker.id).and_modify(|counts| counts.in_progress += 1);
         }
         counts
     }
 
-    /// The report of this gateway, whose name is `gateway`.
+    /// The report of this gateway, whose name is `gateway`, on the `wanted` job types.
     #[must_use]
-    pub fn report(&self, gateway: &str, now: Millis) -> Report {
+    pub fn report(
+        &self,
+        gateway: &str,
+        wanted: impl Fn(&JobTypeName) -> bool,
+        now: Millis,
+    ) -> Report {
         let age = |at: Millis| (now - at).0.max(0);
+        let mut counts = self.job_counts(&wanted);
         let mut clients = BTreeMap::<u64, Vec<ClientReport>>::new();
-        for row in self.clients.0.values() {
+        for row in self.clients.0.values().filter(|row| counts.contains_key(&row.value.worker)) {
             clients.entry(row.value.worker).or_default().push(ClientReport {
                 client: row.value.client.clone(),
                 gateway: gateway.to_owned(),
@@ -481,7 +487,7 @@ impl Ledger {
         }
         let mut held_since = BTreeMap::new();
         let mut held_of_tenant = BTreeMap::<u64, BTreeMap<&str, u64>>::new();
-        for job in self.jobs.values() {
+        for job in self.jobs.values().filter(|job| counts.contains_key(&job.worker.id)) {
             let earliest = held_since.entry(job.worker.id).or_insert(job.since);
             *earliest = job.since.min(*earliest);
             if let Some(tenant) = &job.tenant {
@@ -489,7 +495,8 @@ impl Ledger {
             }
         }
         let mut workers = BTreeMap::<u64, Vec<WorkerReport>>::new();
-        for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts().into_values()) {
+        for (id, row) in &self.workers.0 {
+            let Some(jobs) = counts.remove(id) else { continue };
             let mut last_minute = RecentJobs::default();
             row.value.recent.values(now).for_each(|slot| last_minute.add(slot));
             let timing_out_at =
@@ -516,7 +523,8 @@ impl Ledger {
                 ..WorkerReport::default()
             });
         }
-        let job_types = self.types.0.iter().map(|(id, row)| JobTypeReport {
+        let types = self.types.0.iter().filter(|(_, row)| wanted(&row.value.name));
+        let job_types = types.map(|(id, row)| JobTypeReport {
             name: row.value.name.clone(),
             announced_ms_ago: row.value.announced.map(age),
             asked_ms_ago: row.value.asked.map(age),
@@ -536,7 +544,8 @@ impl Ledger {
             Some((&state.worker.job_type, state.worker.name.as_str()))
         };
         let mut all = BTreeMap::from([(None, Series { jobs: self.others, ..Series::default() })]);
-        for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts().into_values()) {
+        for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts(|_| true).into_values())
+        {
             let series = all.entry(label(id)).or_default();
             series.last_seen = series.last_seen.max(row.last_seen);
             match row.value.has_series {

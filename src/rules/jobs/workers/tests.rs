@@ -63,7 +63,7 @@ impl Gateway {
         assert!(workers.is_empty() && announced.is_empty() && results.is_empty());
         self.ledger.collect(observed, Millis(now));
         self.ledger.sweep(HOUR, Millis(now));
-        self.ledger.report("g", Millis(now))
+        self.ledger.report("g", |_| true, Millis(now))
     }
 }
 
@@ -132,12 +132,28 @@ fn a_timeout_counts_for_the_worker_that_had_the_job() {
 }
 
 #[test]
+fn a_report_on_one_job_type_is_its_part_of_the_whole_report() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("w", &[1, 2], 0);
+    gateway.seen.finished(
+        JobResult::without_reply(TenantId::of("default"), Key(3), Outcome::Completed, Millis(0)),
+        Some(worker("other", "w")),
+    );
+    let whole = gateway.report(500).job_types;
+    assert_eq!(whole.len(), 2);
+    for expected in whole {
+        let part = gateway.ledger.report("g", |name| *name == expected.name, Millis(500));
+        assert_eq!(part.job_types, [expected]);
+    }
+}
+
+#[test]
 fn a_fleet_knows_at_which_gateways_jobs_time_out() {
     let report = |name: &str, keys: &[i64]| {
         let mut gateway = Gateway::new(true);
         gateway.activate("w", keys, 0);
         gateway.report(9_000);
-        gateway.ledger.report(name, Millis(9_000))
+        gateway.ledger.report(name, |_| true, Millis(9_000))
     };
     let fleet = Report::merge([report("a", &[1]), report("b", &[2, 3, 4])]);
     assert_eq!(fleet.job_types[0].workers[0].timing_out_at, ["b"]);
