@@ -248,6 +248,7 @@ mod tests {
         let [suspect, healthy] = [true, false].map(|suspect| FleetMember {
             announcement: Default::default(),
             gossip_id: beegate_model::MemberId::new("a"),
+            address: None,
             own: false,
             suspect,
             authenticated: true,

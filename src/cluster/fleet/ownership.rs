@@ -79,6 +79,7 @@ mod tests {
         let member = |name: &&str| FleetMember {
             announcement: Announcement { member_id: (*name).to_owned(), ..Announcement::default() },
             gossip_id: MemberId::new(*name),
+            address: None,
             own: false,
             suspect: false,
             authenticated: true,

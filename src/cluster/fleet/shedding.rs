@@ -115,6 +115,7 @@ mod tests {
         FleetMember {
             announcement,
             gossip_id,
+            address: None,
             own,
             suspect: false,
             authenticated: true,

@@ -12,6 +12,7 @@ use super::announcement::{Announcement, AnnouncementError, Envelope, PROPERTY, R
 use super::pace::Pace;
 use super::seal::{SealError, Secret};
 use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::Address;
 
 /// Maximum number of gateways in a fleet; further ones are ignored.
 const MEMBERS_MAX: usize = 256;
@@ -27,9 +28,8 @@ pub struct Peer<'a> {
     pub state: Option<MemberState>,
     /// Its property [`PROPERTY`], if it has one.
     pub property: Option<&'a str>,
-    /// Its gossip id and address. The MAC covers them, so another member cannot replay the
-    /// announcement.
-    pub context: String,
+    /// Its gossip address.
+    pub address: Option<Address>,
 }
 
 impl<'a> Peer<'a> {
@@ -41,17 +41,18 @@ impl<'a> Peer<'a> {
         properties: &'a BTreeMap<String, String>,
     ) -> Self {
         let property = properties.get(PROPERTY).map(String::as_str);
-        Self { id, state, property, context: String::new() }
+        Self { id, state, property, address: None }
     }
 
     /// Sets its gossip address.
     #[must_use]
-    pub fn at(self, address: &impl std::fmt::Display) -> Self {
-        Self { context: seal_context(self.id, address), ..self }
+    pub fn at(self, address: &Address) -> Self {
+        Self { address: Some(address.clone()), ..self }
     }
 }
 
-/// The context that the MAC of a gateway's announcement covers.
+/// The context that the MAC of a gateway's announcement covers, so that another member cannot
+/// replay it.
 #[must_use]
 pub fn seal_context(id: &MemberId, address: &impl std::fmt::Display) -> String {
     format!("{}@{address}", id.as_str())
@@ -64,6 +65,8 @@ pub struct FleetMember {
     pub announcement: Announcement,
     /// Its id in gossip.
     pub gossip_id: MemberId,
+    /// Its address in gossip. `None` for this gateway.
+    pub address: Option<Address>,
     /// Whether it is this gateway.
     pub own: bool,
     /// Whether gossip suspects that it has failed.
@@ -259,6 +262,7 @@ impl Fleet {
             let local = FleetMember {
                 announcement: announcement.clone(),
                 gossip_id: id.clone(),
+                address: None,
                 own: true,
                 suspect: false,
                 authenticated: true,
@@ -301,10 +305,12 @@ impl Fleet {
         if envelope.cluster_id != self.cluster_id {
             return Err(Excluded::Foreign);
         }
-        match envelope.decode(&self.secret, &peer.context, now + self.wall_offset) {
+        let context = peer.address.as_ref().map(|address| seal_context(peer.id, address));
+        match envelope.decode(&self.secret, &context.unwrap_or_default(), now + self.wall_offset) {
             Ok((announcement, authenticated)) => Ok(FleetMember {
                 announcement,
                 gossip_id: peer.id.clone(),
+                address: peer.address.clone(),
                 own: false,
                 suspect: peer.state != Some(MemberState::Alive),
                 authenticated,
@@ -329,6 +335,7 @@ impl Fleet {
         // The local gateway's `updated_at` always advances, which is not a change.
         let same = |(one, two): (&FleetMember, &FleetMember)| {
             one.shape() == two.shape()
+                && one.address == two.address
                 && one.announcement == two.announcement
                 && (one.own || one.updated_at == two.updated_at)
         };

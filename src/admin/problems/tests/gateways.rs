@@ -20,6 +20,7 @@ impl Stage<'_> {
                 ..Default::default()
             },
             gossip_id: MemberId(name.into()),
+            address: None,
             own: false,
             suspect: false,
             authenticated: true,

@@ -162,6 +162,7 @@ mod tests {
                 ..Announcement::default()
             },
             gossip_id: MemberId::new(place.to_string()),
+            address: None,
             own: place == 0,
             suspect: false,
             authenticated: true,

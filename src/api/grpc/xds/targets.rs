@@ -90,6 +90,7 @@ mod tests {
         FleetMember {
             announcement: announced,
             gossip_id,
+            address: None,
             own,
             suspect,
             authenticated: true,

@@ -26,6 +26,7 @@ fn view(gateways: &BTreeMap<String, Gateway>) -> FleetView {
             ..Announcement::default()
         },
         gossip_id: MemberId::new(id.as_str()),
+        address: None,
         own: false,
         suspect: gateway.suspect,
         authenticated: true,

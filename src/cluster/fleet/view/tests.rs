@@ -29,7 +29,7 @@ impl Gossip {
             id,
             state: Some(*state),
             property: value.as_deref(),
-            context: seal_context(id, &"host:1"),
+            address: Some(Address::new("host", 1)),
         })
     }
 }
