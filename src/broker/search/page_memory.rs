@@ -97,8 +97,8 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Keeps a response's body until it has been sent, and ends the turn. Only if neither memory
-    /// nor a file has room, the turn lasts that long too. It blocks while it writes a file.
+    /// Keeps a response's body until it has been sent, and ends the turn. Only if both limits on
+    /// unsent pages are reached, the turn lasts that long too. It blocks while it writes a file.
     pub fn keep(self, body: Bytes) -> Body {
         let Self { turn, memory } = self;
         let mib = body.len().div_ceil(1 << 20);
@@ -106,13 +106,17 @@ impl Reservation {
         if let Some(room) = take(&memory.in_memory, mib.min(PAGE_MIB)) {
             return whole(Bytes::from_owner(ReservedBody { body, _room: room }));
         }
-        if let Some(room) = take(&memory.in_files, mib) {
-            match write_file(&memory.directory, &body) {
-                Ok(file) => return read_file(file, room),
-                Err(error) => event!(Warn, "search_page_not_written", cause = quoted(error)),
+        let Some(room) = take(&memory.in_files, mib) else {
+            return whole(Bytes::from_owner(ReservedBody { body, _room: turn }));
+        };
+        match write_file(&memory.directory, &body) {
+            Ok(file) => read_file(file, room),
+            // With a read-only or full directory, memory takes the place of the file.
+            Err(error) => {
+                event!(Warn, "search_page_not_written", cause = quoted(error));
+                whole(Bytes::from_owner(ReservedBody { body, _room: room }))
             }
         }
-        whole(Bytes::from_owner(ReservedBody { body, _room: turn }))
     }
 }
 
@@ -185,17 +189,26 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_room_in_a_file_a_page_is_still_sent_and_the_next_waits_for_that() {
+    async fn a_page_that_cannot_be_written_stays_in_memory_and_does_not_delay_the_next() {
         let directory = tempfile::tempdir().unwrap();
-        let unwritable = PageMemory::new(&directory.path().join("missing"));
-        let full = PageMemory::new(directory.path());
-        let _files = take(&full.in_files, FILES_MIB).unwrap();
-        for memory in [&unwritable, &full] {
-            let _in_memory = fill(memory);
-            let unsent = reserve(memory).unwrap().keep(Bytes::from_static(b"page"));
-            assert!(reserve(memory).is_none());
-            assert_eq!(unsent.collect().await.unwrap().to_bytes(), "page");
-            assert!(reserve(memory).is_some());
-        }
+        let memory = PageMemory::new(&directory.path().join("missing"));
+        let _in_memory = fill(&memory);
+        let unsent = reserve(&memory).unwrap().keep(Bytes::from_static(b"page"));
+        assert!(reserve(&memory).is_some());
+        assert_eq!(memory.in_files.available_permits(), FILES_MIB - 1);
+        assert_eq!(unsent.collect().await.unwrap().to_bytes(), "page");
+        assert_eq!(memory.in_files.available_permits(), FILES_MIB);
+    }
+
+    #[tokio::test]
+    async fn beyond_both_limits_a_page_is_still_sent_and_the_next_waits_for_that() {
+        let directory = tempfile::tempdir().unwrap();
+        let memory = PageMemory::new(directory.path());
+        let _files = take(&memory.in_files, FILES_MIB).unwrap();
+        let _in_memory = fill(&memory);
+        let unsent = reserve(&memory).unwrap().keep(Bytes::from_static(b"page"));
+        assert!(reserve(&memory).is_none());
+        assert_eq!(unsent.collect().await.unwrap().to_bytes(), "page");
+        assert!(reserve(&memory).is_some());
     }
 }
