@@ -39,6 +39,12 @@ return new Promise((resolve) => setTimeout(() => resolve(!document.activeElement
 """
 # Stops the page's clock, so that a click comes right after what precedes it on any machine.
 STOP_CLOCK = "const now = performance.now(); performance.now = () => now"
+FIRST_BOX = """
+const box = document.querySelector('#instances-rows input');
+box.scrollIntoView({ block: 'center' });
+const { x, y, width, height } = box.getBoundingClientRect();
+return [x + width / 2, y + height / 2];
+"""
 CENTRE = """
 const found = [...document.querySelectorAll(`#${arguments[0]} button`)].find((one) => one.textContent === arguments[1]);
 if (!found || found.disabled || found.ariaDisabled) return null;
@@ -64,11 +70,15 @@ def has_dialog(page: Page) -> bool:
     return page.browser.run("return document.getElementById('dialog').open")
 
 
+def click_at(page: Page, x: float, y: float, number: int = 1) -> None:
+    for kind in ("mousePressed", "mouseReleased"):
+        page.browser.devtools("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=number)
+
+
 def click(page: Page, where: str, word: str, number: int = 1) -> None:
     """Clicks a button. The second click of a double click has the number 2."""
     x, y = eventually(f"there is '{word}'", lambda: page.browser.run(CENTRE, where, word))
-    for kind in ("mousePressed", "mouseReleased"):
-        page.browser.devtools("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=number)
+    click_at(page, x, y, number)
 
 
 def set_variables(instance: str, **variables: Any) -> None:
@@ -147,6 +157,30 @@ def refuses_a_click_on_a_moved_row(page: Page) -> None:
     check(not find("user-tasks", elementId="sweep", assignee="demo"), "and the task is still free")
     click(page, "tasks-rows", "Claim")
     has(page, "a later click claims it", "notice", "is assigned to demo")
+
+
+def refuses_a_tick_in_a_moved_row(page: Page) -> None:
+    deploy(page, "parcel", in_a_row(job("wrap")))
+    start("parcel")
+    go(page, "#instances?process=parcel")
+    eventually("an instance is listed", lambda: page.rows("instances-rows") == 1)
+    x, y = page.browser.run(FIRST_BOX)
+    page.browser.devtools("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+    page.browser.run(STOP_CLOCK)
+    newer = start("parcel")
+    eventually("a newer one takes its place under the pointer", lambda: listed(page)[0] == newer)
+    click_at(page, *page.browser.run(FIRST_BOX))
+    is_ticked = "return document.querySelector('#instances-rows input').checked"
+    check(not page.browser.run(is_ticked) and page.text("selection-count") == "", "the click does not select it")
+    has(page, "and the page says why", "notice", "The rows moved")
+    page.focus("#instances-rows input")
+    page.browser.press("SPACE")
+    check(page.text("selection-count") == "1 instance selected", "a key does, because the focus moves with its row")
+    page.browser.run("delete performance.now")
+    is_read = "return import('/page/dom.js').then(({ $, sinceShift }) => sinceShift($('instances-rows')) > 1000)"
+    eventually("the user sees that", lambda: page.browser.run(is_read))
+    click_at(page, *page.browser.run(FIRST_BOX))
+    check(not page.browser.run(is_ticked) and page.text("selection-count") == "", "a later click counts")
 
 
 def reports_a_late_failure(page: Page) -> None:
@@ -329,6 +363,7 @@ def main() -> None:
             keeps_the_filter,
             ignores_repeats,
             refuses_a_click_on_a_moved_row,
+            refuses_a_tick_in_a_moved_row,
             reports_a_late_failure,
             stays_where_the_user_is,
             drops_an_older_result,

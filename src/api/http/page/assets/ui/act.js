@@ -71,11 +71,18 @@ export const buttonAction =
   ({ currentTarget: control }) =>
     act({ control, subject: control.textContent.replace('…', ''), perform });
 
+/** Cancels a click in a table if it may have been meant for another row. */
+export function refuseIfMoved(event) {
+  const isByPointer = event.detail > 0;
+  if (!isByPointer || sinceShift(event.currentTarget) > REACTION_TIME) return;
+  event.preventDefault();
+  notice({ tone: 'warn', message: 'The rows moved just before your click, so nothing was changed.' }, true);
+}
+
 /** Like `buttonAction`, for a button in a row that acts without a dialog. It refuses a click meant for another row. */
 export const rowAction = (perform) => (event) => {
-  const isByPointer = event.detail > 0;
-  if (!isByPointer || sinceShift(event.currentTarget) > REACTION_TIME) return buttonAction(perform)(event);
-  return notice({ tone: 'warn', message: 'The rows moved just before your click, so nothing was changed.' }, true);
+  refuseIfMoved(event);
+  if (!event.defaultPrevented) buttonAction(perform)(event);
 };
 
 /**
