@@ -318,6 +318,9 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         (format!("grpc.port = {port}\nbroker.partitons = 1"), "`broker.partitons`"),
         (format!("[grpc]\nport = {port}\n[log]\nlevel = debug"), "config.toml:4"),
         ("port_offset = 1\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
+        ("grpc.host = '127.0.0.2'\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
+        (format!("[gprc]\nport = {port}"), "`gprc`"),
+        ("port_ofset = 1".to_owned(), "`port_ofset`"),
     ] {
         folder.write("config.toml", &config);
         let (code, _, err) = run(&mut status());

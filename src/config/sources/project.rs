@@ -214,14 +214,18 @@ pub(super) fn may_be_foreign(path: &Path) -> bool {
     !has_release && table.keys().any(|name| name != NAME && defaults.value(name).is_none())
 }
 
-/// Whether a file, even one with errors, moves a port that the commands call.
+/// Whether a file, even one with errors or misspelt names, moves a port that the commands call.
 pub(super) fn moves_port(path: &Path) -> bool {
     let Ok(bytes) = std::fs::read(path) else { return false };
     let text = encoding::legible(&bytes);
     let (table, _errors) = DeTable::parse_recoverable(&text);
-    let file = DeValue::Table(table.into_inner());
-    let has_port = |name: &str| file.get(name).is_some_and(|it| it.get_ref().get("port").is_some());
-    file.get("port_offset").is_some() || ["grpc", "rest", "admin"].into_iter().any(has_port)
+    table.get_ref().iter().any(|(name, value)| {
+        let name = canonical(name.get_ref());
+        let is_listener = ["grpc", "rest", "admin"].into_iter().any(|ours| is_near(&name, ours));
+        let has_address =
+            ["host", "port"].into_iter().any(|key| value.get_ref().get(key).is_some());
+        is_near(&name, "portoffset") || (is_listener && has_address)
+    })
 }
 
 fn resolved(path: PathBuf) -> PathBuf {
