@@ -11,14 +11,17 @@ mod search {
     pub mod agents;
     pub mod columns;
     pub mod constants;
+    pub mod counts;
     pub mod directory_tables;
     pub mod explain {
         pub mod tables;
         pub mod text;
     }
+    pub mod failures;
     pub mod filter;
     pub mod incidents;
     pub mod limits;
+    pub mod page_memory;
     pub mod paging;
     pub mod phrases;
     pub mod query;
