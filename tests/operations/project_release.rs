@@ -320,6 +320,7 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         ("port_offset = 1\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
         ("grpc.host = '127.0.0.2'\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
         (format!("[gprc]\nport = {port}"), "`gprc`"),
+        (format!("[gprc]\nport = {port}\n[loging]\nlevel = 'debug'"), "`gprc`"),
         ("port_ofset = 1".to_owned(), "`port_ofset`"),
     ] {
         folder.write("config.toml", &config);
@@ -334,7 +335,12 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
     runs_with_a_warning(status().args(["--address", address]));
     runs_with_a_warning(status().env("ZEEBE_ADDRESS", address));
     // Another program's faulty settings leave ours in force.
-    for foreign in [SITE, "title = Site\n[server]\nport = 1313"] {
+    for foreign in [
+        SITE,
+        "title = Site\n[server]\nport = 1313",
+        "[development]\nport = 5432\n[test]\nport = 5433",
+        "[rpc]\nhost = 'node'\n[database]\nname = 'shop'",
+    ] {
         folder.write("config.toml", foreign);
         runs_with_a_warning(status().env("BEEGATE_GRPC_PORT", port));
     }

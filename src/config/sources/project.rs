@@ -219,13 +219,23 @@ pub(super) fn moves_port(path: &Path) -> bool {
     let Ok(bytes) = std::fs::read(path) else { return false };
     let text = encoding::legible(&bytes);
     let (table, _errors) = DeTable::parse_recoverable(&text);
-    table.get_ref().iter().any(|(name, value)| {
+    let table = table.get_ref();
+    // Beside `[database]`, `[test]` is another program's table, and not a misspelt `[rest]`.
+    let may_be_misspelt = table.iter().all(|(name, _)| resembles_ours(name.get_ref()));
+    table.iter().any(|(name, value)| {
         let name = canonical(name.get_ref());
-        let is_listener = ["grpc", "rest", "admin"].into_iter().any(|ours| is_near(&name, ours));
+        let means = |ours: &str| name == ours || (may_be_misspelt && is_near(&name, ours));
+        let is_listener = ["grpc", "rest", "admin"].into_iter().any(means);
         let has_address =
             ["host", "port"].into_iter().any(|key| value.get_ref().get(key).is_some());
-        is_near(&name, "portoffset") || (is_listener && has_address)
+        means("portoffset") || (is_listener && has_address)
     })
+}
+
+/// Whether a name is one of our top-level names, apart from typing errors.
+fn resembles_ours(name: &str) -> bool {
+    let name = canonical(name);
+    Merge::new().table().keys().any(|ours| is_near(&name, &canonical(ours)))
 }
 
 fn resolved(path: PathBuf) -> PathBuf {
