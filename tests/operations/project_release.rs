@@ -328,6 +328,10 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         assert!(code == 78 && err.contains(cause), "{config}: {err}");
     }
 
+    folder.write("config.toml", "[rest]\nport = 3000\n[database]\nname = 'shop'");
+    let (code, _, err) = run(&mut status());
+    assert!(code == 78 && err.contains("If config.toml is another program's"), "{err}");
+
     let runs_with_a_warning = |command: &mut Command| {
         let (code, _, err) = run(command);
         assert!(code == 0 && err.contains("invalid settings are ignored"), "{err}");
@@ -340,6 +344,8 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         "title = Site\n[server]\nport = 1313",
         "[development]\nport = 5432\n[test]\nport = 5433",
         "[rpc]\nhost = 'node'\n[database]\nname = 'shop'",
+        "[rest]\nhost = '0.0.0.0'\nport = 8080\n[database]\nname = 'shop'",
+        "[admin]\nhost = 'localhost'\nuser = 'root'\n[database]\nname = 'shop'",
     ] {
         folder.write("config.toml", foreign);
         runs_with_a_warning(status().env("BEEGATE_GRPC_PORT", port));

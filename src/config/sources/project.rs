@@ -225,11 +225,21 @@ pub(super) fn moves_port(path: &Path) -> bool {
     table.iter().any(|(name, value)| {
         let name = canonical(name.get_ref());
         let means = |ours: &str| name == ours || (may_be_misspelt && is_near(&name, ours));
-        let is_listener = ["grpc", "rest", "admin"].into_iter().any(means);
-        let has_address =
-            ["host", "port"].into_iter().any(|key| value.get_ref().get(key).is_some());
-        means("portoffset") || (is_listener && has_address)
+        let listener = ["grpc", "rest", "admin"].into_iter().find(|ours| means(ours));
+        means("portoffset") || listener.is_some_and(|ours| moves_listener(ours, value.get_ref()))
     })
+}
+
+/// Whether a listener's table has a host or port that a command would not call by default.
+fn moves_listener(listener: &str, table: &DeValue<'_>) -> bool {
+    let default_port = Merge::new().value(&join(listener, "port")).map(ToString::to_string);
+    let has_other_port = table
+        .get("port")
+        .is_some_and(|port| port.get_ref().as_integer().map(ToString::to_string) != default_port);
+    let has_other_host = table.get("host").is_some_and(|host| {
+        !matches!(host.get_ref().as_str(), Some("0.0.0.0" | "::" | "127.0.0.1" | "localhost"))
+    });
+    has_other_port || has_other_host
 }
 
 /// Whether a name is one of our top-level names, apart from typing errors.
