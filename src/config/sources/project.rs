@@ -242,10 +242,11 @@ fn moves_listener(listener: &str, table: &DeValue<'_>) -> bool {
     has_other_port || has_other_host
 }
 
-/// Whether a name is one of our top-level names, apart from typing errors.
+/// Whether a name is one of our top-level names, apart from typing errors and endings.
 fn resembles_ours(name: &str) -> bool {
     let name = canonical(name);
-    Merge::new().table().keys().any(|ours| is_near(&name, &canonical(ours)))
+    let resembles_name = |ours: &str| is_near(&name, ours) || name.starts_with(ours);
+    Merge::new().table().keys().any(|ours| resembles_name(&canonical(ours)))
 }
 
 fn resolved(path: PathBuf) -> PathBuf {
