@@ -321,7 +321,12 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         ("grpc.host = '127.0.0.2'\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
         (format!("[gprc]\nport = {port}"), "`gprc`"),
         (format!("[gprc]\nport = {port}\n[loging]\nlevel = 'debug'"), "`gprc`"),
+        (format!("[gprc]\nport = {port}\n[auth]\nmode = 'none'"), "`gprc`"),
         ("port_ofset = 1".to_owned(), "`port_ofset`"),
+        ("port_ofset = 1\n[metrics]\nport = 9650".to_owned(), "`port_ofset`"),
+        (format!("[grpc\nport = {port}"), "config.toml:1"),
+        (format!("[grpc]\nport {port}"), "config.toml:2"),
+        (format!("[grpc]\nport = 26500\nport = {port}"), "config.toml:3"),
     ] {
         folder.write("config.toml", &config);
         let (code, _, err) = run(&mut status());
@@ -343,7 +348,9 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         SITE,
         "title = Site\n[server]\nport = 1313",
         "[development]\nport = 5432\n[test]\nport = 5433",
-        "[rpc]\nhost = 'node'\n[database]\nname = 'shop'",
+        "[rpc]\nport = 8545\n[logging]\nlevel = 'info'",
+        "[test]\nport = 5433",
+        "[host]\nport = 3000",
         "[rest]\nhost = '0.0.0.0'\nport = 8080\n[database]\nname = 'shop'",
         "[admin]\nhost = 'localhost'\nuser = 'root'\n[database]\nname = 'shop'",
     ] {

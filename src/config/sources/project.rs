@@ -16,6 +16,7 @@ use crate::encoding;
 use crate::error::{ConfigError, Source};
 use crate::jvm::spelling::{canonical, is_near};
 use beegate_model::CamundaVersion;
+use beegate_model::text::distance;
 
 /// The file that is read, if it exists, when none is named.
 pub(super) const DEFAULT_FILE: &str = "config.toml";
@@ -218,16 +219,24 @@ pub(super) fn may_be_foreign(path: &Path) -> bool {
 pub(super) fn moves_port(path: &Path) -> bool {
     let Ok(bytes) = std::fs::read(path) else { return false };
     let text = encoding::legible(&bytes);
-    let (table, _errors) = DeTable::parse_recoverable(&text);
-    let table = table.get_ref();
-    // Beside `[database]`, `[test]` is another program's table, and not a misspelt `[rest]`.
-    let may_be_misspelt = table.iter().all(|(name, _)| resembles_ours(name.get_ref()));
-    table.iter().any(|(name, value)| {
+    let (table, errors) = DeTable::parse_recoverable(&text);
+    // A syntax error can hide the address.
+    let beginnings = ["[grpc", "[rest", "[admin", "port_offset"];
+    if !errors.is_empty() && beginnings.into_iter().any(|word| mentions(&text, word)) {
+        return true;
+    }
+    table.get_ref().iter().any(|(name, value)| {
         let name = canonical(name.get_ref());
-        let means = |ours: &str| name == ours || (may_be_misspelt && is_near(&name, ours));
-        let listener = ["grpc", "rest", "admin"].into_iter().find(|ours| means(ours));
-        means("portoffset") || listener.is_some_and(|ours| moves_listener(ours, value.get_ref()))
+        let listener = ["grpc", "rest", "admin"].into_iter().find(|ours| means(&name, ours));
+        let is_offset = is_near(&name, "portoffset");
+        is_offset || listener.is_some_and(|ours| moves_listener(ours, value.get_ref()))
     })
+}
+
+/// Whether a table has a listener's name, with at most one typing error. The first letter must be
+/// right, because `[test]` and `[rpc]` are other programs' tables.
+fn means(table: &str, listener: &str) -> bool {
+    table.starts_with(&listener[..1]) && distance(table, listener) <= 1
 }
 
 /// Whether a listener's table has a host or port that a command would not call by default.
@@ -240,13 +249,6 @@ fn moves_listener(listener: &str, table: &DeValue<'_>) -> bool {
         !matches!(host.get_ref().as_str(), Some("0.0.0.0" | "::" | "127.0.0.1" | "localhost"))
     });
     has_other_port || has_other_host
-}
-
-/// Whether a name is one of our top-level names, apart from typing errors and endings.
-fn resembles_ours(name: &str) -> bool {
-    let name = canonical(name);
-    let resembles_name = |ours: &str| is_near(&name, ours) || name.starts_with(ours);
-    Merge::new().table().keys().any(|ours| resembles_name(&canonical(ours)))
 }
 
 fn resolved(path: PathBuf) -> PathBuf {
