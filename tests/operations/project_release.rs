@@ -322,6 +322,9 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         (format!("[gprc]\nport = {port}"), "`gprc`"),
         (format!("[gprc]\nport = {port}\n[loging]\nlevel = 'debug'"), "`gprc`"),
         (format!("[gprc]\nport = {port}\n[auth]\nmode = 'none'"), "`gprc`"),
+        (format!("[grpc]\nPort = {port}\n[logging]\nlevel = 'debug'"), "`grpc.Port`"),
+        (format!("[grpc]\nprot = {port}\n[logging]\nlevel = 'debug'"), "`grpc.prot`"),
+        ("[grpc]\nhots = '127.0.0.2'\n[logging]\nlevel = 'debug'".to_owned(), "`grpc.hots`"),
         ("port_ofset = 1".to_owned(), "`port_ofset`"),
         ("port_ofset = 1\n[metrics]\nport = 9650".to_owned(), "`port_ofset`"),
         (format!("[grpc\nport = {port}"), "config.toml:1"),
@@ -333,9 +336,11 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         assert!(code == 78 && err.contains(cause), "{config}: {err}");
     }
 
-    folder.write("config.toml", "[rest]\nport = 3000\n[database]\nname = 'shop'");
-    let (code, _, err) = run(&mut status());
-    assert!(code == 78 && err.contains("If config.toml is another program's"), "{err}");
+    for doubtful in ["[rest]\nport = 3000\n[database]\nname = 'shop'", "[log]\nfile = 'shop.log'"] {
+        folder.write("config.toml", doubtful);
+        let (code, _, err) = run(&mut status());
+        assert!(code == 78 && err.contains("If config.toml is another program's"), "{err}");
+    }
 
     let runs_with_a_warning = |command: &mut Command| {
         let (code, _, err) = run(command);
@@ -352,6 +357,8 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         "[test]\nport = 5433",
         "[host]\nport = 3000",
         "[rest]\nhost = '0.0.0.0'\nport = 8080\n[database]\nname = 'shop'",
+        "[rest]\nport = '8080'\npost = '/orders'\n[database]\nname = 'shop'",
+        "[admin]\nports = [9000]\nhosts = ['a']\n[database]\nname = 'shop'",
         "[admin]\nhost = 'localhost'\nuser = 'root'\n[database]\nname = 'shop'",
     ] {
         folder.write("config.toml", foreign);

@@ -233,22 +233,28 @@ pub(super) fn moves_port(path: &Path) -> bool {
     })
 }
 
-/// Whether a table has a listener's name, with at most one typing error. The first letter must be
-/// right, because `[test]` and `[rpc]` are other programs' tables.
-fn means(table: &str, listener: &str) -> bool {
-    table.starts_with(&listener[..1]) && distance(table, listener) <= 1
+/// Whether a name is ours, with at most one typing error. The first letter must be right, because
+/// `[test]` and `[rpc]` are other programs' tables.
+fn means(name: &str, ours: &str) -> bool {
+    name.starts_with(&ours[..1]) && distance(name, ours) <= 1
 }
 
 /// Whether a listener's table has a host or port that a command would not call by default.
 fn moves_listener(listener: &str, table: &DeValue<'_>) -> bool {
-    let default_port = Merge::new().value(&join(listener, "port")).map(ToString::to_string);
-    let has_other_port = table
-        .get("port")
-        .is_some_and(|port| port.get_ref().as_integer().map(ToString::to_string) != default_port);
-    let has_other_host = table.get("host").is_some_and(|host| {
-        !matches!(host.get_ref().as_str(), Some("0.0.0.0" | "::" | "127.0.0.1" | "localhost"))
-    });
-    has_other_port || has_other_host
+    const LOCAL: [&str; 4] = ["0.0.0.0", "::", "127.0.0.1", "localhost"];
+    let DeValue::Table(table) = table else { return false };
+    let defaults = Merge::new();
+    let default_port = defaults.value(&join(listener, "port")).expect("every listener has a port");
+    let default_port = default_port.to_string();
+    table.iter().any(|(key, value)| {
+        let key = canonical(key.get_ref());
+        match value.get_ref() {
+            DeValue::Integer(port) if means(&key, "port") => port.to_string() != default_port,
+            DeValue::String(port) if key == "port" => *port != default_port,
+            DeValue::String(host) if means(&key, "host") => !LOCAL.contains(&host.as_ref()),
+            _ => false,
+        }
+    })
 }
 
 fn resolved(path: PathBuf) -> PathBuf {
