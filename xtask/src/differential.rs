@@ -12,7 +12,6 @@ use crate::interop::{compiled, require_program};
 use crate::{cache, java};
 
 const SOURCES: &str = "tests/interop/differential";
-const JAVA: u32 = 21;
 
 /// Each release with its versions of `zeebe-bpmn-model`, `feel-engine` and `dmn-engine`.
 const RELEASES: [(&str, [&str; 3]); 5] = [
@@ -26,14 +25,14 @@ const NEWEST: &str = "8.10";
 
 /// Runs all cases for the newest release. The others get a sample unless `all` is set.
 pub fn run(all: bool) -> Result<()> {
-    if skipped(java::home_since(JAVA).and(require_program("mvn", "--version")))? {
+    if skipped(java::home().and(require_program("mvn", "--version")))? {
         return Ok(());
     }
-    let home = java::home_since(JAVA)?;
+    let home = java::home()?;
     let binary = gateway::build()?;
     let mut runs = Vec::new();
     for (release, versions) in RELEASES {
-        runs.push((release, reference(release, versions, &home)?));
+        runs.push((release, reference(release, versions)?));
     }
     // Two runs at a time: the samples, and the newest release.
     concurrently(runs.chunks(4), |runs| {
@@ -45,11 +44,11 @@ pub fn run(all: bool) -> Result<()> {
 }
 
 /// Builds the program that calls a release's libraries, after checking their licences.
-fn reference(release: &str, [bpmn, feel, dmn]: [&str; 3], java: &Path) -> Result<PathBuf> {
+fn reference(release: &str, [bpmn, feel, dmn]: [&str; 3]) -> Result<PathBuf> {
     let options = [("bpmn", bpmn), ("feel", feel), ("dmn", dmn)]
         .map(|(library, version)| format!("-D{library}.version={version}"));
     let options = options.each_ref().map(String::as_str);
-    compiled(&format!("{SOURCES}/reference"), &format!("reference-{release}"), &options, Some(java))
+    compiled(&format!("{SOURCES}/reference"), &format!("reference-{release}"), &options)
 }
 
 fn compare(binary: &Path, java: &Path, release: &str, built: &Path, all: bool) -> Result<()> {

@@ -1,25 +1,18 @@
-//! Finds a Java that is new enough for the vendor's client libraries.
+//! Finds a JDK that is new enough for the suites.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
-const JAVA_MIN: u32 = 17;
+/// The `maven.compiler.release` of every `pom.xml`.
+const JAVA_MIN: u32 = 25;
 
-/// The `JAVA_HOME` of a Java that is new enough.
+/// The `JAVA_HOME` of a JDK that is new enough.
 ///
 /// # Errors
 /// None was found. The error lists the locations checked.
 pub fn home() -> Result<PathBuf> {
-    home_since(JAVA_MIN)
-}
-
-/// The `JAVA_HOME` of a Java of at least this version.
-///
-/// # Errors
-/// As [`home`].
-pub fn home_since(minimum: u32) -> Result<PathBuf> {
     let mut candidates: Vec<PathBuf> =
         std::env::var_os("JAVA_HOME").map(PathBuf::from).into_iter().collect();
     candidates.extend(java_on_path());
@@ -30,9 +23,10 @@ pub fn home_since(minimum: u32) -> Result<PathBuf> {
     }
     candidates
         .iter()
-        .find(|home| java_version(home).is_some_and(|version| version >= minimum))
+        .filter(|home| home.join("bin").join("javac").exists())
+        .find(|home| java_version(home).is_some_and(|version| version >= JAVA_MIN))
         .cloned()
-        .with_context(|| format!("no Java {minimum} or newer among {candidates:?}"))
+        .with_context(|| format!("no JDK {JAVA_MIN} or newer among {candidates:?}"))
 }
 
 /// The home directory of the `java` on `PATH`.

@@ -38,7 +38,7 @@ pub fn run_kubernetes() -> Result<()> {
 
 /// Tests authentication with the tokens and keys of a Keycloak.
 pub fn run_keycloak() -> Result<()> {
-    match java::home_since(21) {
+    match java::home() {
         Ok(home) => run(with_servers("keycloak.py")?.env("JAVA_HOME", home)),
         Err(error) => skipped::<()>(Err(error)).map(drop),
     }

@@ -18,7 +18,7 @@ pub fn run(seeds: &RangeInclusive<u64>) -> Result<()> {
     }
     let home = java::home()?;
     let binary = gateway::build()?;
-    let oracle = compiled(&format!("{SOURCES}/oracle"), "spring-oracle", &[], None)?;
+    let oracle = compiled(&format!("{SOURCES}/oracle"), "spring-oracle", &[])?;
     let mut script = Command::new("python3");
     script.args(["-B", &format!("{SOURCES}/compare.py")]).arg("--beegate").arg(binary);
     script.arg("--java").arg(home.join("bin/java")).arg("--oracle").arg(oracle);

@@ -18,7 +18,7 @@ where
     let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..usize::MAX {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut offer = [0; Handshake::LEN];
             stream.read_exact(&mut offer).await.unwrap();

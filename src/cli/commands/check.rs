@@ -46,7 +46,6 @@ pub struct CheckArguments {
 
 /// Prints warnings and certificate errors, or confirms that the configuration is valid and names
 /// its authentication mode. The caller has already checked the rules between keys.
-#[must_use]
 pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
     for warning in &loaded.warnings {
         warn(format!("warning: {warning}"));

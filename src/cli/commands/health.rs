@@ -39,7 +39,6 @@ pub struct HealthArguments {
 }
 
 /// Requests the path and prints the status unless it is 200.
-#[must_use]
 pub fn run(arguments: &HealthArguments, config: &Config) -> ExitCode {
     execute(async {
         let began = Instant::now();

@@ -24,7 +24,6 @@ const REQUEST_BYTES: u64 = 1024;
 const CLOCK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs the cluster until it is interrupted.
-#[must_use]
 pub fn run(arguments: &DevArguments, loaded: &Loaded) -> ExitCode {
     execute(async {
         let Err(error) = supervise(arguments, loaded).await else { return Ok(ExitCode::SUCCESS) };

@@ -34,7 +34,6 @@ pub(crate) fn duration_option(text: &str) -> Result<Duration, String> {
 }
 
 /// Prints the help, the version, or an argument error with a hint.
-#[must_use]
 pub fn usage(error: &clap::Error) -> ExitCode {
     let arguments = std::env::args_os().map(|one| one.to_string_lossy().into_owned());
     let arguments: Vec<String> = arguments.collect();

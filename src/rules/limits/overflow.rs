@@ -128,7 +128,9 @@ impl Overflow {
         *state.waiting.entry(session).or_default() += bytes;
         let buffered: usize = state.waiting.values().map(|bytes| WINDOW.min(*bytes)).sum();
         drop(state);
-        Some(Waiting { overflow: self, session, bytes }).filter(|_| buffered <= limit)
+        // Also for a refused body, because dropping it takes back its count.
+        let waiting = Waiting { overflow: self, session, bytes };
+        (buffered <= limit).then_some(waiting)
     }
 }
 

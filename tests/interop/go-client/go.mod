@@ -1,6 +1,6 @@
 module beegate/go-client
 
-go 1.21
+go 1.27.0
 
 require (
 	github.com/camunda/zeebe/clients/go/v8 v8.5.0

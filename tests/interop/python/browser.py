@@ -37,7 +37,7 @@ class Browser:
         )
         self.session = ""
 
-    def __enter__(self) -> "Browser":
+    def __enter__(self) -> Browser:
         deadline = time.monotonic() + 20
         while True:
             try:

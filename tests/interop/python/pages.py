@@ -59,7 +59,7 @@ class Page:
         loud = [entry for entry in self.browser.console() if entry["level"] in ("SEVERE", "WARNING")]
         check(not loud, f"the console has no errors or warnings: {what}", loud)
 
-    def take(self, *steps: Callable[["Page"], None]) -> None:
+    def take(self, *steps: Callable[[Page], None]) -> None:
         for step in steps:
             step(self)
             self.quiet("after this step")

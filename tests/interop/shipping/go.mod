@@ -1,6 +1,6 @@
 module beegate/shipping
 
-go 1.21
+go 1.27.0
 
 require (
 	k8s.io/api v0.29.15

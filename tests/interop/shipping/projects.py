@@ -99,7 +99,7 @@ def npm(file: Path, project: Path) -> None:
     use("npm", [beegate], project)
     code, out, error = run(["npm", "test", *options], cwd=project)
     report(code == 0 and "3 passed, 0 failed" in out, "a script of the project finds the command", out + error)
-    # As on Windows, and before Node 22.15.
+    # As on Windows.
     use("npm without execve", ["node", "--import", "data:text/javascript,delete process.execve", beegate], project)
 
     [binary] = package.glob("*/beegate")

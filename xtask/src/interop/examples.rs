@@ -22,11 +22,9 @@ pub fn check(binary: &Path) -> Result<()> {
 }
 
 fn junit() -> Result<Option<Command>> {
-    if java_and_maven()?.is_none() {
-        return Ok(None);
-    }
+    let Some(java) = java_and_maven()? else { return Ok(None) };
     let project = copy("junit")?;
-    let maven = || maven(&project.display().to_string(), None);
+    let maven = || maven(&project.display().to_string(), &java);
     attempt(|| licences::check_maven(maven(), &project.join("target")))?;
     // Downloads are retried, tests are not.
     attempt(|| run(maven().arg("test-compile")))?;

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::libraries::{attempt, java_and_maven, maven, require_program};
 use super::licences;
 use crate::gateway::{Backend, Gateway};
-use crate::{cache, root, run, skipped};
+use crate::{cache, java, root, run, skipped};
 
 const FOLDER: &str = "tests/interop/process-test/json";
 const MODELS: [&str; 3] = ["order.bpmn", "small.bpmn", "fee.dmn"];
@@ -159,8 +159,9 @@ fn median_seconds(binary: &Path, project: &Path) -> Result<f64> {
 /// Downloads and compiles the suite, and returns Maven's command without a goal.
 fn prepare() -> Result<Command> {
     let output = output()?;
+    let java = java::home()?;
     let maven = || {
-        let mut maven = maven(FOLDER, None);
+        let mut maven = maven(FOLDER, &java);
         maven.arg(format!("-Doutput.folder={}", output.display()));
         maven
     };

@@ -52,7 +52,7 @@ impl Libraries {
         if let Some(java) = &mut libraries.java {
             for (name, module, version) in JAVA_VERSIONS {
                 let chosen = ["-pl", module, &format!("-Dlibrary.version={version}")];
-                let built = compiled(JAVA_FOLDER, name, &chosen, None)?;
+                let built = compiled(JAVA_FOLDER, name, &chosen)?;
                 java.tours.push(built.join(module));
             }
         }
@@ -114,7 +114,7 @@ pub(super) fn java_and_maven() -> Result<Option<PathBuf>> {
 /// Builds the Java tours with Maven.
 fn java() -> Result<Option<Java>> {
     let Some(home) = java_and_maven()? else { return Ok(None) };
-    let built = compiled(JAVA_FOLDER, "java-client", &["-pl", &JAVA_MODULES.join(",")], None)?;
+    let built = compiled(JAVA_FOLDER, "java-client", &["-pl", &JAVA_MODULES.join(",")])?;
     let tours = JAVA_MODULES.map(|module| built.join(module));
     Ok(Some(Java { home, tours: tours.into() }))
 }
@@ -129,18 +129,13 @@ pub(super) fn newest_java(class: &str) -> Result<Option<Command>> {
 /// Builds a Java program and returns the command that runs it, or `None` without Java or Maven.
 pub(crate) fn java_program(sources: &str, name: &str, class: &str) -> Result<Option<Command>> {
     let Some(home) = java_and_maven()? else { return Ok(None) };
-    let built = compiled(sources, name, &[], None)?.join(name);
+    let built = compiled(sources, name, &[])?.join(name);
     Ok(Some(program(&home, &built, class)))
 }
 
 /// Builds a Maven project into the cache directory `name`, unless that is up to date. The licences
 /// of its dependencies are checked first.
-pub(crate) fn compiled(
-    folder: &str,
-    name: &str,
-    options: &[&str],
-    java: Option<&Path>,
-) -> Result<PathBuf> {
+pub(crate) fn compiled(folder: &str, name: &str, options: &[&str]) -> Result<PathBuf> {
     let built = cache()?.join(name);
     let stamp = built.join("checked-sources.txt");
     let sources = format!("{options:?}\n{}", sources(&root().join(folder))?);
@@ -149,8 +144,9 @@ pub(crate) fn compiled(
     }
     // Remove libraries of other versions. The directory may not exist yet.
     fs::remove_dir_all(&built).ok();
+    let java = java::home()?;
     let maven = || {
-        let mut maven = maven(folder, java);
+        let mut maven = maven(folder, &java);
         maven.arg(format!("-Dout={}", built.display())).args(options);
         maven
     };
@@ -160,16 +156,10 @@ pub(crate) fn compiled(
     Ok(built)
 }
 
-/// A Maven command for the project in `folder`, without goals. `java` overrides the JDK.
-pub(super) fn maven(folder: &str, java: Option<&Path>) -> Command {
+/// A Maven command for the project in `folder`, without goals.
+pub(super) fn maven(folder: &str, java: &Path) -> Command {
     let mut maven = Command::new("mvn");
-    let home = std::env::var_os("JAVA_HOME").map(PathBuf::from);
-    if let Some(java) = java {
-        maven.env("JAVA_HOME", java);
-    } else if home.is_some_and(|home| !home.join("bin").join("javac").exists()) {
-        // Maven finds a compiler by itself, unless JAVA_HOME points to a Java without one.
-        maven.env_remove("JAVA_HOME");
-    }
+    maven.env("JAVA_HOME", java);
     maven.args(["-q", "-B", "-f"]).arg(format!("{folder}/pom.xml"));
     maven
 }

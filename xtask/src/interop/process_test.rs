@@ -16,24 +16,22 @@ const TENANTS: &str = "TenantsTest";
 
 /// Runs the suite if Java is installed. It also validates the records exported to `events`.
 pub fn check(binary: &Path, gateway: &Gateway, events: &Path) -> Result<()> {
-    if java_and_maven()?.is_none() {
-        return Ok(());
-    }
+    let Some(java) = java_and_maven()? else { return Ok(()) };
     let output = cache()?.join("process-test");
-    attempt(|| licences::check_maven(maven(FOLDER, None), &output))?;
+    attempt(|| licences::check_maven(maven(FOLDER, &java), &output))?;
     // Downloads are retried, tests are not.
-    attempt(|| run(maven(FOLDER, None).arg("test-compile")))?;
-    suite(gateway, &format!("!{TENANTS}"), events)?;
+    attempt(|| run(maven(FOLDER, &java).arg("test-compile")))?;
+    suite(&java, gateway, &format!("!{TENANTS}"), events)?;
     let log = cache()?.join("interop-tenants.log");
     let tenants = Gateway::start(binary, Backend::Embedded, &["multi_tenancy.enabled=true"], log)?;
-    suite(&tenants, TENANTS, events)?;
+    suite(&java, &tenants, TENANTS, events)?;
     tenants.stop()?;
     println!("process-test passed");
     Ok(())
 }
 
-fn suite(gateway: &Gateway, tests: &str, events: &Path) -> Result<()> {
-    let mut maven = maven(FOLDER, None);
+fn suite(java: &Path, gateway: &Gateway, tests: &str, events: &Path) -> Result<()> {
+    let mut maven = maven(FOLDER, java);
     maven.arg(format!("-Dgrpc={}", gateway.grpc)).arg(format!("-Drest={}", gateway.rest));
     maven.arg(format!("-Dmonitoring={}", gateway.monitoring)).arg(format!("-Dtest={tests}"));
     run(maven.arg(format!("-Devents={}", events.display())).arg("test"))

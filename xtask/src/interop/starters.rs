@@ -25,7 +25,7 @@ pub fn check(binary: &Path) -> Result<()> {
             ["group", "starter", "release", "boot"].iter().zip(starter.split(':').chain([boot]));
         let options = Vec::from_iter(values.map(|(name, value)| format!("-D{name}={value}")));
         let options = Vec::from_iter(options.iter().map(String::as_str));
-        let built = compiled(FOLDER, &format!("starter-{index}"), &options, None)?;
+        let built = compiled(FOLDER, &format!("starter-{index}"), &options)?;
         let mut test = Command::new(binary.canonicalize()?);
         test.args(["test", "examples/json", "--"]).arg(java.join("bin/java"));
         test.args(["-XX:TieredStopAtLevel=1", "-cp"]);

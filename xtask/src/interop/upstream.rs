@@ -8,10 +8,10 @@ use beegate_model::Release;
 
 use super::libraries::maven;
 use super::licences;
-use crate::run;
+use crate::{java, run};
 
 const FOLDER: &str = "tests/interop/upstream";
-const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies";
+const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
 
 /// Compares the newest libraries, including pre-releases, with those of the supported release.
 pub fn check() -> Result<()> {
@@ -24,8 +24,9 @@ pub fn check() -> Result<()> {
 }
 
 fn download(into: &Path, protocol: &str, sdk: [&str; 2]) -> Result<()> {
+    let java = java::home()?;
     let maven = || {
-        let mut maven = maven(FOLDER, None);
+        let mut maven = maven(FOLDER, &java);
         maven.arg("--update-snapshots").arg(format!("-Dprotocol={protocol}"));
         maven
     };

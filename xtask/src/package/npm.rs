@@ -36,6 +36,7 @@ pub fn build(
         "version": package.version,
         "description": package.description,
         "license": package.license,
+        "engines": { "node": ">=26" },
         "os": [os],
         "cpu": [cpu],
         "bin": { "beegate": "beegate.mjs" },

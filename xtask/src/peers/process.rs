@@ -13,8 +13,6 @@ use crate::interop::{compiled, require_program};
 use crate::{cache, java, ports};
 
 const SOURCES: &str = "tests/interop/peers";
-/// The Java release that Camunda's libraries require.
-const JAVA: u32 = 21;
 /// The timeout of every wait in this suite.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -47,13 +45,13 @@ impl Version {
         ];
         let options: Vec<&str> = options.iter().map(String::as_str).collect();
         let name = format!("peers-8.{}", self.minor);
-        compiled(SOURCES, &name, &options, Some(&java::home_since(JAVA)?))
+        compiled(SOURCES, &name, &options)
     }
 }
 
 /// Fails if the programs that build peers are missing.
 pub fn tools() -> Result<()> {
-    java::home_since(JAVA)?;
+    java::home()?;
     require_program("mvn", "--version")
 }
 
@@ -113,7 +111,7 @@ impl Peers {
         let log = cache()?.join(format!("peers-8.{}-{layout}.err", version.minor));
         let built = version.build()?;
         let port = consecutive_ports(members)?;
-        let mut command = Command::new(java::home_since(JAVA)?.join("bin").join("java"));
+        let mut command = Command::new(java::home()?.join("bin").join("java"));
         command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m"]);
         // Kryo and the MsgPack library access these by reflection.
         for package in ["java.util", "java.nio", "sun.nio.ch", "jdk.internal.misc"] {

@@ -87,7 +87,7 @@ fn collect(value: &Value, path: &[String], uses: &mut Vec<SecretUse>) {
         }
         Value::Context(entries) => {
             for (key, field) in entries.iter() {
-                collect(field, &[path, &[key.to_string()]].concat(), uses);
+                collect(field, &[path, std::slice::from_ref(key)].concat(), uses);
             }
         }
         _ => {}

@@ -277,7 +277,7 @@ impl LongPolls {
             return;
         }
         let at = if queue.polls == 0 {
-            Some(queue.used_at + probe).filter(|_| unused)
+            unused.then_some(queue.used_at + probe)
         } else if queue.parked.is_empty() {
             None
         } else {

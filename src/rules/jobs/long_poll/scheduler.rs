@@ -178,7 +178,7 @@ impl LongPolls {
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);
-        let review = Some(self.review_at).filter(|_| !self.requests.is_empty());
+        let review = (!self.requests.is_empty()).then_some(self.review_at);
         timer.into_iter().chain(wake).chain(review).min()
     }
 

@@ -310,7 +310,7 @@ impl Observations {
     /// collected before the activation of its job.
     #[must_use]
     pub fn take_results(&mut self) -> Self {
-        let results = self.results.drain(..).collect();
+        let results = self.results.split_off(0);
         let lost_results = self.lost_results;
         self.lost_results = false;
         self.requested = None;
@@ -326,7 +326,7 @@ impl Observations {
             calls: std::mem::take(&mut self.calls),
             announced: std::mem::take(&mut self.announced),
             // The list keeps its capacity for the next jobs.
-            activations: self.activations.drain(..).collect(),
+            activations: self.activations.split_off(0),
             ..Self::default()
         }
     }

@@ -1,6 +1,6 @@
 //! SIMD search for the next byte of a string that needs special handling.
 
-use wide::{CmpEq as _, CmpLt as _, i8x16};
+use wide::i8x16;
 
 /// Bytes examined at once.
 pub(super) const BLOCK: usize = 16;
@@ -23,13 +23,13 @@ fn all(byte: u8) -> i8x16 {
 /// Number of bytes before the first match.
 #[inline(always)]
 fn before(found: i8x16) -> usize {
-    (found.move_mask() | 1 << BLOCK).trailing_zeros() as usize
+    (found.to_bitmask() | 1 << BLOCK).trailing_zeros() as usize
 }
 
 /// Quote, backslash and control characters.
 #[inline(always)]
 fn special(bytes: i8x16, quote: u8) -> i8x16 {
-    bytes.cmp_eq(all(quote)) | bytes.cmp_eq(all(b'\\')) | (bytes & all(0xe0)).cmp_eq(all(0))
+    bytes.simd_eq(all(quote)) | bytes.simd_eq(all(b'\\')) | (bytes & all(0xe0)).simd_eq(all(0))
 }
 
 /// [`plain_prefix`] of one block.
@@ -43,13 +43,13 @@ pub(super) fn plain_in(block: &Block, quote: u8) -> usize {
 fn special_or_non_ascii(bytes: i8x16) -> i8x16 {
     // As signed bytes, non-ASCII bytes are less than a space too. Flipping one bit moves the quote
     // directly above that range.
-    (bytes ^ all(2)).cmp_lt(all(b' ' + 1)) | bytes.cmp_eq(all(b'\\'))
+    (bytes ^ all(2)).simd_lt(all(b' ' + 1)) | bytes.simd_eq(all(b'\\'))
 }
 
 /// Special bytes, and the first bytes of four-byte characters.
 #[inline(always)]
 fn special_or_four_byte(bytes: i8x16) -> i8x16 {
-    special(bytes, b'"') | (bytes & all(0xf0)).cmp_eq(all(0xf0))
+    special(bytes, b'"') | (bytes & all(0xf0)).simd_eq(all(0xf0))
 }
 
 /// [`ascii_prefix`] of one block.
@@ -78,7 +78,7 @@ fn copy_prefix(from: &[u8], to: &mut [u8], find: impl Fn(i8x16) -> i8x16) -> usi
         *to = *from;
         let [low, high] = bytemuck::cast::<_, [i8x16; 2]>(*from).map(&find);
         if (low | high).any() {
-            return len + (low.move_mask() | high.move_mask() << BLOCK).trailing_zeros() as usize;
+            return len + (low.to_bitmask() | high.to_bitmask() << BLOCK).trailing_zeros() as usize;
         }
         len += STRIDE;
     }

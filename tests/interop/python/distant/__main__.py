@@ -58,7 +58,8 @@ def run_scenes() -> int:
 
     with ExitStack() as cleanup:
         link_program = Path(cleanup.enter_context(tempfile.TemporaryDirectory()), "link")
-        subprocess.run(["cc", "-Wall", "-Wextra", Path(__file__).with_name("link.c"), "-o", link_program], check=True)
+        source = Path(__file__).with_name("link.c")
+        subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", source, "-o", link_program], check=True)
         broker = cleanup.enter_context(launcher.gateway(*SETTINGS, "broker.partitions=1"))
         threads = cleanup.enter_context(ThreadPoolExecutor(len(SCENES)))
         runs = {}

@@ -191,7 +191,7 @@ def main(binary, *names):
         for column in range(3):
             with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
                 shim, source = Path(folder, "system.so"), Path(__file__).with_name("system.c")
-                subprocess.run(["cc", "-shared", "-fPIC", source, "-o", shim, "-ldl"], check=True)
+                subprocess.run(["cc", "-std=gnu23", "-shared", "-fPIC", source, "-o", shim, "-ldl"], check=True)
                 run_column(Stage(binary, shim, Path(folder), cleanup), column, names, failures)
     finally:
         for failure in failures:

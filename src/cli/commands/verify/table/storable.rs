@@ -67,9 +67,9 @@ fn every_model_has_values_that_each_database_stores() {
     for (name, model) in MODELS.into_iter().chain([("main", include_str!("../process.bpmn"))]) {
         assert!(model.is_ascii(), "{name}");
         let parts: Vec<&str> = model.split('"').collect();
-        for pair in parts.chunks_exact(2) {
-            let attribute = pair[0].trim_end_matches('=').rsplit(' ').next().expect("a name");
-            let value = pair[1].parse::<i64>().map_or_else(|_| json!(pair[1]), Value::from);
+        for [before, text] in parts.as_chunks().0 {
+            let attribute = before.trim_end_matches('=').rsplit(' ').next().expect("a name");
+            let value = text.parse::<i64>().map_or_else(|_| json!(text), Value::from);
             assert_eq!(refusal(attribute, &value), None, "{name}: {attribute}={value}");
         }
         // Each header of a user task becomes a field of the tasks' index, and stays in its mapping.
