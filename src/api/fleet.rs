@@ -96,7 +96,7 @@ impl FleetQuery {
     /// Uses the peer's address as the client id if the query has none.
     pub fn from(mut self, peer: Option<SocketAddr>) -> Self {
         if self.client.is_empty() {
-            self.client = peer.map_or_else(String::new, |peer| peer.ip().to_string());
+            self.client = peer.map_or_default(|peer| peer.ip().to_string());
         }
         self
     }

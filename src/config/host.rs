@@ -12,7 +12,7 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<String, 
     if !host.contains(['[', ']']) {
         return Ok(host);
     }
-    let address = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let address = host.strip_circumfix('[', ']');
     let address = address.filter(|address| address.parse::<Ipv6Addr>().is_ok());
     address.map(str::to_owned).ok_or_else(|| {
         de::Error::custom(format!(

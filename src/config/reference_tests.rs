@@ -31,7 +31,7 @@ fn reference() -> String {
             let _ = writeln!(examples, "{example}");
         } else if let Some(sentence) = line.strip_prefix('#') {
             comment.push(markdown(sentence.trim()));
-        } else if let Some(section) = line.strip_prefix('[').and_then(|l| l.strip_suffix(']')) {
+        } else if let Some(section) = line.strip_circumfix('[', ']') {
             flush(&mut page, &mut examples);
             prefix = format!("{section}.");
             let intro = std::mem::take(&mut comment).join(" ");

@@ -75,7 +75,7 @@ fn date_time(date: &str, time: civil::Time) -> Option<civil::DateTime> {
 
 /// Four digits, or up to ten after a sign.
 fn parse_year(text: &str) -> Option<i32> {
-    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let digits = text.trim_prefix(['+', '-']);
     let year = number(digits).filter(|year| *year <= 999_999_999)?;
     match (text.chars().next()?, digits.len()) {
         ('+', 5..=10) | ('0'..='9', 4) => Some(year),

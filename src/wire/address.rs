@@ -45,7 +45,7 @@ impl FromStr for Address {
     fn from_str(text: &str) -> Result<Self, InvalidAddress> {
         let invalid = || InvalidAddress(text.to_owned());
         let (host, port) = text.rsplit_once(':').ok_or_else(invalid)?;
-        let host = host.strip_prefix('[').and_then(|h| h.strip_suffix(']')).unwrap_or(host);
+        let host = host.strip_circumfix('[', ']').unwrap_or(host);
         let port = port.parse().map_err(|_| invalid())?;
         if host.is_empty() {
             return Err(invalid());

@@ -275,6 +275,8 @@ impl Message {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -333,7 +335,7 @@ mod tests {
             heartbeat.wrote(at(second));
             match heartbeat.due(at(second)) {
                 Due::Send => heartbeat.sent(at(second)),
-                due => assert!(matches!(due, Due::At(Some(_))), "{due:?} after {second} s"),
+                due => assert_matches!(due, Due::At(Some(_)), "{due:?} after {second} s"),
             }
         }
         heartbeat.wrote(at(20));

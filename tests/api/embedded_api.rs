@@ -1,6 +1,8 @@
 //! What the REST port has only with the embedded broker: MCP, the description of its searches, and
 //! its own errors. `cargo xtask interop --newest` checks the same with the official clients.
 
+use std::assert_matches;
+
 use beegate::config::{AuthenticationMode, Config, Keys, RejectUnknownFields};
 use serde_json::{Value, json};
 
@@ -174,7 +176,7 @@ async fn mcp_has_the_authentication_tenants_and_origin_checks_of_the_rest_api() 
     let direct = Request::new("POST", "/v2/process-instances").json(&creation.to_string());
     let direct = direct.header("Authorization", DEMO).send(to).await.json();
     let call = tool("createProcessInstance", creation).header("Authorization", DEMO);
-    assert!(matches!(direct["status"].as_u64(), Some(401 | 403)), "{direct}");
+    assert_matches!(direct["status"].as_u64(), Some(401 | 403), "{direct}");
     assert_eq!(call.send(to).await.json()["result"]["structuredContent"], direct);
 }
 

@@ -318,7 +318,7 @@ async fn the_manual_quotes_each_common_error_under_its_status() {
     let mut errors = common_errors().await;
     for row in rows {
         let cells: Vec<&str> = row.split(" | ").collect();
-        let Some(text) = cells[1].strip_prefix('"').and_then(|it| it.strip_suffix('"')) else {
+        let Some(text) = cells[1].strip_circumfix('"', '"') else {
             continue;
         };
         let statuses = cells[0].replace('_', "").to_lowercase();

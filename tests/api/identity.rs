@@ -12,6 +12,7 @@ mod quotas;
 mod recorded;
 mod streams;
 
+use std::assert_matches;
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -352,7 +353,7 @@ async fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_cl
         let unknown = Signer::rsa(&format!("x{i}"), RSA_2, "RS256").token(&claims);
         let refused = fixture.topology(&unknown).await.expect_err("unknown");
         // The second applies once a fetch has failed.
-        assert!(matches!(refused.code(), Code::Unauthenticated | Code::Unavailable), "{refused}");
+        assert_matches!(refused.code(), Code::Unauthenticated | Code::Unavailable, "{refused}");
     }
     let fetches = provider.requests("/keys") - before;
     let allowed = started.elapsed().as_millis() / 500 + 1;

@@ -1,6 +1,8 @@
 //! The frontends' limits at their boundaries: the largest value passes, and the next one is refused.
 //! The numbers are those of the manual, so that a changed constant is noticed.
 
+use std::assert_matches;
+
 use beegate::config::{AuthenticationMode, Config, DocumentStore};
 use beegate_api::grpc::proto as pb;
 use harness::{eventually, soon};
@@ -112,7 +114,7 @@ async fn rest_requests_are_accepted_up_to_each_limit() {
     let cluster = cluster().await;
     for &(largest, status, reason, request) in REST {
         let passed = request(largest).send(cluster.fixture.rest).await;
-        assert!(matches!(passed.status, 200 | 201 | 204), "{largest}, {reason}: {passed:?}");
+        assert_matches!(passed.status, 200 | 201 | 204, "{largest}, {reason}: {passed:?}");
         let Request { method, path, .. } = request(largest);
         crate::openapi::check(&method, &path, passed.status, &passed.body).await;
         cluster.take_commands();

@@ -1,5 +1,6 @@
 //! Tests of the xDS service for gRPC clients that balance load themselves.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use beegate::config::{AuthenticationMode, Config};
@@ -186,7 +187,7 @@ async fn streams_end_when_the_gateway_stops() {
     let ended = tokio::spawn(async move { xds.recv().await });
     fixture.stop_with_clients_connected().await;
     let ended = ended.await.expect("no panic");
-    assert!(matches!(ended, Ok(None)), "{ended:?}");
+    assert_matches!(ended, Ok(None));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -53,8 +53,8 @@ fn reachable<'t>(from: &str, needs: &BTreeMap<&'t str, BTreeSet<&'t str>>) -> BT
 }
 
 fn module_path(file: &str) -> Path<'_> {
-    let name = file.strip_suffix(".rs").unwrap_or(file);
-    let name = name.strip_suffix("/mod").unwrap_or(name);
+    let name = file.trim_suffix(".rs");
+    let name = name.trim_suffix("/mod");
     if name == "lib" { Vec::new() } else { name.split('/').collect() }
 }
 

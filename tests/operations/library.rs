@@ -1,5 +1,6 @@
 //! A Rust program configures and starts a gateway through `beegate::bootstrap`.
 
+use std::assert_matches;
 use std::process::Command;
 
 use beegate::bootstrap::{self, RunError};
@@ -48,7 +49,7 @@ async fn program() {
     assert_eq!(topology.json::<Value>().await.expect("JSON")["partitionsCount"], 2);
 
     let second = start(config(rest.port(), 0)).join().expect("no panic");
-    assert!(matches!(second, Err(RunError::Http { table: "rest", .. })), "{second:?}");
+    assert_matches!(second, Err(RunError::Http { table: "rest", .. }));
 
     let drain = web::client().post(format!("http://{admin}/drain"));
     // The gateway may stop before it has responded.

@@ -29,7 +29,7 @@ pub fn write(file: &Path, text: &str) -> Result<()> {
 /// Reads a text file.
 pub fn read(file: &Path) -> Result<String> {
     let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 /// Packs the folder `name` of `parent` as a compressed tar file.

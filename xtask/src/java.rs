@@ -37,6 +37,6 @@ fn java_on_path() -> Option<PathBuf> {
 
 fn java_version(home: &Path) -> Option<u32> {
     let told = Command::new(home.join("bin").join("java")).arg("-version").output().ok()?;
-    let text = String::from_utf8_lossy(&told.stderr).into_owned();
+    let text = String::from_utf8_lossy_owned(told.stderr);
     text.split('"').nth(1)?.split('.').next()?.parse().ok()
 }

@@ -230,6 +230,7 @@ impl Drop for JobCaller {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::sync::mpsc;
 
     use super::*;
@@ -253,7 +254,7 @@ mod tests {
         let (queue, caller, _outcomes) = overfilled();
         caller.fail(GatewayError::ShuttingDown);
         assert!(queue.try_next().unwrap().is_ok());
-        assert!(matches!(queue.try_next(), Some(Err(GatewayError::ShuttingDown))));
+        assert_matches!(queue.try_next(), Some(Err(GatewayError::ShuttingDown)));
     }
 
     #[tokio::test(start_paused = true)]
@@ -309,7 +310,7 @@ mod tests {
         assert!(caller.is_gone());
         drop(caller);
         let next = queue.poll_next(&Context::from_waker(Waker::noop()));
-        assert!(matches!(next, Poll::Ready(None)), "{next:?}");
+        assert_matches!(next, Poll::Ready(None));
         assert_eq!(queue.end_reason(), Some(reason));
     }
 }

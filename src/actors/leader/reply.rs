@@ -93,6 +93,8 @@ fn accept(kind: CommandKind, response: ExecuteCommandResponse) -> CommandResult 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use bytes::BytesMut;
 
     use super::*;
@@ -142,7 +144,7 @@ mod tests {
         let with_result = CommandKind::CreateProcessInstanceWithResult;
         assert_eq!(read(with_result, &response()), Ok(expected));
         let error = read(CommandKind::CreateProcessInstance, &response()).unwrap_err();
-        assert!(matches!(error, GatewayError::Internal(_)), "{error}");
+        assert_matches!(error, GatewayError::Internal(_), "{error}");
     }
 
     #[test]
@@ -195,7 +197,7 @@ mod tests {
                 .to_string()
                 .contains("failed to handle message: Invalid TEMPLATE_ID: 401")
         );
-        assert!(matches!(read(Status::ProtocolException, b""), GatewayError::Internal(_)));
-        assert!(matches!(read(Status::Ok, b"garbage"), GatewayError::Internal(_)));
+        assert_matches!(read(Status::ProtocolException, b""), GatewayError::Internal(_));
+        assert_matches!(read(Status::Ok, b"garbage"), GatewayError::Internal(_));
     }
 }

@@ -1,5 +1,6 @@
 //! Checks requests and responses against recorded bytes.
 
+use std::assert_matches;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -205,7 +206,7 @@ fn errors_of_partitions_keep_code_and_text() {
     let garbage = Bytes::from_static(b"garbage");
     for operation in [ManagementOperation::FlowControl, ManagementOperation::TakeBackup(1)] {
         let response = codec::response(&operation, &leader, &garbage);
-        assert!(matches!(response, Err(ManagementError::Unreadable(_))), "{response:?}");
+        assert_matches!(response, Err(ManagementError::Unreadable(_)));
     }
 }
 
@@ -247,7 +248,7 @@ async fn a_change_of_exporting_succeeds_only_when_it_is_complete() {
     let completed = run(ExportingMode::Paused, 3, ended(7, 1)).await;
     assert_eq!(completed, Ok(Some(ManagementOutcome::Done)));
     let failed = run(ExportingMode::SoftPaused, 2, ended(7, 2)).await;
-    assert!(matches!(failed, Err(ManagementError::Failed(_))), "{failed:?}");
+    assert_matches!(failed, Err(ManagementError::Failed(_)));
     let pending = run(ExportingMode::Resumed, 1, ended(8, 1)).await;
-    assert!(matches!(pending, Err(ManagementError::Timeout(_))), "{pending:?}");
+    assert_matches!(pending, Err(ManagementError::Timeout(_)));
 }

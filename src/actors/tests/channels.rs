@@ -1,5 +1,6 @@
 //! Partitions that share a socket to their broker.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 
 use futures::future::join_all;
@@ -127,7 +128,7 @@ async fn a_socket_stays_until_its_last_partition_has_moved() {
     let held = [arrived.recv().await.unwrap(), arrived.recv().await.unwrap()];
     gateway.publish(led_by(1, &new, &old));
     let error = moved.await.unwrap().unwrap_err();
-    assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
+    assert_matches!(error, GatewayError::LeaderChanged { .. }, "{error}");
     // One of these replies is for a slot that is no longer in use.
     held.into_iter().for_each(Arrived::complete);
     assert_eq!(stayed.await.unwrap().unwrap().key, unrepeatable(10, 2).key);

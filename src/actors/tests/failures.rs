@@ -1,5 +1,7 @@
 //! Brokers that misbehave, clients that leave, limits that are reached.
 
+use std::assert_matches;
+
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -85,7 +87,7 @@ async fn garbage_and_giant_frames_end_the_connection_and_nothing_else() {
     let session = session(&gateway);
     for _ in garbage {
         let error = execute(&session, unrepeatable(1, 1)).await.unwrap_err();
-        assert!(matches!(error, GatewayError::ConnectionClosed { .. }), "{error}");
+        assert_matches!(error, GatewayError::ConnectionClosed { .. }, "{error}");
     }
     assert!(gateway.actors().iter().all(|actor| actor.restarts.panic == 0));
     shutdown.stop(TEST_TIMEOUT).await;
@@ -102,7 +104,7 @@ async fn a_refused_connection_fails_at_once_or_is_retried() {
     assert!(attempts[0].contains(&address.to_string()), "{attempts:?}");
     let rest = Command { transport_retry: false, ..keyed(1, 1) };
     let error = execute(&session, rest).await.unwrap_err();
-    assert!(matches!(error, GatewayError::Connect { .. }), "{error}");
+    assert_matches!(error, GatewayError::Connect { .. }, "{error}");
 
     // With transport retry the command waits for the broker to come up.
     let waiting = call(&session, keyed(1, 9));
@@ -243,7 +245,7 @@ async fn jobs_of_an_abandoned_activation_are_returned() {
         let call = started(500);
         let activation = harness::soon(arrived.recv()).await.unwrap();
         let error = call.await.unwrap().unwrap_err();
-        assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
+        assert_matches!(error, GatewayError::Timeout { .. }, "{error}");
         activation
     };
     let too_late = timed_out().await;

@@ -1,5 +1,7 @@
 //! Leaders that go silent or lose their partition while commands are in flight.
 
+use std::assert_matches;
+
 use super::broker::{Arrived, FakeBroker, view};
 use super::failures::raw_broker;
 use super::holding::patient;
@@ -147,7 +149,7 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
                 tokio::time::timeout(TEST_TIMEOUT, call).await.expect("answered").unwrap();
             // The creation may have been one for the other partition.
             let Err(error) = response else { continue };
-            assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
+            assert_matches!(error, GatewayError::LeaderChanged { .. }, "{error}");
             assert_eq!(error.grpc_code(), tonic::Code::Aborted, "clients do not retry this code");
             assert!(error.to_string().contains("partition 1"), "{error}");
         }

@@ -1,5 +1,6 @@
 //! The idempotency keys of a gateway that stops.
 
+use std::assert_matches;
 use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -126,7 +127,7 @@ async fn a_creation_that_outlasts_its_owner_is_not_repeated() {
     let (relayed, _at_broker, owner_stop) = Relayed::start().await;
     owner_stop.stop(Duration::ZERO).await;
     let retry = relayed.retry().await;
-    assert!(matches!(retry, Err(GatewayError::OutcomeUnknown { .. })), "{retry:?}");
+    assert_matches!(retry, Err(GatewayError::OutcomeUnknown { .. }));
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! Commands that wait for a leader.
 
+use std::assert_matches;
+
 use beegate_metrics::Exposition;
 use beegate_model::{BrokerId, ErrorCode};
 
@@ -196,7 +198,7 @@ async fn held_results_beyond_their_budget_are_refused_instead_of_stopping_others
     let _held = call(&session, completion());
     reaches(&gateway, "beegate_held_commands", "1", 1).await;
     let error = execute(&session, completion()).await.unwrap_err();
-    assert!(matches!(error, GatewayError::Overloaded { limit: Limit::HeldResults, .. }), "{error}");
+    assert_matches!(error, GatewayError::Overloaded { limit: Limit::HeldResults, .. }, "{error}");
 }
 
 #[tokio::test]
@@ -231,8 +233,7 @@ async fn held_commands_leave_capacity_for_the_other_partitions() {
         let mut calls: Vec<Call> = (0..7).map(|_| call(&session, message())).collect();
         reaches(&gateway, "beegate_held_commands", "1", 7).await;
         let error = execute(&session, message()).await.unwrap_err();
-        assert!(
-            matches!(error, GatewayError::Overloaded { limit, .. } if limit.key() == key),
+        assert_matches!(error, GatewayError::Overloaded { limit, .. } if limit.key() == key,
             "{error}"
         );
         reaches(&gateway, "beegate_holds_rejected_total", "1", 1).await;

@@ -1,5 +1,6 @@
 //! Creations with an idempotency key.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -60,7 +61,7 @@ async fn creations_with_the_same_key_run_once() {
     let refused = response_of(create(&session, "order-1", differs)).await;
     assert_eq!(refused, Err(GatewayError::IdempotencyKeyReused));
     let illegal = response_of(create(&session, "order 1", creation())).await;
-    assert!(matches!(illegal, Err(GatewayError::InvalidArgument(_))), "{illegal:?}");
+    assert_matches!(illegal, Err(GatewayError::InvalidArgument(_)));
     assert!(arrived.try_recv().is_err(), "the broker saw two creations");
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
     assert_eq!((&observed["keys"], &observed["ran"]), (&2.into(), &2.into()), "{observed}");
@@ -130,7 +131,7 @@ async fn a_late_response_is_cached_for_the_retry() {
     let brief = Command { timeout: Some(Duration::from_millis(100)), ..creation() };
     connected(&gateway).await;
     let error = response_of(create(&session, "late", brief)).await.expect_err("no response yet");
-    assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
+    assert_matches!(error, GatewayError::Timeout { .. }, "{error}");
     // A client that goes away does not cancel the attempt either.
     let gone = create(&session, "gone", creation());
     let late = arrived.recv().await.expect("the late one");
@@ -151,14 +152,14 @@ async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
     let session = session(&gateway);
     broker.on_command(|arrived| arrived.fail(ErrorCode::ResourceExhausted, "full"));
     let full = response_of(create(&session, "a", creation())).await;
-    assert!(matches!(full, Err(GatewayError::AllPartitionsFailed { .. })), "{full:?}");
+    assert_matches!(full, Err(GatewayError::AllPartitionsFailed { .. }));
     broker.on_command(|arrived| arrived.fail(ErrorCode::InternalError, "broken"));
     let broken = response_of(create(&session, "a", creation())).await;
-    assert!(matches!(broken, Err(GatewayError::Broker { .. })), "{broken:?}");
+    assert_matches!(broken, Err(GatewayError::Broker { .. }));
     broker.on_command(super::broker::Arrived::complete);
     let unknown = response_of(create(&session, "a", creation())).await.expect_err("not again");
     assert!(unknown.to_string().contains("broken"), "{unknown}");
-    assert!(matches!(unknown, GatewayError::OutcomeUnknown { .. }));
+    assert_matches!(unknown, GatewayError::OutcomeUnknown { .. });
     assert!(response_of(create(&session, "b", creation())).await.is_ok());
     shutdown.stop(TEST_TIMEOUT).await;
 }
@@ -351,7 +352,7 @@ async fn interrupt(session: &SessionHandle) {
 
 #[track_caller]
 fn assert_unknown(response: Result<Reply, GatewayError>) {
-    assert!(matches!(response, Err(GatewayError::OutcomeUnknown { .. })), "{response:?}");
+    assert_matches!(response, Err(GatewayError::OutcomeUnknown { .. }));
 }
 
 #[tokio::test]
@@ -556,7 +557,7 @@ async fn unauthenticated_peers_create_nothing() {
             let request =
                 messenger.request(&there, subject, Bytes::from_static(b"\x01"), TEST_TIMEOUT);
             let refused = request.await;
-            assert!(matches!(refused, Err(RequestError::NoHandler { .. })), "{refused:?}");
+            assert_matches!(refused, Err(RequestError::NoHandler { .. }));
         }
     }
     assert_eq!(created.load(Relaxed), 0);

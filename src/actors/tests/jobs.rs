@@ -1,5 +1,6 @@
 //! Job streams with the test acting as the broker: registration, pushes and their outcomes.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 
 use super::broker::{FakeBroker, StreamChange, messenger, on_streams, push, serve_as, view};
@@ -251,7 +252,7 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
     for (key, stream) in (8..).zip(&added[1..]) {
         PushStreamResponse::decode(&fixture.push(stream.id, key).await).unwrap();
     }
-    assert!(matches!(harness::soon(early.next()).await, Some(Ok(_))), "the stream has stayed open");
+    assert_matches!(harness::soon(early.next()).await, Some(Ok(_)), "the stream has stayed open");
 }
 
 #[tokio::test]
@@ -387,7 +388,7 @@ async fn a_session_that_panics_returns_queued_jobs_without_its_frontend() {
     assert_eq!(harness::soon(fixture.returned_keys.recv()).await, Some(key));
     eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
-    assert!(matches!(stream.end_reason(), Some(EndReason::Unavailable(_))));
+    assert_matches!(stream.end_reason(), Some(EndReason::Unavailable(_)));
     assert!(fixture.open("w").next().await.is_none(), "a failed session opens no stream");
 }
 
@@ -399,7 +400,7 @@ async fn expired_credentials_end_only_their_own_stream() {
     fixture.session = fixture.session.for_call(CallScope { expires, ..CallScope::default() });
     let mut expiring = fixture.open("w");
     assert!(tokio::time::timeout(TEST_TIMEOUT, expiring.next()).await.unwrap().is_none());
-    assert!(matches!(expiring.end_reason(), Some(EndReason::Unauthenticated(_))));
+    assert_matches!(expiring.end_reason(), Some(EndReason::Unauthenticated(_)));
     assert!(futures::poll!(std::pin::pin!(lasting.next())).is_pending());
 }
 
@@ -445,10 +446,10 @@ async fn job_types_are_spread_over_actors_that_share_one_limit_and_show_their_su
     assert_eq!(actors()[0].observed["registrations"].as_array().unwrap().len(), TYPES);
 
     let error = fixture.open("w").next().await.unwrap().unwrap_err();
-    assert!(matches!(
+    assert_matches!(
         error,
         GatewayError::Overloaded { limit: beegate_error::Limit::JobStreams, .. }
-    ));
+    );
     drop(streams);
     eventually("removed", || fixture.removed.lock().unwrap().len() == TYPES).await;
     assert_eq!(fixture.shutdown.jobs().open_streams(), 0);
@@ -527,7 +528,7 @@ async fn many_clients_learn_that_their_actor_panicked() {
     let Crowd { fixture, stream, mut clients } = Crowd::gather().await;
     fixture.shutdown.jobs().streams().of("t").send(Panic);
     for client in &mut clients {
-        assert!(matches!(client.next().await, Some(Err(GatewayError::ActorRestarted { .. }))));
+        assert_matches!(client.next().await, Some(Err(GatewayError::ActorRestarted { .. })));
         assert!(tokio::time::timeout(TEST_TIMEOUT, client.next()).await.expect("an end").is_none());
     }
     let reply = fixture.push(stream, 7).await;

@@ -1,5 +1,6 @@
 //! An overloaded leader: which commands are rejected, and where.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -157,6 +158,6 @@ async fn large_commands_for_a_silent_broker_leave_room_for_another_broker() {
     let _unanswered = soon(at_silent.recv()).await.unwrap();
 
     let error = execute(&session, large(1)).await.unwrap_err();
-    assert!(matches!(error, GatewayError::Overloaded { limit: Limit::BrokerBytes, .. }), "{error}");
+    assert_matches!(error, GatewayError::Overloaded { limit: Limit::BrokerBytes, .. }, "{error}");
     execute(&session, large(2)).await.expect("the other broker has its own share");
 }

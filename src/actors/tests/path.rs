@@ -1,5 +1,6 @@
 //! Commands and their responses.
 
+use std::assert_matches;
 use std::time::Instant;
 
 use super::broker::{FakeBroker, view};
@@ -72,7 +73,7 @@ async fn as_in_8_6_a_grpc_command_waits_for_a_leader_and_a_rest_command_does_not
     let session = session(&gateway);
     let rest = Command { transport_retry: false, ..keyed(1, 1) };
     let error = execute(&session, rest).await.unwrap_err();
-    assert!(matches!(error, GatewayError::Connect { .. }), "{error}");
+    assert_matches!(error, GatewayError::Connect { .. }, "{error}");
     let brief = Command { timeout: Some(Duration::from_millis(200)), ..keyed(1, 1) };
     let error = execute(&session, brief).await.unwrap_err();
     assert_eq!(

@@ -1,5 +1,7 @@
 //! Polls on several threads.
 
+use std::assert_matches;
+
 use super::broker::{Arrived, FakeBroker, messenger, serve, view};
 use super::panics::{poll, with_endless_jobs};
 use super::*;
@@ -284,7 +286,7 @@ async fn only_other_polls_count_against_the_quota_of_a_poll() {
     soon(first.next()).await.unwrap().unwrap().delivered();
 
     let second = soon(session.activate_jobs(poll()).next()).await;
-    assert!(matches!(second, Some(Err(GatewayError::QuotaExceeded { .. }))), "{second:?}");
+    assert_matches!(second, Some(Err(GatewayError::QuotaExceeded { .. })));
     drop(waiting_call);
     assert!(session.enter(None).is_err(), "the poll counts against other calls");
     drop(first);

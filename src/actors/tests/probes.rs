@@ -1,5 +1,7 @@
 //! The gateway asks a partition before it ejects it.
 
+use std::assert_matches;
+
 use harness::soon;
 use tokio::sync::mpsc;
 
@@ -142,10 +144,7 @@ async fn commands_that_wait_for_their_listeners_leave_room_for_the_listeners_pol
         waiting.push((call(&session, completion.clone()), soon(withheld.recv()).await));
     }
     let error = execute(&session, completion).await.unwrap_err();
-    assert!(
-        matches!(error, GatewayError::Overloaded { limit: Limit::PerPartition, .. }),
-        "{error}"
-    );
+    assert_matches!(error, GatewayError::Overloaded { limit: Limit::PerPartition, .. }, "{error}");
 
     let request = ActivateJobs { max_jobs: 1, request_timeout_ms: -1, ..poll() };
     let delivery = soon(session.activate_jobs(request).next()).await.unwrap().unwrap();

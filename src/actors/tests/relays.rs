@@ -1,5 +1,7 @@
 //! Retries with an idempotency key that wait for an attempt at another gateway.
 
+use std::assert_matches;
+
 use super::broker::{FakeBroker, messenger};
 use super::fixture::announce;
 use super::idempotency::{all_know, create, joined, joined_with, keys_of_neighbour, response_of};
@@ -31,7 +33,7 @@ async fn a_new_owner_gets_the_late_response_although_the_retry_that_asked_has_ti
     let session = session(&owner);
     let brief = Command { timeout: Some(Duration::from_millis(10)), ..creation() };
     let error = response_of(create(&session, key, brief)).await.expect_err("no response yet");
-    assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
+    assert_matches!(error, GatewayError::Timeout { .. }, "{error}");
     // Longer than the retry's timeout, with the margin of a relay.
     tokio::time::sleep(Duration::from_secs(1)).await;
 
@@ -97,9 +99,9 @@ async fn a_full_queue_refuses_a_creation_and_does_not_free_a_key_that_the_other_
     // The connection runs on this thread, so it cannot empty the queue between these calls.
     sender.send(&there, "earlier", Bytes::new()).expect("the queue has room");
     let response = peers.create(&there, &request, TEST_TIMEOUT).await;
-    assert!(matches!(response, Some(Err(GatewayError::Overloaded { .. }))), "{response:?}");
+    assert_matches!(response, Some(Err(GatewayError::Overloaded { .. })));
     let fetched = peers.fetch(&there, &request, TEST_TIMEOUT).await;
-    assert!(matches!(fetched, Err(GatewayError::OutcomeUnknown { .. })), "{fetched:?}");
+    assert_matches!(fetched, Err(GatewayError::OutcomeUnknown { .. }));
 }
 
 fn peers_of(gateway: &Gateway) -> Peers {

@@ -1,5 +1,7 @@
 //! Brokers of 8.10 and later, whose topics and management responses differ.
 
+use std::assert_matches;
+
 use prost::Message as _;
 
 use super::broker::info;
@@ -61,7 +63,7 @@ async fn the_configuration_of_8_10_is_read_from_the_coordinators_gossip() {
             });
         })
         .await;
-        assert!(matches!(fixture.query().await, Err(ManagementError::Unreadable(_))));
+        assert_matches!(fixture.query().await, Err(ManagementError::Unreadable(_)));
         fixture.upgrade("8.10.0").await;
         let cancel = ManagementOperation::Configuration(ConfigurationRequest::CancelChange(1));
         assert_eq!(fixture.gateway.manage(cancel, "test".to_owned()).await, fixture.query().await);

@@ -220,6 +220,8 @@ async fn inflate(sent: Bytes, bytes: &RequestBytes, rules: BodyRules) -> Result<
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use futures::FutureExt as _;
     use tonic::Code;
 
@@ -331,7 +333,7 @@ mod tests {
             bad[at] ^= 0x55;
             // Some bits of the gzip header are ignored.
             if let Err(status) = read(&framed(1, &bad), 7, 200_000, true) {
-                assert!(matches!(status.code(), Code::Internal | Code::ResourceExhausted));
+                assert_matches!(status.code(), Code::Internal | Code::ResourceExhausted);
             }
             let short = framed(1, &good[..at]);
             assert_eq!(code(read(&short, 7, 200_000, true)).0, Code::Internal, "{at}");

@@ -133,7 +133,7 @@ pub(super) fn refused(refusal: &Refusal) -> Status {
 
 /// The status of a path that names no rpc.
 pub fn method_not_found(path: &str) -> Status {
-    let method = shortened(path.strip_prefix('/').unwrap_or(path));
+    let method = shortened(path.trim_prefix('/'));
     Status::unimplemented(format!("Method not found: {method}"))
 }
 

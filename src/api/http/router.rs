@@ -177,11 +177,11 @@ impl Router {
 }
 
 fn split(path: &str) -> std::str::Split<'_, char> {
-    path.strip_prefix('/').unwrap_or(path).split('/')
+    path.trim_prefix('/').split('/')
 }
 
 fn segment(literal: &'static str) -> Segment {
-    match literal.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+    match literal.strip_circumfix('{', '}') {
         Some(name) => Segment::Variable(name),
         None => Segment::Literal(literal),
     }

@@ -36,6 +36,8 @@ pub fn access_of(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use base64::Engine as _;
     use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use beegate_model::{Release, Subject, Tenants};
@@ -83,7 +85,7 @@ mod tests {
         for broken in [Bytes::new(), jwt("{}"), jwt("nothing"), jwt(r#"{"authorized_tenants":1}"#)]
         {
             let access = access_of(&authority, &broken);
-            assert!(matches!(access, Err(AuthorizationError::Unreadable(_))), "{access:?}");
+            assert_matches!(access, Err(AuthorizationError::Unreadable(_)));
         }
         let other = AuthInfo { format: "PRE_AUTHORIZED".into(), ..AuthInfo::default() };
         let error = access_of(&authority, &other.to_bytes()).unwrap_err();

@@ -1,5 +1,6 @@
 //! Tests of the route table, and the ways in which other tests send requests.
 
+use std::assert_matches;
 use std::sync::{Arc, LazyLock};
 
 use http::Method;
@@ -98,7 +99,7 @@ async fn ids_that_are_words_of_other_paths_are_not_special() {
     let search = Search::open(None, Retention { finished: 1, bytes: 1 << 20 }).unwrap();
     for name in ["search", "statistics", "deletion", "wait-states"] {
         let creation = request("users", &json!({"username": name, "password": "old"}));
-        assert!(matches!(send(&search, creation).await, ApiResponse::Created(_)), "{name}");
+        assert_matches!(send(&search, creation).await, ApiResponse::Created(_), "{name}");
         let path = format!("users/{name}");
         let update = ApiRequest { method: Method::PUT, ..request(&path, &json!({"name": "New"})) };
         let user = ApiResponse::Json(json!({"username": name, "name": "New", "email": ""}));

@@ -1,6 +1,8 @@
 //! Batch operations on a running broker: started like the REST API does, executed by its
 //! partitions.
 
+use std::assert_matches;
+
 use serde_json::{Value as Json, json};
 
 use super::directory::send_request as post;
@@ -95,7 +97,7 @@ async fn resolving_incidents_gives_their_jobs_a_retry() {
     assert_eq!(counts(&batch), [2, 2, 0]);
     assert_eq!(take_jobs(&broker, 2).await.len(), 2);
     let unknown = post(&broker, "process-instances/1/incident-resolution", json!({})).await;
-    assert!(matches!(unknown, ApiResponse::Problem(404, ..)), "{unknown:?}");
+    assert_matches!(unknown, ApiResponse::Problem(404, ..));
     broker.stop();
 }
 

@@ -1,5 +1,7 @@
 //! The command port: responses, refusals, limits and malformed input.
 
+use std::assert_matches;
+
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
@@ -61,7 +63,7 @@ async fn refusals_have_the_codes_of_a_jvm_broker() {
     assert_eq!(text, "Request size is above configured maxMessageSize.");
     for subject in ["command-api-4", "command-api-0", "command-api-x", "stream-add", ""] {
         let error = send_request(&messenger(), &broker, subject, good.clone()).await.unwrap_err();
-        assert!(matches!(error, RequestError::NoHandler { .. }), "{subject}: {error}");
+        assert_matches!(error, RequestError::NoHandler { .. }, "{subject}: {error}");
     }
 }
 

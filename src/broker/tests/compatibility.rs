@@ -4,6 +4,7 @@
 //! by a batch operation, left a second instance at a job of type `work`, and stored a group and a
 //! cluster variable.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -82,6 +83,6 @@ fn released_tables_and_columns_keep_their_names() {
 #[test]
 fn stored_batch_deletions_keep_their_names() {
     let read = |name: &str| serde_json::from_value::<Change>(json!(name)).unwrap();
-    assert!(matches!(read("ForgetInstance"), Change::DeleteInstance));
-    assert!(matches!(read("ForgetDecision"), Change::DeleteDecision));
+    assert_matches!(read("ForgetInstance"), Change::DeleteInstance);
+    assert_matches!(read("ForgetDecision"), Change::DeleteDecision);
 }

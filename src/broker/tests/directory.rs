@@ -1,5 +1,7 @@
 //! Users, groups, roles, tenants and authorizations: changed by commands and found by searches.
 
+use std::assert_matches;
+
 use serde_json::{Value as Json, json};
 
 use super::process::try_at;
@@ -50,7 +52,7 @@ async fn memberships_are_stored_until_they_are_deleted() {
         ApiResponse::Created(ann.clone())
     );
     let again = send_request(b, "users", with_password).await;
-    assert!(matches!(again, ApiResponse::Problem(409, ..)), "{again:?}");
+    assert_matches!(again, ApiResponse::Problem(409, ..));
     assert_eq!(found(b, "users").await, json!([ann]));
 
     let tenant = [("tenantId", "north"), ("name", "North")];

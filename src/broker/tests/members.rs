@@ -1,5 +1,6 @@
 //! The internal port: a fake gateway joins, streams jobs, receives events and leaves.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -222,7 +223,7 @@ async fn configuration_queries_succeed_and_changes_are_refused() {
     }
     for subject in ["command-api-1", "internal-heartbeat-setup", "jobsAvailable"] {
         let error = send_request(subject).await.unwrap_err();
-        assert!(matches!(error, RequestError::NoHandler { .. }), "{subject}: {error}");
+        assert_matches!(error, RequestError::NoHandler { .. }, "{subject}: {error}");
     }
 }
 
@@ -274,7 +275,7 @@ async fn invalid_stream_requests_get_errors() {
         let to = broker.internal_address();
         let cut = stream(1, "pay").slice(..12);
         let error = gateway.messenger.request(to, subject, cut, TIMEOUT).await.unwrap_err();
-        assert!(matches!(error, RequestError::Remote(_)), "{error}");
+        assert_matches!(error, RequestError::Remote(_), "{error}");
     }
     gateway.send_request(&broker, "stream-add", stream(1, "pay")).await;
     let outcome = gateway.send_request(&broker, "stream-add", stream(2, "pay")).await;

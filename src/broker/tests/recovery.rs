@@ -1,5 +1,6 @@
 //! The search database is derived from the logs: it catches up, is rebuilt, and holds no original.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -50,7 +51,7 @@ pub fn compacted(dir: &Path, partition: u16) -> i64 {
 async fn populate(broker: &BrokerHandle) {
     deploy(broker).await;
     let ann = json!({"username": "ann", "name": "Ann", "password": "a-sample"});
-    assert!(matches!(request(broker, "users", ann).await, ApiResponse::Created(_)));
+    assert_matches!(request(broker, "users", ann).await, ApiResponse::Created(_));
     change(broker, Kind::CreateRole, &[("roleId", "clerk"), ("name", "Clerk")]).await.unwrap();
     let member = [("roleId", "clerk"), ("entityType", "USER"), ("entityId", "ann")];
     change(broker, Kind::AddToRole, &member).await.unwrap();
@@ -190,7 +191,7 @@ async fn searches_catch_up_after_a_foreign_write_lock_and_after_a_kill_during_it
     let search = Arc::clone(broker.components.context.search.as_ref().unwrap());
     let action =
         search.apply_action(Millis(0), Key(1), BatchAction::Cancel, Access::UNRESTRICTED).await;
-    assert!(matches!(action, Err(ActionError::Unavailable(_))), "{action:?}");
+    assert_matches!(action, Err(ActionError::Unavailable(_)));
     let copy = killed(dir.path());
     drop(lock);
     let restarted = broker_in(copy.path()).unwrap();
@@ -233,7 +234,7 @@ async fn new_tables_and_columns_are_filled_and_the_history_stays() {
     Connection::open(dir.path().join("search.db")).unwrap().execute_batch(earlier).unwrap();
     let broker = broker_in(dir.path()).unwrap();
     assert_eq!((everything(&broker).await, found(&broker, "variables", json!({})).await), before);
-    assert!(matches!(request(&broker, "forms/1", Json::Null).await, ApiResponse::Json(_)));
+    assert_matches!(request(&broker, "forms/1", Json::Null).await, ApiResponse::Json(_));
     broker.stop();
 }
 

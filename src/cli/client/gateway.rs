@@ -435,6 +435,7 @@ async fn await_call<T>(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::io::Write as _;
 
     use super::*;
@@ -472,7 +473,7 @@ mod tests {
         // The other backoff is as a lasting 500 leaves it.
         client.outage_backoff.enable();
         let read = async || client.fetch(Method::GET, "incidents/1", String::new()).await;
-        assert!(matches!(read().await, Err(CallError::Status { status, .. }) if status == 500));
+        assert_matches!(read().await, Err(CallError::Status { status, .. }) if status == 500);
         read().await.expect("it outlasts the 503");
     }
 

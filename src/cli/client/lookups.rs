@@ -136,7 +136,7 @@ impl Client {
         let job_types = types.iter().take(TYPES_MAX).map(ToString::to_string).collect();
         let request = JobTypes { job_types, tenant_id: Some(tenant.to_owned()) };
         match if_served(self.post("job-types/status", request).await) {
-            Ok(response) => response.map_or_else(Vec::new, |Items { items }| items),
+            Ok(response) => response.map_or_default(|Items { items }| items),
             Err(error) => {
                 WARNING.call_once(|| warn(format!("cannot determine why jobs wait: {error}")));
                 Vec::new()

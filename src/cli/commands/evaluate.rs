@@ -42,7 +42,7 @@ pub(crate) async fn run(
     // Without the sign, a broker returns the text as it is.
     let expression = arguments.expression.trim_start();
     let request = object! {
-        "expression": format!("={}", expression.strip_prefix('=').unwrap_or(expression)),
+        "expression": format!("={}", expression.trim_prefix('=')),
         "variables": variables::object(&arguments.variables)?,
         "tenantId": arguments.tenant.named(),
         "scopeKey": arguments.instance,

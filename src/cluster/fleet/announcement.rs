@@ -308,7 +308,7 @@ fn is_plain(value: &str, max: usize) -> bool {
 pub fn is_listener(value: &str) -> bool {
     let Some((host, port)) = value.rsplit_once(':') else { return false };
     let port = port.bytes().all(|b| b.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|p| p > 0);
-    let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    let bracketed = host.strip_circumfix('[', ']');
     let host = match bracketed {
         Some(inside) => inside.parse::<std::net::Ipv6Addr>().is_ok(),
         None => !host.is_empty() && !host.contains([':', '[', ']', '/', '@', ',']),
@@ -318,6 +318,8 @@ pub fn is_listener(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -368,7 +370,7 @@ mod tests {
         };
         assert_eq!(decode(&bytes), Err(Rejection::Unauthenticated(SealError::Mac)));
         secret.seal(b"g@host:1", &mut bytes, Millis(1));
-        assert!(matches!(decode(&bytes), Err(Rejection::Invalid(AnnouncementError::Malformed(_)))));
+        assert_matches!(decode(&bytes), Err(Rejection::Invalid(AnnouncementError::Malformed(_))));
     }
 
     /// Gateways of different releases share a fleet during a rolling upgrade.
@@ -436,7 +438,7 @@ mod tests {
         assert_eq!(refused(&[2, 1, 1]), Err(E::Version(2)));
         assert_eq!(refused(&[1]), Err(E::Field("cluster id")));
         // A string with a declared length of 4 GiB.
-        assert!(matches!(refused(&[1, 0, 0, 0, 0, 252, 255, 255, 255, 255]), Err(E::Malformed(_))));
+        assert_matches!(refused(&[1, 0, 0, 0, 0, 252, 255, 255, 255, 255]), Err(E::Malformed(_)));
         let long = "A".repeat(BASE64_MAX + 1);
         assert_eq!(from_property(&long), Err(E::TooLong(BASE64_MAX + 1)));
         let with = |change: fn(&mut Announcement)| {

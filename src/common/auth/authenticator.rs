@@ -237,7 +237,7 @@ impl Authenticator {
         let is_granted = matches!(self.shared.method, Method::Cluster(_))
             || self.shared.physical_tenants.iter().any(|granted| granted == name)
             || tenants.any(|tenant| tenant.split_once('/').is_some_and(|(of, _)| of == name));
-        is_granted.then_some(()).ok_or(Refusal::PhysicalTenant)
+        is_granted.ok_or(Refusal::PhysicalTenant)
     }
 
     /// Whether it leaves credentials to a REST API that verifies none.

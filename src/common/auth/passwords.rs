@@ -230,7 +230,7 @@ impl Passwords {
     /// As [`Self::identify`]. It is [`Refusal::Busy`] if the hash has changed again.
     pub(super) async fn confirm(&self, value: &[u8], hash: &PasswordHash) -> Result<(), Refusal> {
         let user = self.identify(Some(value), None).await?;
-        (user.hash == *hash).then_some(()).ok_or(Refusal::Busy)
+        (user.hash == *hash).ok_or(Refusal::Busy)
     }
 
     /// Returns the cached result, or the channel of a pending check.

@@ -239,7 +239,7 @@ fn embedded_limit(attempts: &[GatewayError]) -> String {
         }
         _ => None,
     });
-    cause.map_or_else(String::new, |cause| format!(": {cause}"))
+    cause.map_or_default(|cause| format!(": {cause}"))
 }
 
 fn advice(partition: Option<PartitionId>) -> &'static str {
@@ -247,7 +247,7 @@ fn advice(partition: Option<PartitionId>) -> &'static str {
 }
 
 fn of_partition(partition: Option<PartitionId>) -> String {
-    partition.map_or_else(String::new, |partition| format!("of partition {partition} "))
+    partition.map_or_default(|partition| format!("of partition {partition} "))
 }
 
 /// The category of an error as a client sees it. Exhaustive on purpose: every new error must be

@@ -134,7 +134,7 @@ impl<R: Rest> Connector<'_, R> {
 
     /// The runtime takes these headers as FEEL, with or without `=`.
     fn expression(&self, header: &str) -> Option<String> {
-        self.job.header(header).map(|text| text.strip_prefix('=').unwrap_or(text).to_owned())
+        self.job.header(header).map(|text| text.trim_prefix('=').to_owned())
     }
 
     /// Returns the resulting context, which is empty for null, and the warnings.

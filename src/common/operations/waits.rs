@@ -174,7 +174,7 @@ fn from_model(event: &Element, recorded: Option<&Recorded<'_>>) -> Option<Wait> 
             Some(wait(WaitKind::Signal { signal_name: name.clone(), element_id }, text))
         }
         "conditional" => {
-            let expression = trigger.strip_prefix('=').unwrap_or(trigger).to_owned();
+            let expression = trigger.trim_prefix('=').to_owned();
             let text = format!("the condition {expression}");
             Some(wait(WaitKind::Condition { expression, element_id }, text))
         }

@@ -43,10 +43,10 @@ impl Search<'_> {
 
     /// The files of one location, each with the position of its profile.
     fn location(&self, location: &str) -> Result<Vec<(usize, File)>, String> {
-        let text = location.strip_prefix("optional:").unwrap_or(location);
+        let text = location.trim_prefix("optional:");
         let is_optional = text != location;
         let path = match text.split_once(':') {
-            Some(("file", path)) => PathBuf::from(path.strip_prefix("//").unwrap_or(path)),
+            Some(("file", path)) => PathBuf::from(path.trim_prefix("//")),
             // A single letter is a drive.
             Some((kind, _)) if kind.len() > 1 && !kind.contains('/') => {
                 return Err(format!("`{kind}:` locations are not supported, only files"));

@@ -51,7 +51,7 @@ fn split(entry: &str) -> Result<(String, String), String> {
     });
     let (name, rest) = entry.split_at(end.unwrap_or(entry.len()));
     let rest = rest.trim_start_matches(BLANKS);
-    let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANKS);
+    let value = rest.trim_prefix(['=', ':']).trim_start_matches(BLANKS);
     // `name[]=a,b` is a list, as is `name=a,b`.
     let pair = unescape(name.trim_end_matches("[]")).zip(unescape(value));
     pair.ok_or_else(|| format!("`{name}` has an invalid or unsupported \\u escape"))

@@ -161,6 +161,8 @@ fn scalar(node: Yaml<'_>) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// A file in which each of 40 values is `pattern`, with the one before it in place of `@`.
@@ -192,7 +194,7 @@ mod tests {
     #[test]
     fn repeated_keys_and_aliases_without_a_value_are_refused() {
         for text in ["a: 1\na: 2", "a: &a [*a]", "a: &a 1\n---\nb: *a"] {
-            assert!(matches!(documents(text), Err(YamlError::Syntax(_))), "{text}");
+            assert_matches!(documents(text), Err(YamlError::Syntax(_)), "{text}");
         }
     }
 

@@ -304,7 +304,7 @@ fn the_reference_documents_every_key_and_its_variables() {
     let mut comment = String::new();
     let mut documented = Vec::new();
     for line in DEFAULTS.lines() {
-        if let Some(name) = line.strip_prefix('[').and_then(|l| l.strip_suffix(']')) {
+        if let Some(name) = line.strip_circumfix('[', ']') {
             table = name.to_owned();
         } else if let Some(text) = line.strip_prefix('#') {
             comment.push_str(text);

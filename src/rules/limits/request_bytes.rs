@@ -233,6 +233,7 @@ impl Drop for RequestBytes {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::pin::pin;
 
     use futures::FutureExt as _;
@@ -280,16 +281,16 @@ mod tests {
             sleep(Duration::from_secs(1)).await;
             drop(tight.request(Purpose::Ordinary, None, None));
         };
-        assert!(matches!(tokio::join!(result(1), unrelated_request).0, (None, 2)));
-        assert!(matches!(result(2).await, (None, 15)));
+        assert_matches!(tokio::join!(result(1), unrelated_request).0, (None, 2));
+        assert_matches!(result(2).await, (None, 15));
         let repay = async move {
             sleep(Duration::from_secs(3)).await;
             drop((admitted, borrowed));
         };
-        assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
+        assert_matches!(tokio::join!(result(2), repay).0, (Some(_), 3));
         assert_eq!(tight.budget(Limit::ResultBytes).usage().refused, 2);
         let _full_again = [result(1).await, result(1).await, result(1).await];
-        assert!(matches!(result(1).await, (None, 2)), "it waits the second time too");
+        assert_matches!(result(1).await, (None, 2), "it waits the second time too");
     }
 
     #[test]

@@ -186,6 +186,8 @@ impl Levels {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use LevelFilter::{Debug, Error, Info, Off, Trace, Warn};
 
     use super::*;
@@ -258,6 +260,6 @@ mod tests {
     fn log4j_levels_are_accepted_and_invalid_directives_are_not() {
         assert_eq!((level("FATAL"), level("Debug")), (Ok(Error), Ok(Debug)));
         assert_eq!(Levels::parse("beegate=loud"), Err(LevelError::Level("loud".to_owned())));
-        assert!(matches!(Levels::parse("info/("), Err(LevelError::Regex(_))));
+        assert_matches!(Levels::parse("info/("), Err(LevelError::Regex(_)));
     }
 }

@@ -53,7 +53,7 @@ impl Gauges {
     fn begin(&mut self, name: &str, kind: Kind, help: &str) {
         let ours = name.starts_with("zeebe_") || name.starts_with("grpc_");
         self.family = (ours && kind != Kind::Gauge).then(|| {
-            let base = name.strip_suffix("_total").unwrap_or(name);
+            let base = name.trim_suffix("_total");
             (format!("{base}_created"), help.to_owned())
         });
     }

@@ -67,6 +67,8 @@ pub(super) fn backoff(attempt: u32, retry_after: Option<Duration>) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn classify(status: u16, headers: &[(&'static str, &str)], body: &str) -> Verdict {
@@ -90,12 +92,12 @@ mod tests {
             accepted(2, "")
         );
         for status in [429, 502, 503, 504] {
-            assert!(matches!(classify(status, &[], ""), Verdict::Retry { after: None, .. }));
+            assert_matches!(classify(status, &[], ""), Verdict::Retry { after: None, .. });
         }
         let later = classify(503, &[("retry-after", "7")], "");
-        assert!(matches!(later, Verdict::Retry { after: Some(after), .. } if after.as_secs() == 7));
+        assert_matches!(later, Verdict::Retry { after: Some(after), .. } if after.as_secs() == 7);
         for status in [400, 401, 404, 500] {
-            assert!(matches!(classify(status, &[], ""), Verdict::Rejected(_)), "{status}");
+            assert_matches!(classify(status, &[], ""), Verdict::Rejected(_), "{status}");
         }
     }
 

@@ -266,6 +266,8 @@ impl Drop for TapReceiver {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use futures::FutureExt as _;
 
     use super::super::entry::tests::full;
@@ -317,11 +319,11 @@ mod tests {
         }
         assert_eq!(next(&mut tapped), Some(Event::Lost(5)));
         for _ in 0..QUEUE {
-            assert!(matches!(next(&mut tapped), Some(Event::Call(_))));
+            assert_matches!(next(&mut tapped), Some(Event::Call(_)));
         }
         assert_eq!(next(&mut tapped), None);
         taps.publish(&full());
-        assert!(matches!(next(&mut tapped), Some(Event::Call(_))));
+        assert_matches!(next(&mut tapped), Some(Event::Call(_)));
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Tests of malformed messages between gateway and broker, in both directions.
 
+use std::assert_matches;
+
 use beegate_api::grpc::proto as pb;
 use beegate_model::{CommandKind, ErrorCode, RecordType, RejectionType, ValueType};
 use beegate_net::{Messenger, RequestError};
@@ -147,7 +149,7 @@ async fn the_broker_rejects_malformed_requests() {
     }
     let unknown = messenger.request(&to, "command-api-9", Bytes::new(), harness::TEST_TIMEOUT);
     let unknown = unknown.await.expect_err("no such partition");
-    assert!(matches!(unknown, RequestError::NoHandler { .. }), "{unknown}");
+    assert_matches!(unknown, RequestError::NoHandler { .. }, "{unknown}");
 
     // Bytes that are not frames close only their own connection.
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 100], &[0; 100]] {

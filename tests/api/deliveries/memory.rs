@@ -1,5 +1,6 @@
 //! Jobs and their results when the gateway's budgets for bytes are used up.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use beegate_api::grpc::proto as pb;
@@ -56,7 +57,7 @@ async fn an_unread_poll_gives_up_its_memory_and_its_job() {
     let stalled = narrow(&fixture).await.activate_jobs(request).await.expect("begins");
     another_worker_gets_the_job(&fixture).await;
     let status = stalled.into_inner().message().await.expect_err("was cut off");
-    assert!(matches!(status.code(), Code::Unavailable | Code::Internal), "{status}");
+    assert_matches!(status.code(), Code::Unavailable | Code::Internal, "{status}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -61,7 +61,7 @@ impl Table {
 }
 
 pub fn element_of(kind: &str) -> Option<&str> {
-    kind.strip_prefix('[')?.strip_suffix(']')
+    kind.strip_circumfix('[', ']')
 }
 
 /// The sample of a field that has no fields of its own.

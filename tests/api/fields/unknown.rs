@@ -1,5 +1,7 @@
 //! Fields and paths that beegate does not know, and other differences between releases.
 
+use std::assert_matches;
+
 use beegate::config::{Config, RejectUnknownFields};
 use beegate_api::grpc::proto as pb;
 use beegate_metrics::Exposition;
@@ -271,7 +273,7 @@ async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
         (&completion, json!({"variablesMetadata": null}), false),
     ] {
         let status = cluster.rest("POST", path, body.clone()).await.status;
-        assert!(matches!(status, 200 | 204), "{body}");
+        assert_matches!(status, 200 | 204, "{body}");
         assert_eq!(cluster.take_commands().is_empty(), is_forwarded, "{body}");
         let forwarded = std::mem::take(&mut cluster.received.lock().unwrap().forwarded);
         let sent = ("POST".to_owned(), path.to_owned(), body.to_string().into());

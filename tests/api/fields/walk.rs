@@ -182,7 +182,7 @@ pub fn fill(template: &str) -> (String, Vec<(String, Value)>) {
     let mut path = String::new();
     let mut fields = Vec::new();
     for segment in template.split('/').skip(1) {
-        let Some(name) = segment.strip_prefix('{').and_then(|it| it.strip_suffix('}')) else {
+        let Some(name) = segment.strip_circumfix('{', '}') else {
             path += &format!("/{segment}");
             continue;
         };

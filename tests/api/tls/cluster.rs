@@ -1,5 +1,6 @@
 //! TLS between gateway and broker.
 
+use std::assert_matches;
 use std::time::UNIX_EPOCH;
 
 use beegate_net::{DialError, EndpointOptions};
@@ -48,9 +49,9 @@ async fn gateway_and_broker_require_tls() {
         let address: Address = address.parse().expect("an address");
         dial(&address, Some(&fixture.files)).await.expect("a member of the cluster");
         let error = dial(&address, None).await.expect_err("no TLS");
-        assert!(matches!(error, DialError::Closed { .. }), "{error}");
+        assert_matches!(error, DialError::Closed { .. }, "{error}");
         let error = dial(&address, Some(&foreign)).await.expect_err("not trusted");
-        assert!(matches!(error, DialError::Tls { .. }), "{error}");
+        assert_matches!(error, DialError::Tls { .. }, "{error}");
     }
     events.logged_with("WARN event=member_not_understood", "refuses beegate's certificate").await;
 }

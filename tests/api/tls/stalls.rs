@@ -1,6 +1,8 @@
 //! Clients that stall, on every port and protocol, with and without TLS. The times are those of
 //! `docs/reference/limits.md`.
 
+use std::assert_matches;
+
 use futures::future::join_all;
 use harness::raw::{self, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, frame};
 use harness::soon;
@@ -155,7 +157,7 @@ async fn rest_after(mut stream: Stream, bytes: &[u8]) -> String {
     stream.write_all(bytes).await.expect("writes");
     let mut rest = Vec::new();
     let _closed_or_reset = stream.read_to_end(&mut rest).await;
-    String::from_utf8_lossy(&rest).into_owned()
+    String::from_utf8_lossy_owned(rest)
 }
 
 fn post(path: &str, rest: &str) -> String {
@@ -333,7 +335,7 @@ async fn oversized_headers_are_refused() {
         let long_name = post("/nothing", &format!("{}: x\r\n\r\n", "a".repeat(70_000)));
         let stream = gateway.connect(port, Http1).await;
         let response = soon(rest_after(stream, long_name.as_bytes())).await;
-        assert!(matches!(response.get(9..12), Some("400" | "431")), "{port:?}: {response}");
+        assert_matches!(response.get(9..12), Some("400" | "431"), "{port:?}: {response}");
         for (kibibytes, status) in [(127, port.refusal()), (129, 431)] {
             let mut request = http2_post(port, "/nothing");
             request.headers_mut().insert("x", "a".repeat(kibibytes * 1024).parse().expect("ASCII"));

@@ -1,5 +1,6 @@
 //! Tests of graceful shutdown: readiness, calls during the drain, and the end of open calls.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use beegate_api::grpc::proto as pb;
@@ -106,11 +107,8 @@ async fn a_drain_completes_every_kind_of_call() {
 
     reaches(&leaving, "draining").await;
     assert!(begin.elapsed() >= Duration::from_secs(6), "after {:?}", begin.elapsed());
-    assert!(matches!(parked.await.expect("not cancelled"), Ok(None)), "a poll ends without jobs");
-    assert!(
-        matches!(stream.await.expect("not cancelled"), Ok(None)),
-        "a stream ends without error"
-    );
+    assert_matches!(parked.await.expect("not cancelled"), Ok(None), "a poll ends without jobs");
+    assert_matches!(stream.await.expect("not cancelled"), Ok(None), "a stream ends without error");
     let response = over_rest.await.expect("not cancelled").expect("a response");
     assert_eq!(
         (response.status().as_u16(), response.text().await.expect("a string")),

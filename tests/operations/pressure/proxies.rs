@@ -34,7 +34,7 @@ async fn exchange(process: &Process, bytes: &[u8]) -> String {
         response.extend(more);
         assert!(begin.elapsed() < TEST_TIMEOUT, "no response");
     }
-    String::from_utf8_lossy(&response).into_owned()
+    String::from_utf8_lossy_owned(response)
 }
 
 /// Waits for access log entries in which a field has this value, and returns them.

@@ -1,5 +1,6 @@
 //! Real gateways in front of the embedded broker.
 
+use std::assert_matches;
 use std::cell::RefCell;
 use std::time::Duration;
 
@@ -110,6 +111,6 @@ impl Cluster for Fleet {
         };
         // The broker rejects the results of a job that ran twice, which the workload counts.
         let response = self.session(gateway).await.execute(command).await;
-        assert!(matches!(response, Ok(_) | Err(GatewayError::Rejected { .. })), "{response:?}");
+        assert_matches!(response, Ok(_) | Err(GatewayError::Rejected { .. }));
     }
 }

@@ -1,5 +1,6 @@
 //! The calls of a session, and the end of its connection.
 
+use std::assert_matches;
 use std::future::{pending, poll_fn};
 
 use futures::FutureExt as _;
@@ -129,7 +130,7 @@ async fn an_operator_ends_job_calls_at_once_and_the_connection_after_a_second() 
     scene.pass(950).await;
     scene.shows("session[id=2]", json!({"closing": true, "open_streams": 0})).await;
     assert!(format!("{:?}", stream.end_reason()).contains("An operator ended"));
-    assert!(matches!(late.end_reason(), Some(EndReason::Unavailable(_))));
+    assert_matches!(late.end_reason(), Some(EndReason::Unavailable(_)));
     assert_eq!((logged("INFO GOAWAY"), metrics.count(Reason::Operator)), (1, 1));
     assert_eq!(scene.gateway.fleet().connections(Frontend::Grpc), 1, "only the other one is load");
     assert!(!connection.is_finished());

@@ -1,6 +1,8 @@
 //! The shapes of the requests in Camunda's manuals for 8.6 and 8.7, and in the OpenAPI files that
 //! they link to.
 
+use std::assert_matches;
+
 use beegate_model::management::ConfigurationRequest as Change;
 use beegate_model::management::ManagementOperation as Operation;
 use serde_json::{Value, json};
@@ -185,7 +187,7 @@ fn an_operation_is_refused_unless_it_reaches_the_physical_tenants_that_it_means(
 #[test]
 fn a_count_of_brokers_in_a_zone_is_refused() {
     let zoned = parse("PATCH cluster", r#"{"brokers": {"count": 5, "zone": "eu"}}"#);
-    assert!(matches!(zoned, Err(Refused::NotSupported(_))), "{zoned:?}");
+    assert_matches!(zoned, Err(Refused::NotSupported(_)));
     assert!(parse("PATCH cluster", r#"{"brokers": {"count": 5, "zone": null}}"#).is_ok());
 }
 
@@ -221,5 +223,5 @@ fn an_error_names_the_value_that_is_wrong() {
         assert!(detail.contains(cause), "{body}: {detail}");
     }
     let zero = parse("POST backups", r#"{"backupId": "0"}"#);
-    assert!(matches!(zero, Err(Refused::InvalidBackup(_))), "{zero:?}");
+    assert_matches!(zero, Err(Refused::InvalidBackup(_)));
 }

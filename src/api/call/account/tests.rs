@@ -1,5 +1,7 @@
 //! The tenants that are charged, and the fields that are logged.
 
+use std::assert_matches;
+
 use super::super::tests::{self as fixtures, granted, logged, names};
 use super::*;
 use beegate_config::{Config, MultiTenancy};
@@ -76,7 +78,7 @@ fn a_command_whose_tenant_is_unreadable_is_refused() {
             value: record.into(),
             ..fixtures::command()
         };
-        assert!(matches!(command(&broken, &caller), Err(GatewayError::Internal(_))), "{record:?}");
+        assert_matches!(command(&broken, &caller), Err(GatewayError::Internal(_)), "{record:?}");
     }
 }
 

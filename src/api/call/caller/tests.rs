@@ -1,5 +1,7 @@
 //! The tenants that each kind of caller may use.
 
+use std::assert_matches;
+
 use super::*;
 use crate::call::VersionedFields;
 use crate::call::tests::{cluster_of, granted, logged, names};
@@ -46,7 +48,7 @@ fn checks_run_in_order_with_the_messages_of_each_frontend() {
         let caller = granted(frontend, true, &["a"]);
         assert_eq!(caller.tenant("PublishMessage", "a".to_owned()).unwrap(), "a");
         let error = caller.tenant("PublishMessage", "b".to_owned()).unwrap_err();
-        assert!(matches!(error, GatewayError::TenantNotAuthorized(_)));
+        assert_matches!(error, GatewayError::TenantNotAuthorized(_));
     }
     let anonymous = Caller::anonymous(Frontend::Grpc, true);
     assert!(message(anonymous.job_tenants("ActivateJobs", vec![])).contains("'[]'"));
@@ -158,7 +160,7 @@ fn a_tenant_must_equal_a_granted_one_wherever_it_stands() {
             assert_eq!(caller.check(Some(other)), Err(TenantError::NotGranted), "{other}");
             for list in [[other, "ab", "c"], ["ab", other, "c"], ["ab", "c", other]] {
                 let polled = caller.job_tenants("Poll", names(&list));
-                assert!(matches!(polled, Err(GatewayError::TenantNotAuthorized(_))), "{list:?}");
+                assert_matches!(polled, Err(GatewayError::TenantNotAuthorized(_)), "{list:?}");
             }
             let of_none = granted(frontend, true, &[]);
             assert_eq!(of_none.check(Some(other)), Err(TenantError::NotGranted), "{other}");
@@ -189,7 +191,7 @@ fn a_tenant_that_is_left_to_the_brokers_is_not_the_callers_own() {
         assert_eq!(caller.check(Some(other)), Ok(()));
         assert!(!caller.has_tenant(other), "{other}");
         let (result, note) = logged(|| caller.own_tenant("Get", other));
-        assert!(matches!(result, Err(GatewayError::TenantNotAuthorized(_))), "{other}");
+        assert_matches!(result, Err(GatewayError::TenantNotAuthorized(_)), "{other}");
         assert_eq!(note.tenant, None);
     }
     let (result, note) = logged(|| caller.own_tenant("Get", "a"));

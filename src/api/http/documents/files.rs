@@ -105,7 +105,7 @@ impl Temporary {
 impl Drop for Temporary {
     fn drop(&mut self) {
         let folder = std::mem::take(&mut self.0);
-        if folder.as_os_str().is_empty() {
+        if folder.is_empty() {
             return;
         }
         // Do not block an arbiter.

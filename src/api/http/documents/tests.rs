@@ -1,5 +1,7 @@
 //! Tests that run against both stores.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 
 use super::super::json::FromJson;
@@ -76,10 +78,10 @@ fn a_document_can_be_read_until_it_is_deleted() {
             assert_eq!(read.info.metadata, stored.metadata);
             assert_eq!(content(read).await, text, "{id}");
             let again = put(&store, id, "other", "{}").await;
-            assert!(matches!(again, Err(StoreError::Exists)), "{again:?}");
+            assert_matches!(again, Err(StoreError::Exists));
             store.delete(&at(id)).await.expect("deleted");
-            assert!(matches!(store.read(&at(id)).await, Err(StoreError::NotFound)));
-            assert!(matches!(store.delete(&at(id)).await, Err(StoreError::NotFound)));
+            assert_matches!(store.read(&at(id)).await, Err(StoreError::NotFound));
+            assert_matches!(store.delete(&at(id)).await, Err(StoreError::NotFound));
         }
         let hello = put(&store, "hash", "hello", "{}").await.expect("stored");
         let sha256 = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
@@ -92,7 +94,7 @@ fn expired_documents_are_hidden_and_can_be_replaced() {
     with_stores(|store| async move {
         let past = r#"{"expiresAt":"2020-01-01T00:00:00Z"}"#;
         put(&store, "a", "old", past).await.expect("stored");
-        assert!(matches!(store.read(&at("a")).await, Err(StoreError::NotFound)));
+        assert_matches!(store.read(&at("a")).await, Err(StoreError::NotFound));
         put(&store, "a", "new", r#"{"expiresAt":"2999-01-01T00:00:00Z"}"#).await.expect("stored");
         assert_eq!(content(store.read(&at("a")).await.expect("there")).await, "new");
         store.sweep().await.expect("swept");
@@ -105,15 +107,15 @@ fn limits_are_enforced_and_deleting_frees_space() {
     with_stores(|store| async move {
         let large = "x".repeat(10_001);
         let refused = put(&store, "large", &large, "{}").await;
-        assert!(matches!(refused, Err(StoreError::TooLarge(10_000))), "{refused:?}");
+        assert_matches!(refused, Err(StoreError::TooLarge(10_000)));
         let half = &large[..9_000];
         for id in ["1", "2", "3"] {
             put(&store, id, half, "{}").await.expect("space for three");
         }
         let refused = put(&store, "4", half, "{}").await;
-        assert!(matches!(refused, Err(StoreError::Full(30_000))), "{refused:?}");
+        assert_matches!(refused, Err(StoreError::Full(30_000)));
         store.sweep().await.expect("swept");
-        assert!(matches!(put(&store, "4", half, "{}").await, Err(StoreError::Full(_))));
+        assert_matches!(put(&store, "4", half, "{}").await, Err(StoreError::Full(_)));
         store.delete(&at("2")).await.expect("deleted");
         put(&store, "4", half, "{}").await.expect("freed space");
         // Expired documents free their space without waiting for the next sweep.
@@ -159,7 +161,7 @@ fn files_outlive_their_gateway_and_are_shared() {
         let other = Store::open(&config, None).expect("a store");
         put(&one, "a", "hello", "{}").await.expect("stored");
         assert_eq!(content(other.read(&at("a")).await.expect("there")).await, "hello");
-        assert!(matches!(put(&other, "a", "x", "{}").await, Err(StoreError::Exists)));
+        assert_matches!(put(&other, "a", "x", "{}").await, Err(StoreError::Exists));
         drop((one, other));
         let next = Store::open(&config, None).expect("a store");
         assert_eq!(content(next.read(&at("a")).await.expect("there")).await, "hello");
@@ -183,7 +185,7 @@ fn tenants_are_isolated() {
         }
         assert_eq!(content(store.read(&of("b")).await.expect("there")).await, "of b");
         store.delete(&of("b")).await.expect("deleted");
-        assert!(matches!(store.read(&of("b")).await, Err(StoreError::NotFound)));
+        assert_matches!(store.read(&of("b")).await, Err(StoreError::NotFound));
         assert_eq!(content(store.read(&of("a")).await.expect("still there")).await, "of a");
         let default = store.read(&at("invoice")).await.expect("there");
         assert_eq!(content(default).await, format!("of {DEFAULT_TENANT}"));
@@ -215,7 +217,7 @@ async fn documents_without_a_tenant_field_still_open() {
     assert_eq!(content(read).await, "hello");
     assert_eq!(mode(&old), 0o700, "others cannot read it any more");
     let theirs = DocumentKey { tenant: "a".to_owned(), id: "a".to_owned() };
-    assert!(matches!(store.read(&theirs).await, Err(StoreError::NotFound)));
+    assert_matches!(store.read(&theirs).await, Err(StoreError::NotFound));
     put(&store, "new", "hello", "{}").await.expect("stored");
     for entry in std::fs::read_dir(folder.path()).expect("readable").flatten() {
         let path = entry.path();
@@ -243,7 +245,7 @@ async fn a_full_store_rejects_without_a_scan() {
         std::fs::remove_dir_all(entry.path()).expect("removed");
     }
     let refused = put(&store, "4", &"x".repeat(9_000), "{}").await;
-    assert!(matches!(refused, Err(StoreError::Full(_))), "{refused:?}");
+    assert_matches!(refused, Err(StoreError::Full(_)));
     store.sweep().await.expect("swept");
     put(&store, "4", &"x".repeat(9_000), "{}").await.expect("space");
 }
@@ -278,9 +280,9 @@ fn clearing_deletes_all_documents_and_frees_their_space() {
         for id in ["a", "b", "c"] {
             put(&store, id, &text, "{}").await.expect("stored");
         }
-        assert!(matches!(put(&store, "d", &text, "{}").await, Err(StoreError::Full(_))));
+        assert_matches!(put(&store, "d", &text, "{}").await, Err(StoreError::Full(_)));
         store.clear().await.expect("cleared");
-        assert!(matches!(store.read(&at("a")).await, Err(StoreError::NotFound)));
+        assert_matches!(store.read(&at("a")).await, Err(StoreError::NotFound));
         put(&store, "d", &text, "{}").await.expect("stored");
     });
 }
@@ -297,7 +299,7 @@ async fn a_reopened_store_counts_its_documents_and_keeps_no_other_files() {
         put(&store, id, &text, &metadata).await.expect("stored");
     }
     let store = Store::open(&config, None).expect("a store");
-    assert!(matches!(put(&store, "5", &text, "{}").await, Err(StoreError::Full(_))));
+    assert_matches!(put(&store, "5", &text, "{}").await, Err(StoreError::Full(_)));
     let entries = || std::fs::read_dir(folder.path()).expect("readable").count();
     harness::eventually("only three documents remain", || entries() == 3).await;
 }

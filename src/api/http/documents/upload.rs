@@ -242,6 +242,8 @@ pub(super) fn announces_more_than(headers: &HeaderMap, limit: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use actix_web::test::TestRequest;
     use actix_web::{FromRequest as _, dev};
     use tokio::time::Instant;
@@ -265,8 +267,7 @@ mod tests {
             let batch = many(request.headers(), silence(), &store, timeout).await.unwrap_err();
             assert_eq!(began.elapsed().as_secs(), 2 * seconds);
             for failure in [single, batch] {
-                assert!(
-                    matches!(failure, Failure::Upload(it) if unreadable(&it, 0).status() == 408)
+                assert_matches!(failure, Failure::Upload(it) if unreadable(&it, 0).status() == 408
                 );
             }
         }

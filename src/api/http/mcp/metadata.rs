@@ -43,7 +43,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 
 fn tool_name(headers: &HeaderMap) -> Option<String> {
     let name = single(headers, "mcp-name")?;
-    match name.strip_prefix("=?base64?").and_then(|rest| rest.strip_suffix("?=")) {
+    match name.strip_circumfix("=?base64?", "?=") {
         Some(encoded) => String::from_utf8(STANDARD.decode(encoded).ok()?).ok(),
         None => Some(name.to_owned()),
     }

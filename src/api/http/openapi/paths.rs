@@ -60,7 +60,7 @@ pub(super) fn reference(section: &str, name: &str) -> Json {
 }
 
 fn path_parameters(path: &str) -> impl Iterator<Item = Json> {
-    let names = path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'));
+    let names = path.split('/').filter_map(|segment| segment.strip_circumfix('{', '}'));
     names.map(|name| {
         let schema = if name.ends_with("Key") {
             json!({"type": "integer", "format": "int64"})

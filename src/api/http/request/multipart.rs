@@ -226,7 +226,7 @@ fn with_escaped_backslashes(value: &str) -> String {
 fn encoded_words(name: &str) -> Option<String> {
     let mut bytes = Vec::new();
     for word in name.split(' ') {
-        let (_charset, rest) = word.strip_prefix("=?")?.strip_suffix("?=")?.split_once('?')?;
+        let (_charset, rest) = word.strip_circumfix("=?", "?=")?.split_once('?')?;
         match rest.split_once('?')? {
             ("B" | "b", encoded) => bytes.extend(BASE64_STANDARD.decode(encoded).ok()?),
             ("Q" | "q", encoded) => {
@@ -241,6 +241,8 @@ fn encoded_words(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn file_name(value: &[u8]) -> Option<String> {
@@ -347,7 +349,7 @@ mod tests {
             let mut taken = 0;
             let endless = std::iter::repeat(Bytes::from(vec![b'x'; 1024])).inspect(|_| taken += 1);
             let read = contents([Bytes::from(beginning)].into_iter().chain(endless)).await;
-            assert!(matches!(read, Err(FormError::HeadersTooLarge)), "{read:?}");
+            assert_matches!(read, Err(FormError::HeadersTooLarge));
             assert!(taken <= 129, "{taken}");
         }
         for (length, fits) in [(HEADERS_MAX, true), (HEADERS_MAX + 1, false)] {

@@ -1,5 +1,7 @@
 //! The memory that variables take: in waiting process instances, in records and in the log.
 
+use std::assert_matches;
+
 use serde_json::{Value as Json, json};
 
 use super::harness::{Cluster, creation, document, json as to_json};
@@ -198,7 +200,7 @@ fn over_the_budget_new_work_is_refused_until_other_work_ends() {
     assert!(reason.contains("`broker.variables_size` is 200000"), "{reason}");
     let message = MessageRecord { name: "m".to_owned(), ..MessageRecord::default() };
     let response = cluster.call(1, CommandKind::PublishMessage, Key::NONE, &message);
-    assert!(matches!(response, Response::Error { .. }), "{response:?}");
+    assert_matches!(response, Response::Error { .. });
     cluster.cancel(first);
 
     cluster.publish(1, "m", "k", 1_000, large("z"));

@@ -1,5 +1,7 @@
 //! A deployment is rejected where Camunda rejects it, while stored definitions keep loading.
 
+use std::assert_matches;
+
 use serde_json::json;
 
 use super::harness::{Cluster, deployment, rejected};
@@ -130,7 +132,7 @@ fn ids_and_names_have_at_most_32768_characters_from_8_9_on() {
             cluster.call(1, CommandKind::Deploy, Key::NONE, &record)
         };
         for (release, length) in [(Release::V8_8, 32_769), (Release::V8_9, 32_768)] {
-            assert!(matches!(deploy(release, length), Response::Event { .. }), "{subject}");
+            assert_matches!(deploy(release, length), Response::Event { .. }, "{subject}");
         }
         let expected = format!("{subject} must not be longer than");
         assert!(rejected(&deploy(Release::V8_9, 32_769)).1.contains(&expected), "{subject}");

@@ -1,5 +1,7 @@
 //! Variables and their scopes.
 
+use std::assert_matches;
+
 use serde_json::json;
 
 use super::harness::{Cluster, json as to_json, rejected};
@@ -46,7 +48,7 @@ fn variables_are_set_locally_or_propagated() {
     let (job, record) = cluster.take(1, "work");
     let element = Key(record.element_instance_key);
     let response = cluster.set_variables(element, json!({"a": 2, "new": 1}), false);
-    assert!(matches!(response, Response::Event { .. }), "{response:?}");
+    assert_matches!(response, Response::Event { .. });
     cluster.set_variables(element, json!({"a": "local", "own": true}), true);
     cluster.fail(job, 1, 0);
     let (job, record) = cluster.take(1, "work");

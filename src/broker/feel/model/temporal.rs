@@ -61,7 +61,7 @@ fn parse_clock(text: &str) -> Option<(civil::Time, &str)> {
 
 /// `10:30:00`, `10:30:00+02:00` or `10:30:00@Europe/Berlin`.
 pub(crate) fn parse_time(text: &str) -> Option<(civil::Time, Option<Zone>)> {
-    let text = text.strip_prefix('T').unwrap_or(text);
+    let text = text.trim_prefix('T');
     let end_of_day = text.strip_prefix("24:00:00").map(|rest| (civil::Time::midnight(), rest));
     let (time, rest) = parse_clock(text).or(end_of_day)?;
     let zone = match (rest, rest.strip_prefix('@')) {

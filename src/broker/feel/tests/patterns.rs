@@ -1,5 +1,7 @@
 //! Regular expressions give the results of Java, or fail the evaluation.
 
+use std::assert_matches;
+
 use serde_json::{Value as Json, json};
 
 use super::run;
@@ -89,7 +91,7 @@ fn a_pattern_without_a_translation_fails_instead_of_giving_null() {
         &long,
     ] {
         let result = replaced(["ab", pattern, "", ""]);
-        assert!(matches!(result, Err(FeelError::Unsupported { .. })), "{pattern}: {result:?}");
+        assert_matches!(result, Err(FeelError::Unsupported { .. }), "{pattern}");
     }
 }
 

@@ -51,7 +51,7 @@ impl Interval {
     /// If the string is not such a duration.
     pub fn parse(text: &str) -> Result<Interval, IntervalError> {
         // Like the JVM, this accepts a plus sign and lower-case units, but no lower-case `T`.
-        let normal = text.strip_prefix('+').unwrap_or(text).to_ascii_uppercase();
+        let normal = text.trim_prefix('+').to_ascii_uppercase();
         temporal::parse_parts(&normal)
             .filter(|_| !text.contains('t'))
             .map(|parts| Interval { months: parts.months, exact: parts.exact })

@@ -21,7 +21,7 @@ pub struct Operation<'a> {
 /// The name in a segment such as `{username}`.
 #[must_use]
 pub fn variable_name(segment: &str) -> Option<&str> {
-    segment.strip_prefix('{')?.strip_suffix('}')
+    segment.strip_circumfix('{', '}')
 }
 
 /// Joins the words of a path, without its variables: `UserTasksSearch`.

@@ -1,5 +1,7 @@
 //! Batch operations without an executor.
 
+use std::assert_matches;
+
 use super::*;
 
 const NO_CRITERIA: &str = "At least one of filter criteria is required.";
@@ -25,8 +27,7 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
         }
         other => panic!("{other:?}"),
     };
-    assert!(
-        matches!(fixture.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN")
+    assert_matches!(fixture.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN"
     );
     let search = &fixture.search;
     let first = search.next_items(2).await.expect("items");
@@ -108,7 +109,7 @@ async fn an_invalid_batch_operation_is_refused_before_it_starts() {
     assert!(fixture.items("batch-operations/search", json!({})).await.is_empty());
     let unknown =
         fixture.query("process-instances/explosion", json!({"filter": {"state": "x"}})).await;
-    assert!(matches!(unknown, ApiResponse::Problem(404, ..)), "{unknown:?}");
+    assert_matches!(unknown, ApiResponse::Problem(404, ..));
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! The cost of queries: their limits, their interruption, and how they grow with the data.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -45,7 +46,7 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
     search.publish(ONE, fixture.engine.take_records());
     let lookup =
         fixture.request(&format!("process-instances/{}", key.as_str().unwrap()), &Json::Null);
-    assert!(matches!(harness::soon(rest::send(&search, lookup)).await, ApiResponse::Json(_)));
+    assert_matches!(harness::soon(rest::send(&search, lookup)).await, ApiResponse::Json(_));
 
     endless.iter().for_each(tokio::task::JoinHandle::abort);
     for _ in &endless {
@@ -117,7 +118,7 @@ async fn in_memory_a_query_waits_for_the_writer_and_never_finds_the_database_loc
                 != Ok(Ok(created))
             {
                 let again = fixture.search.lookups.acquire().await.unwrap().run(count).await;
-                assert!(matches!(again, Ok(Ok(_))), "{again:?}");
+                assert_matches!(again, Ok(Ok(_)));
             }
         })
         .await;
@@ -167,7 +168,7 @@ async fn large_filters_work_and_are_refused_beyond_their_limits() {
         // SQLite takes seconds to compile the most conditions. This many exceed its limit on depth.
         let allowed = if what == "conditions" { 1_100 } else { limit };
         let response = fixture.query("process-instances/search", body(allowed)).await;
-        assert!(matches!(response, ApiResponse::Json(_)), "{limit} {what}: {response:?}");
+        assert_matches!(response, ApiResponse::Json(_), "{limit} {what}");
         for path in ["search", "cancellation"].map(|it| format!("process-instances/{it}")) {
             let response = fixture.query(&path, body(limit + 1)).await;
             let ApiResponse::Problem(400, _, detail) = response else { panic!("{response:?}") };
@@ -184,7 +185,7 @@ fn a_page_that_is_too_large_is_refused_unless_its_values_are_truncated() {
         INSERT INTO variables (scopeKey, value) SELECT i, ? FROM n";
     database.execute(large, ["x".repeat(2 << 20)]).unwrap();
     let search = |path| rest::query(&database, &Fixture::new(1).request(path, &json!({})));
-    assert!(matches!(search("variables/search"), ApiResponse::Json(_)));
+    assert_matches!(search("variables/search"), ApiResponse::Json(_));
     let detail = "the page exceeds 128 MiB; set `page.limit` to at most 63".to_owned();
     let refused = ApiResponse::Problem(400, "INVALID_ARGUMENT", detail);
     assert!(search("variables/search?truncateValues=false") == refused);

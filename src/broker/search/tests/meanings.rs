@@ -1,6 +1,8 @@
 //! Filters and statistics whose meaning goes beyond the comparison of a field. The expected values
 //! follow the SDKs' descriptions, and the queries of Camunda's two kinds of secondary storage.
 
+use std::assert_matches;
+
 use super::combinations::{key, model};
 use super::*;
 use crate::search::value_index::narrow;
@@ -204,5 +206,5 @@ async fn error_messages_are_searched_as_words_and_only_active_ones_mark_an_insta
 async fn a_batch_operation_is_named_only_once() {
     let both = json!({"filter": {"batchOperationId": "1", "batchOperationKey": "1"}});
     let response = Fixture::new(10).query("process-instances/search", both).await;
-    assert!(matches!(response, ApiResponse::Problem(400, ..)), "{response:?}");
+    assert_matches!(response, ApiResponse::Problem(400, ..));
 }

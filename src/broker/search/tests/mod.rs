@@ -18,6 +18,8 @@ mod unrelated;
 mod values;
 mod waits;
 
+use std::assert_matches;
+
 use rusqlite::Connection;
 use serde_json::{Value as Json, json};
 
@@ -324,7 +326,7 @@ async fn a_file_of_an_earlier_release_is_upgraded() {
     assert_eq!(search.next_items(1).await, Ok(Vec::new()));
     for path in ["batch-operations/search", "process-instances/search"] {
         let outcome = rest::send(&search, rest::request(path, &json!({}))).await;
-        assert!(matches!(outcome, ApiResponse::Json(_)), "{outcome:?}");
+        assert_matches!(outcome, ApiResponse::Json(_));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Reading a search page by page: its order, its total, its cost and its memory.
 
+use std::assert_matches;
+
 use futures::FutureExt as _;
 
 use super::costs::steps;
@@ -191,7 +193,7 @@ async fn only_a_large_page_waits_for_memory() {
     let small = async {
         assert_eq!(fixture.items(path, json!({"page": {"limit": 15}})).await.len(), 15);
         let refused = readers.acquire().await.unwrap().run(unreserved).await.unwrap();
-        assert!(matches!(refused, ApiResponse::Problem(503, ..)));
+        assert_matches!(refused, ApiResponse::Problem(503, ..));
         assert!(large.peek().is_none());
         drop(taken);
     };

@@ -6,6 +6,7 @@ mod recovery;
 mod suspicion;
 mod syncs;
 
+use std::assert_matches;
 use std::collections::VecDeque;
 
 use super::*;
@@ -331,7 +332,7 @@ fn newer_updates_win_and_properties_are_merged() {
         ..other("0", 2, incarnation)
     };
     let events = fixture.events(gossip(vec![with(11, "a"), with(12, "b"), with(10, "c")]));
-    assert!(matches!(&events[..], [Event::MetadataChanged(_), Event::MetadataChanged(_)]));
+    assert_matches!(&events[..], [Event::MetadataChanged(_), Event::MetadataChanged(_)]);
     let known = &fixture.swim.member(&MemberId::new("0")).unwrap().member;
     assert_eq!(known.properties.keys().collect::<Vec<_>>(), ["a", "b"]);
     assert_eq!(known.incarnation, 12);
@@ -363,7 +364,7 @@ fn another_version_or_a_later_start_replaces_the_member() {
     let later = Millis(START.0 + 1);
     let moved = Member { address: address(99), timestamp: later, ..upgraded };
     let events = fixture.events(gossip(vec![moved.clone()]));
-    assert!(matches!(&events[..], [Event::MemberRemoved(_), Event::MemberAdded(m)] if *m == moved));
+    assert_matches!(&events[..], [Event::MemberRemoved(_), Event::MemberAdded(m)] if *m == moved);
 
     // A JVM member that still has the old address cannot revert the replacement.
     let stale = Member { version: Some(Version::new(8, 7, 0)), ..other("0", 2, 13) };

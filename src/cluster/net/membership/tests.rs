@@ -1,5 +1,6 @@
 //! Tests of joining, updates and failure detection with real members on loopback.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
@@ -231,7 +232,7 @@ async fn hostile_datagrams_and_requests_are_ignored() {
         let body = bytes::Bytes::from_static(b"\xff\xfe\x00garbage");
         let timeout = Duration::from_secs(5);
         let error = messenger.request(&node.address, subject, body, timeout).await.unwrap_err();
-        assert!(matches!(error, crate::RequestError::Remote(_)), "{subject}: {error}");
+        assert_matches!(error, crate::RequestError::Remote(_), "{subject}: {error}");
     }
     // It still accepts new members.
     let _gateway = start("gateway", vec![node.address.clone()]).await;

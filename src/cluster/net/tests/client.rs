@@ -1,5 +1,7 @@
 //! Tests of the client side, against our server and against scripted peers.
 
+use std::assert_matches;
+
 use tokio::net::TcpListener;
 
 use super::*;
@@ -47,7 +49,7 @@ async fn every_status_has_its_outcome() {
     let error = call(&messenger, &address, "nobody", b"").await.unwrap_err();
     assert_eq!(error.to_string(), format!("no remote handler for nobody at {address}"));
     let error = call(&messenger, &address, "fail", b"").await.unwrap_err();
-    assert!(matches!(&error, RequestError::Remote(text) if text == "Buffer underflow."));
+    assert_matches!(&error, RequestError::Remote(text) if text == "Buffer underflow.");
     assert!(counts_one(&messenger, "NoRemoteHandler") && counts_one(&messenger, "HandlerFailure"));
     // Ids are counted over all messages of the endpoint.
     assert_eq!(messenger.endpoint().next_message_id(), 5);
@@ -115,7 +117,7 @@ async fn a_broken_connection_fails_what_was_sent_and_is_opened_again() {
     };
     let client = async {
         let error = call(&messenger, &address, "echo", b"").await.unwrap_err();
-        assert!(matches!(error, RequestError::Closed { .. }), "{error}");
+        assert_matches!(error, RequestError::Closed { .. }, "{error}");
         assert_eq!(call(&messenger, &address, "echo", b"").await.unwrap(), "ok");
     };
     soon(async { tokio::join!(peer, client) }).await;
@@ -139,7 +141,7 @@ async fn refused_and_foreign_peers_are_named() {
     drop(listener);
     let error = call(&messenger, &address, "echo", b"").await.unwrap_err();
     assert!(error.to_string().starts_with(&format!("cannot connect to {address}")), "{error}");
-    assert!(matches!(error, RequestError::Connect(_)));
+    assert_matches!(error, RequestError::Connect(_));
 }
 
 #[tokio::test]
@@ -214,10 +216,10 @@ async fn messages_over_the_limits_are_rejected_before_sending() {
     messenger.send(&address, "a", Bytes::new()).unwrap();
     messenger.send(&address, "a", Bytes::new()).unwrap();
     let error = messenger.send(&address, "a", Bytes::new()).unwrap_err();
-    assert!(matches!(error, RequestError::Overloaded { .. }), "{error}");
+    assert_matches!(error, RequestError::Overloaded { .. }, "{error}");
     let other = Address::new("127.0.0.1", 9);
     let error = messenger.send(&other, "a", Bytes::new()).unwrap_err();
-    assert!(matches!(error, RequestError::Overloaded { .. }), "{error}");
+    assert_matches!(error, RequestError::Overloaded { .. }, "{error}");
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! Compressed connections. `cargo xtask peers` tests them against the brokers' own library.
 
+use std::assert_matches;
+
 use beegate_config::Compression::{self, Gzip, Snappy};
 use beegate_wire::frame::{FrameError, ProtocolVersion};
 use bytes::BytesMut;
@@ -47,7 +49,7 @@ async fn frames_arrive_although_flushes_are_cancelled() {
 async fn the_frame_limit_applies_to_the_decompressed_size() {
     for compression in [Gzip, Snappy] {
         let error = transfer((compression, compression), &[vec![0; LIMIT + 1]]).await.unwrap_err();
-        assert!(matches!(error, ConnectionError::Frame(FrameError::TooLarge { .. })), "{error}");
+        assert_matches!(error, ConnectionError::Frame(FrameError::TooLarge { .. }), "{error}");
     }
 }
 

@@ -64,6 +64,8 @@ impl Credentials {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -100,7 +102,7 @@ mod tests {
         let long = LENIENT.encode(format!("a:{}", "b".repeat(3000)));
         for bad in ["!", &nameless, &binary, &long, ""] {
             let refused = parsed(format!("Basic {bad}").as_bytes());
-            assert!(matches!(refused, Err(Refusal::Malformed(_))), "{bad:.20}: {refused:?}");
+            assert_matches!(refused, Err(Refusal::Malformed(_)), "{bad:.20}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Tests of token verification and of the key cache, in simulated time.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use harness::tokens::{RSA_1, RSA_2, Signer, encoded, jwks as document, token};
@@ -206,7 +207,7 @@ fn malformed_tokens_are_refused() {
         &critical,
     ] {
         let refused = Token::parse(token).map(|_| ()).unwrap_err();
-        assert!(matches!(refused, Refusal::Malformed(_)), "{token:.40}: {refused:?}");
+        assert_matches!(refused, Refusal::Malformed(_), "{token:.40}");
     }
 }
 
@@ -240,7 +241,7 @@ fn audience_issuer_and_times_are_checked() {
     let now = NOW.0 / 1000;
     assert!(with("aud", json!("zeebe-api")).is_ok());
     for audience in [json!("zeebe-ap"), json!([]), json!(["a"]), json!(1), Value::Null] {
-        assert!(matches!(with("aud", audience), Err(Refusal::Claims(_))));
+        assert_matches!(with("aud", audience), Err(Refusal::Claims(_)));
     }
     assert_eq!(with("exp", json!(now)), Err(Refusal::Expired));
     assert_eq!(with("exp", json!(-1)), Err(Refusal::Expired));
@@ -384,7 +385,7 @@ fn a_repeated_unknown_key_costs_one_fetch_a_minute() {
         if found(&mut cache, "old", now) == "fetch" {
             fetches += 1;
             cache.fetched(Some(vec![key(&rsa())]), Millis(now));
-            assert!(matches!(cache.lookup(Some("old"), true, Millis(now)), Lookup::Unknown));
+            assert_matches!(cache.lookup(Some("old"), true, Millis(now)), Lookup::Unknown);
         }
     }
     assert_eq!(fetches, 3);
@@ -396,7 +397,7 @@ fn a_failed_fetch_does_not_show_that_a_key_is_absent() {
     cache.fetched(Some(vec![key(&rsa())]), Millis(0));
     assert_eq!(found(&mut cache, "new", 0), "fetch");
     cache.fetched(None, Millis(0));
-    assert!(matches!(cache.lookup(Some("new"), true, Millis(0)), Lookup::Unknown));
+    assert_matches!(cache.lookup(Some("new"), true, Millis(0)), Lookup::Unknown);
     assert_eq!(found(&mut cache, "new", SECOND), "fetch");
 }
 
@@ -407,7 +408,7 @@ fn a_full_table_of_absent_keys_drops_only_its_expired_entries() {
     assert!(cache.begin(Millis(0)));
     cache.fetched(Some(vec![key(&rsa())]), Millis(0));
     let mut miss = |id: &str, second: i64| {
-        assert!(matches!(cache.lookup(Some(id), true, Millis(second * SECOND)), Lookup::Unknown));
+        assert_matches!(cache.lookup(Some(id), true, Millis(second * SECOND)), Lookup::Unknown);
     };
     (1..ABSENT_MAX).for_each(|id| miss(&id.to_string(), 0));
     miss("last that fits", 30);

@@ -1,5 +1,6 @@
 //! Tokens, with keys and tenants from an identity provider.
 
+use std::assert_matches;
 use std::pin::pin;
 
 use futures::future::{join_all, maybe_done};
@@ -236,7 +237,7 @@ async fn each_change_of_tenants_applies_once_the_cache_time_has_passed() {
 fn an_address_that_is_no_url_prevents_the_start() {
     let (_server, mut config) = with_identity(&[200]);
     config.authentication.identity_base_url = "identity:8080".into();
-    assert!(matches!(Authenticator::start(&config), Err(crate::StartError::Address { .. })));
+    assert_matches!(Authenticator::start(&config), Err(crate::StartError::Address { .. }));
 }
 
 #[tokio::test]

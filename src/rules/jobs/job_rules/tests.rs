@@ -5,6 +5,8 @@ mod in_progress;
 mod rounds;
 mod stored;
 
+use std::assert_matches;
+
 use beegate_model::{DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT, Millis, PartitionId};
 
 use super::*;
@@ -56,11 +58,11 @@ fn exchange(from: (&str, &mut JobRules), to: (&str, &mut JobRules), now: i64) {
 #[test]
 fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     let rules = alone(&[rule(Some("a"), None)]);
-    assert!(matches!(admit(&rules, &["a"], 0), Admission::Wait(_)));
-    assert!(matches!(admit(&rules, &["b"], 0), Admission::Free));
-    assert!(matches!(admit(&rules, &[], 0), Admission::Free));
+    assert_matches!(admit(&rules, &["a"], 0), Admission::Wait(_));
+    assert_matches!(admit(&rules, &["b"], 0), Admission::Free);
+    assert_matches!(admit(&rules, &[], 0), Admission::Free);
     assert_eq!(permit(admit(&rules, &["a", "b", "a"], 0)).tenants, Some(vec!["b".to_owned()]));
-    assert!(matches!(admit(&rules, &[UNKNOWN_TENANTS], 0), Admission::Wait(_)));
+    assert_matches!(admit(&rules, &[UNKNOWN_TENANTS], 0), Admission::Wait(_));
     let a = ["a".to_owned()];
     assert!(!rules.gate(DEFAULT_PHYSICAL_TENANT).restricts("other", &a));
     assert!(!rules.gate("billing").restricts("t", &a));
@@ -68,7 +70,7 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     assert_eq!((coverage(&[]), coverage(&a)), (Coverage::None, Coverage::AllTenants));
     assert_eq!(coverage(&["a".to_owned(), "b".to_owned()]), Coverage::SomeTenants);
     let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
-    assert!(matches!(admit(&default, &[], 0), Admission::Wait(_)));
+    assert_matches!(admit(&default, &[], 0), Admission::Wait(_));
 }
 
 fn protected(grace: Option<i64>) -> Rule {
@@ -117,7 +119,7 @@ fn among_configurations_the_longest_grace_period_applies() {
 fn a_breaker_restricts_no_activation_and_reaches_a_peer() {
     let mut rules =
         alone(&[Rule { effect: Effect::placeholder(RuleKind::Breaker), ..rule(None, None) }]);
-    assert!(matches!(admit(&rules, &[], 0), Admission::Free));
+    assert_matches!(admit(&rules, &[], 0), Admission::Free);
     let mut peer = alone(&[]);
     exchange(("own", &mut rules), ("peer", &mut peer), 0);
     assert!(peer.breakers().protects("t"));
@@ -126,10 +128,10 @@ fn a_breaker_restricts_no_activation_and_reaches_a_peer() {
 #[test]
 fn a_limit_starts_empty_bursts_for_a_second_and_charges_only_activated_jobs() {
     let rules = alone(&[rule(None, Some(10.0))]);
-    assert!(matches!(admit(&rules, &["a"], 0), Admission::Wait(Millis(100))));
+    assert_matches!(admit(&rules, &["a"], 0), Admission::Wait(Millis(100)));
     let mut first = permit(admit(&rules, &["a"], 60_000));
     assert_eq!(first.jobs, 10);
-    assert!(matches!(admit(&rules, &["b"], 60_000), Admission::Wait(_)));
+    assert_matches!(admit(&rules, &["b"], 60_000), Admission::Wait(_));
     (0..3).for_each(|_| drop(first.charge("a", Millis(0))));
     drop(first);
     assert_eq!(permit(admit(&rules, &["b"], 60_000)).jobs, 7);
@@ -169,7 +171,7 @@ fn a_rate_rests_each_time_that_it_has_cut_another_tenants_jobs_short() {
 fn a_limit_outlasts_a_pause_that_expires() {
     let pause = Rule { expires_at: Some(Millis(5_000)), ..rule(None, None) };
     let mut rules = alone(&[pause.clone(), rule(None, Some(2.0))]);
-    assert!(matches!(admit(&rules, &[], 4_000), Admission::Wait(_)));
+    assert_matches!(admit(&rules, &[], 4_000), Admission::Wait(_));
     assert_eq!(rules.next_deadline(Millis(0)), Some(Millis(5_000)));
     assert_eq!(rules.refresh(Millis(4_999)), None);
     assert_eq!(rules.refresh(Millis(5_000)), Some(vec![RuleChange::Expired(pause)]));
@@ -313,7 +315,7 @@ fn a_configured_pause_holds_if_its_gateway_calls_before_gossip_reveals_it() {
     exchange(("old", &mut old), ("new", &mut new), 0);
     new.set_peers(&[], true, Millis(1));
     new.refresh(Millis(1));
-    assert!(matches!(admit(&new, &[], 1), Admission::Wait(_)));
+    assert_matches!(admit(&new, &[], 1), Admission::Wait(_));
 }
 
 #[test]
@@ -331,11 +333,11 @@ fn a_new_gateway_waits_for_the_one_that_has_a_rule_in_its_configuration() {
         let mut new = JobRules::new(true, Millis(0));
         new.set_peers(&[("first", false), ("pausing", false)], true, Millis(0));
         exchange(("new", &mut new), ("first", &mut first), 1);
-        assert!(matches!(admit(&new, &[], 1), Admission::Wait(_)));
+        assert_matches!(admit(&new, &[], 1), Admission::Wait(_));
         assert_eq!(new.is_loaded(), is_configured_at_both);
         exchange(("new", &mut new), ("pausing", &mut pausing), 2);
         assert!(new.is_loaded());
-        assert!(matches!(admit(&new, &[], 2), Admission::Wait(_)));
+        assert_matches!(admit(&new, &[], 2), Admission::Wait(_));
     }
 }
 
@@ -447,7 +449,7 @@ fn a_command_knows_the_one_that_undid_it() {
     rules.remove(limit(1.0), Millis(1));
     rules.refresh(Millis(1));
     assert_eq!(rules.conflict(&limit(1.0), true), None);
-    assert!(matches!(rules.conflict(&limit(1.0), false), Some(Conflict::Removed(_))));
+    assert_matches!(rules.conflict(&limit(1.0), false), Some(Conflict::Removed(_)));
 }
 
 #[test]

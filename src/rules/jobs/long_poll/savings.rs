@@ -44,6 +44,8 @@ impl Savings {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::super::{LongPolls, NewPoll, Output, PartitionResponse, QueueKey, Settings, Wait};
     use super::*;
     use beegate_model::PartitionId;
@@ -125,7 +127,7 @@ mod tests {
         let out = respond(&mut polls, first, NO_JOBS);
         let [second @ Output::Activate { max_jobs: 32, .. }] = out[..] else { panic!("{out:?}") };
         let job = PartitionResponse::Jobs { count: 1, truncated: false };
-        assert!(matches!(respond(&mut polls, second, job)[..], [Output::Activate { .. }]));
+        assert_matches!(respond(&mut polls, second, job)[..], [Output::Activate { .. }]);
     }
 
     #[test]

@@ -5,6 +5,8 @@ mod overdue;
 mod responses;
 mod rules;
 
+use std::assert_matches;
+
 use beegate_model::{Millis, PartitionId};
 
 use super::*;
@@ -189,7 +191,7 @@ fn the_oldest_waiting_poll_gets_the_first_job() {
     let mut out = Vec::new();
     let shares = polls.responded(activation, jobs(1), Millis(3), &mut out);
     assert_eq!(shares, [Share { poll: oldest, count: 1 }]);
-    assert!(matches!(out[..], [Output::Activate { poll, max_jobs: 1, .. }] if poll == next));
+    assert_matches!(out[..], [Output::Activate { poll, max_jobs: 1, .. }] if poll == next);
     let end = outputs(|out| polls.taken(oldest, 1, 1, Millis(4), out));
     assert_eq!(end, [Output::Complete { poll: oldest }]);
 }
@@ -280,7 +282,7 @@ fn a_notification_during_a_request_overrides_its_empty_response() {
     let out = outputs(|out| {
         polls.responded(activation, NO_JOBS, Millis(2), out);
     });
-    assert!(matches!(out[..], [Output::Activate { .. }]), "{out:?}");
+    assert_matches!(out[..], [Output::Activate { .. }]);
 }
 
 #[test]
@@ -396,7 +398,7 @@ fn no_request_is_sent_during_a_delivery() {
     assert_eq!(outputs(|out| _ = polls.responded(activation, jobs(4), Millis(1), out)), []);
     let out = outputs(|out| polls.taken(id, 1, 4, Millis(2), out));
     // Three jobs were yielded, so they may be requested again from any partition.
-    assert!(matches!(out[..], [Output::Activate { max_jobs: 9, .. }]), "{out:?}");
+    assert_matches!(out[..], [Output::Activate { max_jobs: 9, .. }]);
 }
 
 #[test]
@@ -408,7 +410,7 @@ fn a_slow_partition_delays_one_poll_which_gets_its_jobs() {
     };
     assert_eq!(outputs(|out| polls.handle_timeout(Millis(4_000), out)), []);
     let (second, out) = arrive(&mut polls, 1, Wait::For(NEVER), 4_000);
-    assert!(matches!(out[..], [Output::Activate { partition: PartitionId(2), .. }]), "{out:?}");
+    assert_matches!(out[..], [Output::Activate { partition: PartitionId(2), .. }]);
     respond_all_empty(&mut polls, out, 4_001);
     arrive(&mut polls, 1, Wait::For(NEVER), 4_002);
     let mut out = Vec::new();
@@ -444,7 +446,7 @@ fn a_poll_that_inherits_jobs_asks_for_the_rest() {
     polls.cancel(cancelled, Millis(0), &mut Vec::new());
     arrive(&mut polls, 32, Wait::For(NEVER), 0);
     let out = respond(&mut polls, &sent, jobs(2), 0);
-    assert!(matches!(out[..], [Output::Activate { max_jobs: 30, .. }]), "{out:?}");
+    assert_matches!(out[..], [Output::Activate { max_jobs: 30, .. }]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests of the individual rules, and against a simulated overloaded leader.
 
+use std::assert_matches;
 use std::collections::VecDeque;
 
 use super::*;
@@ -184,10 +185,10 @@ fn commands_that_await_a_result_are_not_counted() {
     throttle.set(8);
     let waiting = CommandKind::CreateProcessInstanceWithResult;
     for _ in 0..100 {
-        assert!(matches!(throttle.enter(waiting), Ok(None)));
+        assert_matches!(throttle.enter(waiting), Ok(None));
     }
     let six: Vec<_> = (0..6).map(|_| throttle.enter(CommandKind::PublishMessage)).collect();
-    assert!(matches!(throttle.enter(waiting), Err(6)), "but it is a creation");
+    assert_matches!(throttle.enter(waiting), Err(6), "but it is a creation");
     assert!(throttle.enter(CommandKind::CompleteJob).is_ok());
     drop(six);
     assert_eq!((throttle.in_flight(), throttle.counts()), (0, (1, 1)));

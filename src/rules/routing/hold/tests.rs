@@ -1,5 +1,7 @@
 //! The hold queue in simulated time.
 
+use std::assert_matches;
+
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -127,7 +129,7 @@ fn a_pause_ends_once_although_its_leader_is_announced_too_early() {
     assert_eq!(released(queue.poll(Millis(2_000), |_| true)).0.len(), 1);
     assert_eq!(queue.next_due(), Some(Millis(3_000)));
     let events = queue.poll(Millis(3_000), |_| true);
-    assert!(matches!(events[..], [HoldEvent::Resumed { awaited: ONE, at: Millis(2_000) }]));
+    assert_matches!(events[..], [HoldEvent::Resumed { awaited: ONE, at: Millis(2_000) }]);
     assert_eq!(queue.next_due(), None);
 }
 
@@ -254,7 +256,7 @@ fn a_pause_without_held_commands_ends_too() {
     queue.begin_pause(ONE, Millis(0));
     assert_eq!(queue.next_due(), Some(STEP));
     assert!(queue.poll(STEP, |_| true).is_empty());
-    assert!(matches!(queue.poll(STEP + SETTLE, |_| true)[..], [HoldEvent::Resumed { .. }]));
+    assert_matches!(queue.poll(STEP + SETTLE, |_| true)[..], [HoldEvent::Resumed { .. }]);
 }
 
 #[test]

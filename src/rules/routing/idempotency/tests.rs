@@ -1,5 +1,7 @@
 //! The table of attempts and outcomes.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -39,7 +41,7 @@ fn keys_are_scoped_to_their_principal() {
     assert_ne!(of(None, "a"), of(Some("x"), "a"));
     for wrong in ["", "a b", "ä", &"x".repeat(256), "a\n"] {
         let error = of(None, wrong).expect_err("must be rejected");
-        assert!(matches!(error, GatewayError::InvalidArgument(_)), "{error}");
+        assert_matches!(error, GatewayError::InvalidArgument(_), "{error}");
     }
     assert!(of(None, &"x".repeat(255)).is_ok());
 }
@@ -48,31 +50,28 @@ fn keys_are_scoped_to_their_principal() {
 fn a_stored_response_releases_its_read_buffer() {
     let mut attempts = Attempts::new(BOUNDS);
     let buffer = Bytes::from(vec![7; 16 << 10]);
-    assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)), Decision::Run));
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)), Decision::Run);
     attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
     assert!(buffer.is_unique());
     let again = attempts.begin(key("a"), fingerprint_of(1), (), Millis(0));
-    assert!(matches!(again, Decision::Completed((), reply) if reply.value == buffer[..10]));
+    assert_matches!(again, Decision::Completed((), reply) if reply.value == buffer[..10]);
 }
 
 #[test]
 fn one_attempt_runs_and_the_others_get_its_response() {
     let mut attempts = Attempts::new(BOUNDS);
-    assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run));
-    assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(1)), Decision::Wait));
-    assert!(matches!(
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run);
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(1)), Decision::Wait);
+    assert_matches!(
         attempts.begin(key("a"), fingerprint_of(2), 'c', Millis(2)),
         Decision::Refused('c', GatewayError::IdempotencyKeyReused)
-    ));
+    );
     assert_eq!(attempts.finish(key("a"), &Ok(reply(10)), Millis(3)), ['a', 'b']);
-    assert!(matches!(
+    assert_matches!(
         attempts.begin(key("a"), fingerprint_of(1), 'd', Millis(1002)),
         Decision::Completed('d', _)
-    ));
-    assert!(matches!(
-        attempts.begin(key("a"), fingerprint_of(2), 'e', Millis(1003)),
-        Decision::Run
-    ));
+    );
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(2), 'e', Millis(1003)), Decision::Run);
     assert_eq!((attempts.len(), attempts.bytes()), (1, 0));
 }
 
@@ -80,7 +79,7 @@ fn one_attempt_runs_and_the_others_get_its_response() {
 fn lower_bounds_apply_at_once() {
     let mut attempts = Attempts::new(BOUNDS);
     for key in ["a", "b"].map(key) {
-        assert!(matches!(attempts.begin(key, fingerprint_of(1), (), Millis(0)), Decision::Run));
+        assert_matches!(attempts.begin(key, fingerprint_of(1), (), Millis(0)), Decision::Run);
         attempts.finish(key, &Ok(reply(40)), Millis(0));
     }
     attempts.set_bounds(Bounds { bytes: 50, ..BOUNDS });
@@ -99,9 +98,9 @@ fn an_outcome_that_just_fits_is_stored() {
 fn an_unexecuted_attempt_may_be_retried() {
     let mut attempts = Attempts::new(BOUNDS);
     let refused = GatewayError::NoTopology;
-    assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run));
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run);
     assert_eq!(attempts.finish(key("a"), &Err(refused), Millis(1)), ['a']);
-    assert!(matches!(attempts.begin(key("a"), fingerprint_of(2), 'b', Millis(2)), Decision::Run));
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(2), 'b', Millis(2)), Decision::Run);
 }
 
 #[test]
@@ -111,7 +110,7 @@ fn a_restart_uses_up_the_key_only_if_the_command_may_have_been_sent() {
     {
         let mut attempts = Attempts::new(BOUNDS);
         let first = attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0));
-        assert!(matches!(first, Decision::Run));
+        assert_matches!(first, Decision::Run);
         let restarted = GatewayError::ActorRestarted { actor, partition };
         assert_eq!(attempts.finish(key("a"), &Err(restarted), Millis(1)), ['a']);
         let retry = attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(2));
@@ -122,23 +121,20 @@ fn a_restart_uses_up_the_key_only_if_the_command_may_have_been_sent() {
 #[test]
 fn a_possibly_executed_attempt_is_not_repeated() {
     let mut attempts = Attempts::new(BOUNDS);
-    assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run));
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run);
     assert_eq!(attempts.finish(key("a"), &Err(timeout()), Millis(1)), ['a']);
     let Decision::Refused('b', error) = attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(2))
     else {
         panic!("must be rejected");
     };
     assert!(error.to_string().contains("slow"), "{error}");
-    assert!(matches!(
-        attempts.begin(key("a"), fingerprint_of(1), 'c', Millis(1001)),
-        Decision::Run
-    ));
+    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'c', Millis(1001)), Decision::Run);
 }
 
 /// Runs an attempt to its end.
 fn complete(attempts: &mut Attempts<()>, name: &str, reply: Reply, now: i64) {
     let decision = attempts.begin(key(name), fingerprint_of(1), (), Millis(now));
-    assert!(matches!(decision, Decision::Run), "{decision:?}");
+    assert_matches!(decision, Decision::Run);
     attempts.finish(key(name), &Ok(reply), Millis(now));
 }
 

@@ -1,5 +1,7 @@
 //! Tests of target selection and response aggregation, for a cluster of three brokers.
 
+use std::assert_matches;
+
 use super::*;
 use beegate_model::management::{
     BackupState, ClusterConfiguration, ExportingMode, PartitionBackup,
@@ -92,7 +94,7 @@ fn without_brokers_there_are_no_backups_and_none_can_be_taken() {
     let outcome = fold(&ManagementOperation::ListBackups, Vec::new());
     assert_eq!(outcome, Ok(ManagementOutcome::Backups(Vec::new())));
     let take = targets(&ManagementOperation::TakeBackup(1), &nothing);
-    assert!(matches!(take, Err(ManagementError::IncompleteTopology(_))), "{take:?}");
+    assert_matches!(take, Err(ManagementError::IncompleteTopology(_)));
 }
 
 #[test]
@@ -209,7 +211,7 @@ fn configurations_and_limits_are_passed_on() {
     let responses =
         vec![(coordinator, Ok(BrokerResponse::Outcome(Box::new(configuration.clone()))))];
     assert_eq!(fold(&query, responses), Ok(configuration));
-    assert!(matches!(fold(&query, Vec::new()), Err(ManagementError::Unreadable(_))));
+    assert_matches!(fold(&query, Vec::new()), Err(ManagementError::Unreadable(_)));
 
     let limits = |json: &str| Ok(BrokerResponse::FlowControl(json.to_owned()));
     let responses = vec![(leader(2), limits("2")), (leader(1), limits("1"))];

@@ -1,5 +1,7 @@
 //! Executes `expressions.txt`: every place gets every kind of result, and each incident is repaired.
 
+use std::assert_matches;
+
 use beegate_model::{CommandKind, Key, Release};
 use beegate_wire::record::{JobRecord, JobResult, Record, SignalRecord, UserTaskRecord};
 use serde_json::json;
@@ -111,7 +113,7 @@ fn deploy(place: &Place, (expression, _): Probe) -> Cluster {
     let mut files: Vec<_> = others.map(|(name, content)| (&**name, &**content)).collect();
     files.push(("p.bpmn", &model));
     let response = cluster.call(1, CommandKind::Deploy, Key::NONE, &deployment(&files));
-    assert!(matches!(response, Response::Event { .. }), "{response:?}");
+    assert_matches!(response, Response::Event { .. });
     cluster
 }
 

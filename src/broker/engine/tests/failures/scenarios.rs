@@ -1,5 +1,7 @@
 //! What happens before and after the failures that the tables list.
 
+use std::assert_matches;
+
 use beegate_model::{CommandKind, Key, RejectionType, Release};
 use beegate_wire::record::{
     DeploymentRecord, ProcessInstanceModificationRecord, TerminateInstruction,
@@ -77,7 +79,7 @@ fn a_deleted_process_drains_on_every_partition() {
             |change: &Change| matches!(change, Change::ProcessDeleted(key) if *key == deleted);
         records.iter().filter(|record| is_deletion(&record.change)).count()
     };
-    assert!(matches!(cluster.delete(deleted), Response::Event { .. }));
+    assert_matches!(cluster.delete(deleted), Response::Event { .. });
     assert_eq!(reports(&mut cluster), 1);
     cluster.check_restart();
     assert_eq!(rejected(&cluster.delete(deleted)).0, RejectionType::InvalidState);

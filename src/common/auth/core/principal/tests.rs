@@ -1,6 +1,8 @@
 //! Resolves callers from access tokens with the claims that common providers document. The values
 //! are made up.
 
+use std::assert_matches;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -111,7 +113,7 @@ fn claims_of_the_wrong_type_are_refused() {
         configured("sub", "", "exp", false),
     ] {
         let refused = principal.subject(&Claims::trusted(keycloak_user()));
-        assert!(matches!(refused, Err(Refusal::Claims(_))), "{principal:?}: {refused:?}");
+        assert_matches!(refused, Err(Refusal::Claims(_)), "{principal:?}");
     }
 }
 

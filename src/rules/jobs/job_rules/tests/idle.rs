@@ -1,5 +1,7 @@
 //! What rules cost two gateways that have no workers.
 
+use std::assert_matches;
+
 use super::*;
 
 fn gateway(peer: &str, rule: &Rule, count: usize) -> JobRules {
@@ -66,7 +68,7 @@ fn a_new_gateway_needs_one_round_for_a_limit_that_its_peer_does_not_use() {
     new.configure(vec![concurrency(3)]);
     new.set_peers(&[("b", false)], true, Millis(9_000));
     new.refresh(Millis(9_000));
-    assert!(matches!(admit(&new, &[], 9_000), Admission::Wait(_)));
+    assert_matches!(admit(&new, &[], 9_000), Admission::Wait(_));
     run(&mut new, &mut old, 9_000..9_001);
     assert_eq!(permit(admit(&new, &[], 9_000)).jobs, 3);
 }

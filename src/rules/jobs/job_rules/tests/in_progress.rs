@@ -1,5 +1,6 @@
 //! A fleet of three gateways under one limit on jobs in progress.
 
+use std::assert_matches;
 use std::sync::{Arc, OnceLock};
 
 use rand::rngs::StdRng;
@@ -316,17 +317,17 @@ fn a_round_does_not_wait_for_peers_that_have_left() {
 #[test]
 fn a_changed_limit_gets_its_round_at_once_and_a_request_no_more_slots_than_it_asks_for() {
     let mut rules = alone(&[concurrency(1)]);
-    assert!(matches!(admit(&rules, &[], 0), Admission::Wait(_)));
+    assert_matches!(admit(&rules, &[], 0), Admission::Wait(_));
     for (limit, jobs) in [(2, 2), (500, 100)] {
         rules.set(concurrency(limit), Millis(0)).unwrap();
         rules.refresh(Millis(0));
         rules.requests(Millis(0));
         assert_eq!(permit(admit(&rules, &[], 0)).jobs, jobs);
     }
-    assert!(matches!(
+    assert_matches!(
         rules.gate(DEFAULT_PHYSICAL_TENANT).admit("t", &[], 0, Millis(0)),
         Admission::Wait(_)
-    ));
+    );
 }
 
 #[test]
@@ -344,7 +345,7 @@ fn a_poll_asks_soon_for_the_slot_of_a_new_job_and_its_stream_finds_it_free_when_
     let mut fleet = Fleet::new(1, [1, 0, 0]);
     fleet.run(1_000);
     let [rules, ..] = fleet.gateways;
-    assert!(matches!(admit(&rules, &[], 1_000), Admission::Wait(Millis(1_005))));
+    assert_matches!(admit(&rules, &[], 1_000), Admission::Wait(Millis(1_005)));
     let stream = Arc::new(Stream { rules, free_slots: OnceLock::new() });
     drop(Watch::new(Some(stream.clone()), fleet.jobs[0].remove(0)));
     assert_eq!(stream.free_slots.get(), Some(&1));
