@@ -48,12 +48,9 @@ internal_port = {internal}
 
 /// The binary that `BEEGATE_BINARY` names, or else the one that cargo built for this test.
 fn binary() -> PathBuf {
-    if let Some(path) = std::env::var_os("BEEGATE_BINARY") {
-        return path.into();
-    }
-    // Cargo puts tests and benchmarks into `<profile>/deps`, and binaries into `<profile>`.
-    let test = std::env::current_exe().expect("the path of the test binary");
-    test.ancestors().nth(2).expect("the profile directory").join("beegate")
+    let named = std::env::var_os("BEEGATE_BINARY");
+    let built = std::env::var_os("CARGO_BIN_EXE_beegate");
+    named.or(built).expect("run this through cargo, or set BEEGATE_BINARY").into()
 }
 
 /// A command for the binary, with an empty environment and without the machine's certificate

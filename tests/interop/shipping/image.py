@@ -68,7 +68,10 @@ def make(dockerfile, binary, root):
 def libraries(binary, root):
     """Copies the shared libraries of a developer's binary. The shipped one has none."""
     output = subprocess.run(["ldd", binary], capture_output=True, text=True).stdout
-    for path in re.findall(r"(/\S+) \(0x", output):
+    paths = re.findall(r"(/\S+) \(0x", output)
+    if paths:
+        paths.append("/etc/ld.so.cache")  # It finds those outside the default folders.
+    for path in paths:
         target = root / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, target)
