@@ -9,7 +9,7 @@ use saphyr::{Scalar, Yaml};
 use saphyr_parser::{BufferedInput, Event, Parser};
 use serde_json::{Map, Value};
 
-use super::spring;
+use super::{indentation, spring};
 
 /// Maximum nesting depth; the deepest real option has six levels.
 const DEPTH_MAX: usize = 32;
@@ -38,6 +38,13 @@ pub enum YamlError {
 /// # Errors
 /// [`YamlError`]
 pub(crate) fn documents(text: &str) -> Result<Vec<Vec<(String, String)>>, YamlError> {
+    match read(text) {
+        Err(YamlError::Syntax(_)) => read(&indentation::completed(text)),
+        result => result,
+    }
+}
+
+fn read(text: &str) -> Result<Vec<Vec<(String, String)>>, YamlError> {
     let parser = Parser::new_from_iter(text.chars());
     let mut reader = Reader { parser, line: 1, anchors: HashMap::new(), copied: 0 };
     let mut documents = Vec::new();
@@ -194,6 +201,27 @@ mod tests {
     #[test]
     fn repeated_keys_and_aliases_without_a_value_are_refused() {
         for text in ["a: 1\na: 2", "a: &a [*a]", "a: &a 1\n---\nb: *a"] {
+            assert_matches!(documents(text), Err(YamlError::Syntax(_)), "{text}");
+        }
+    }
+
+    /// The expected values are those of `SnakeYAML`, which Spring uses.
+    #[test]
+    fn lines_inside_brackets_and_quotes_need_no_indentation() {
+        for (value, expected) in [
+            ("[\n    x,\n    y\n  ]", "x,y"),
+            ("[\n  x,\ny\n]", "x,y"),
+            ("\"x,\n  y\"", "x, y"),
+            ("\"x\\\",\\\n  y\"", "x\",y"),
+            ("'x'',\n\ny'", "x',\ny"),
+            ("\n  - \"x,\n  y\"\n  - 'z,\r\n  z'", "x, y,z, z"),
+        ] {
+            let read = documents(&format!("# ü\na:\n  b: {value}\n  c: 1\nd: 2"));
+            let expected = [("a.b", expected), ("a.c", "1"), ("d", "2")];
+            let expected = expected.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            assert_eq!(read, Ok(vec![expected.to_vec()]), "{value}");
+        }
+        for text in ["a:\n  b: \"x\n  c: 1", "a:\n  b: [x\n  c: 1", "a:\n    b: 1\n  c: 2"] {
             assert_matches!(documents(text), Err(YamlError::Syntax(_)), "{text}");
         }
     }
