@@ -41,6 +41,12 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install --no-self-update
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - name: Compare the tag with the version
         if: github.event_name == 'push'
         run: |

@@ -325,6 +325,7 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
         (format!("[grpc]\nPort = {port}\n[logging]\nlevel = 'debug'"), "`grpc.Port`"),
         (format!("[grpc]\nprot = {port}\n[logging]\nlevel = 'debug'"), "`grpc.prot`"),
         ("[grpc]\nhots = '127.0.0.2'\n[logging]\nlevel = 'debug'".to_owned(), "`grpc.hots`"),
+        (format!("[grpc]\nport = [{port}]\n[logging]\nlevel = 'debug'"), "`grpc.port`"),
         ("port_ofset = 1".to_owned(), "`port_ofset`"),
         ("port_ofset = 1\n[metrics]\nport = 9650".to_owned(), "`port_ofset`"),
         (format!("[grpc\nport = {port}"), "config.toml:1"),

@@ -252,7 +252,7 @@ fn moves_listener(listener: &str, table: &DeValue<'_>) -> bool {
             DeValue::Integer(port) if means(&key, "port") => port.to_string() != default_port,
             DeValue::String(port) if key == "port" => *port != default_port,
             DeValue::String(host) if means(&key, "host") => !LOCAL.contains(&host.as_ref()),
-            _ => false,
+            _ => key == "port" || key == "host",
         }
     })
 }

@@ -17,7 +17,7 @@ use crate::run;
 
 /// Lists the dependency graph. It downloads POMs only.
 const TREE: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:tree";
-const EVALUATE: &str = "org.apache.maven.plugins:maven-help-plugin:3.4.0:evaluate";
+const EVALUATE: &str = "org.apache.maven.plugins:maven-help-plugin:3.6.0:evaluate";
 
 /// Checks the direct and transitive dependencies of a Maven build. `maven` has all its options but
 /// no goal; `output` is a directory for temporary files.

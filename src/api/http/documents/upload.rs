@@ -267,8 +267,8 @@ mod tests {
             let batch = many(request.headers(), silence(), &store, timeout).await.unwrap_err();
             assert_eq!(began.elapsed().as_secs(), 2 * seconds);
             for failure in [single, batch] {
-                assert_matches!(failure, Failure::Upload(it) if unreadable(&it, 0).status() == 408
-                );
+                let status = |error| unreadable(error, 0).status();
+                assert_matches!(&failure, Failure::Upload(error) if status(error) == 408);
             }
         }
     }

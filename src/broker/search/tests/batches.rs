@@ -27,8 +27,8 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
         }
         other => panic!("{other:?}"),
     };
-    assert_matches!(fixture.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN"
-    );
+    let response = fixture.query(&path, Json::Null).await;
+    assert_matches!(response, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN");
     let search = &fixture.search;
     let first = search.next_items(2).await.expect("items");
     assert_eq!(first.len(), 2);
