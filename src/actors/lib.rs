@@ -25,14 +25,14 @@
 //! | topology, through [`Shared::on_broker`](shared::Shared::on_broker) | `BrokerEvent`: a broker has joined or left | the first job-streams actor, which sends `Readiness` to the others |
 //! | session handle, its connection, operators, the fleet's shedding | `Message`: open or end a poll or stream; drain or close | session |
 //! | session; job streams that poll | `Activate`: a poll | job activation |
-//! | leader connection, through the ticket's callback | `Responded`; `Ended` | job activation; idempotency |
+//! | leader connection, through the ticket's callback | `Responded` | job activation |
 //! | a frontend, through its `JobDelivery` | `Progress`; `Reported`: jobs were taken, or the client has gone | job activation; job streams |
 //! | session | `Open`: a job stream | job streams |
 //! | job activation | `Polled`: jobs for a stream | job streams |
 //! | brokers | `JobsAvailable`; `Admitted` or `Recreate`, once a broker knows this gateway | both job actors |
 //! | brokers | `Pushed`: a job | job streams |
 //! | job rules | `GateChanged`: a job type was paused, throttled or released | both job actors |
-//! | session handle, other gateways | `Create`, `Recall`, `ListKeys`: a creation with a key, or a query of the keys | idempotency |
+//! | session handle, its own attempts, other gateways | `Begin`, `Claimed`, `Ended`, `Find`, `Adopt`: a call with a key, its progress, a query, or outcomes | idempotency |
 //! | the workers' recorder, job rules, other gateways | `Changed` | workers |
 //! | topology, through [`Shared::on_view`](shared::Shared::on_view); a health check | `Recheck`: the command path may have changed | isolation |
 //! | admin port | `Manage`: a cluster operation | management |

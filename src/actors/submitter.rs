@@ -1,13 +1,15 @@
-//! Submits the gateway's own commands: job activations, job returns and idempotent creations.
+//! Submits the gateway's own commands: job activations, job returns, and attempts with a key.
 
 use std::sync::Arc;
+
+use tokio::sync::oneshot;
 
 use crate::dispatcher::{Dispatch, Dispatcher};
 use crate::runtime::mailbox::Mailbox;
 use crate::shared::Shared;
-use crate::ticket::{Owner, ReplyTo, Ticket};
+use crate::ticket::{CommandResult, Owner, ReplyTo, Ticket};
 use beegate_limits::permits::Permits;
-use beegate_model::Command;
+use beegate_model::{Command, Millis};
 use beegate_runtime::clock::instant;
 
 /// A handle to the dispatchers. Cheap to clone.
@@ -47,7 +49,26 @@ impl Submitter {
     /// Like [`Self::submit`], through the dispatcher of this data thread.
     pub(super) fn submit_on(&self, thread: usize, command: Command, reply: ReplyTo) {
         let permits = self.shared.admission().admit_internal(Ticket::bytes_of(&command));
-        let mut ticket = self.ticket(command, permits, reply);
+        self.dispatch(thread, self.ticket(command, permits, reply));
+    }
+
+    /// Executes a command through this data thread, unless it cannot be sent by the given time.
+    pub(super) async fn execute_by(
+        &self,
+        send_by: Millis,
+        thread: usize,
+        command: Command,
+        permits: Permits,
+    ) -> CommandResult {
+        let (caller, response) = oneshot::channel();
+        let mut ticket = self.ticket(command, permits, ReplyTo::Caller(caller));
+        ticket.set_send_by(send_by);
+        self.dispatch(thread, ticket);
+        response.await.expect("a ticket responds even when it is dropped").0
+    }
+
+    /// Hands a ticket to the dispatcher of a data thread.
+    pub(super) fn dispatch(&self, thread: usize, mut ticket: Ticket) {
         ticket.set_owner(Owner::Dispatcher);
         self.dispatcher(thread).send(Dispatch(ticket));
     }

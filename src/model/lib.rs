@@ -53,3 +53,7 @@ pub use time::{Millis, UtcTime};
 
 /// The physical tenant of all brokers before 8.10, and of calls that name none.
 pub const DEFAULT_PHYSICAL_TENANT: &str = "default";
+/// The reserved name of the message by which a gateway claims an idempotency key.
+pub const IDEMPOTENCY_CLAIM: &str = "beegate-idempotency-claim";
+/// The variable in which a client may send an idempotency key.
+pub const IDEMPOTENCY_VARIABLE: &str = "beegateIdempotencyKey";

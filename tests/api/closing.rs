@@ -287,17 +287,25 @@ async fn such_a_client_gets_500_for_a_forwarded_creation_too() {
 }
 
 #[tokio::test]
-async fn a_browser_sessions_creation_is_not_forwarded_with_a_key() {
+async fn a_browser_sessions_command_is_not_forwarded_with_a_key_or_as_a_claim() {
+    const KEYED: &str = r#"{"variables":{"a":1,"beegateIdempotency\u004bey":1}}"#;
+    const CLAIM: &str = r#"{"name":"a","name":"beegate-idempotency-claim"}"#;
     let cluster = forwarding_to(mock::serve(|_| mock::Response::new(200))).await;
-    for (path, header, status) in [
-        ("/v2/process-instances", "Idempotency-Key", 400),
-        ("/v2/process-instances/", "X-Idempotency-Key", 400),
-        ("/v2/process-instances", "Other", 200),
-        ("/v2/signals/broadcast", "Idempotency-Key", 200),
+    for (path, header, body, status) in [
+        ("/v2/process-instances", "Idempotency-Key", "{}", 400),
+        ("/v2/process-instances/", "X-Idempotency-Key", "{}", 400),
+        ("/v2/process-instances", "Other", KEYED, 400),
+        ("/v2/process-instances", "Other", r#"{"variables":{"beegateIdempotencyKey":null}}"#, 200),
+        ("/v2/signals/broadcast", "Idempotency-Key", "{}", 400),
+        ("/v2/messages/correlation", "Other", KEYED, 400),
+        ("/v2/messages/publication", "Other", CLAIM, 400),
+        ("/v2/messages/publication", "Other", "{", 200),
+        ("/v2/process-instances/1/cancellation", "Idempotency-Key", "{}", 200),
     ] {
         let request = crate::http::Request::new("POST", path).header("Cookie", "camunda-session=1");
-        let request = request.header(header, "order-1").json(r#"{"processDefinitionId":"p"}"#);
-        assert_eq!(request.send(cluster.fixture.rest).await.status, status, "{path} {header}");
+        let response =
+            request.header(header, "order-1").json(body).send(cluster.fixture.rest).await;
+        assert_eq!(response.status, status, "{path} {header} {body}");
     }
 }
 

@@ -1,10 +1,19 @@
-//! Tests of instance creation with an idempotency key, on both frontends.
+//! Tests of creations, messages and signals with an idempotency key, on both frontends.
 
 use beegate_api::grpc::proto as pb;
+use futures::StreamExt as _;
+use harness::models::{on_message, on_signal, signal, start_message, task, triggered_start};
+use serde_json::{Value, json};
 use tonic::{Code, Request as Call};
 
-use crate::fixture::{Fixture, creation, empty_process, poll, task_process};
+use crate::fixture::{
+    Fixture, creation, empty_process, poll, process_with, refused, take, task_process,
+};
 use crate::http::{Request, Response};
+
+const VARIABLE: &str = "beegateIdempotencyKey";
+const REPLAYED: &str = "idempotent-replayed";
+const CLAIM: &str = "beegate-idempotency-claim";
 
 fn with_key<T>(key: &str, request: T) -> Call<T> {
     let mut call = Call::new(request);
@@ -133,7 +142,7 @@ async fn large_orders_keep_their_keys() {
     let fixture = Fixture::start(|config| config.idempotency.bytes = 100_000).await;
     fixture.deploy(&empty_process("quick")).await.expect("deployed");
     let create = async |key: &str, awaited: bool| {
-        let order = serde_json::json!({"processDefinitionId": "quick", "awaitCompletion": awaited,
+        let order = json!({"processDefinitionId": "quick", "awaitCompletion": awaited,
             "variables": {"text": "x".repeat(if awaited { 60_000 } else { 200_000 })}});
         let request = Request::new("POST", "/v2/process-instances").json(&order.to_string());
         request.header("Idempotency-Key", key).send(fixture.rest).await
@@ -146,6 +155,173 @@ async fn large_orders_keep_their_keys() {
     assert_eq!((newer.status, create("newer", true).await.body), (200, newer.body));
     let refused = create("older", true).await;
     assert_eq!(refused.status, 409, "{refused:?}");
-    assert!(refused.body.contains("did not fit `idempotency.bytes`"), "{refused:?}");
+    assert!(refused.body.contains("no gateway has its response"), "{refused:?}");
+    fixture.end().await;
+}
+
+async fn post(fixture: &Fixture, path: &str, header: Option<&str>, body: Value) -> Response {
+    let request = Request::new("POST", path).json(&body.to_string());
+    let request = header.into_iter().fold(request, |it, key| it.header("Idempotency-Key", key));
+    request.send(fixture.rest).await
+}
+
+async fn order(fixture: &Fixture, header: Option<&str>, key: Value) -> Response {
+    let body = json!({"processDefinitionId": "order", "variables": {"a": 1, VARIABLE: key}});
+    post(fixture, "/v2/process-instances", header, body).await
+}
+
+/// The variables of the waiting jobs.
+async fn variables_of_jobs(fixture: &Fixture) -> Vec<String> {
+    let jobs = take(&mut fixture.client().await, "work", 100).await;
+    jobs.into_iter().map(|job| job.variables).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_variable_is_the_key_over_both_apis_and_reaches_no_job() {
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("order", "work")).await.expect("deployed");
+    let first = order(&fixture, None, json!(4711)).await;
+    assert_eq!((first.status, first.header(REPLAYED)), (200, None));
+    for (header, key) in
+        [(None, json!("4711")), (Some("4711"), json!(4711)), (Some("4711"), json!(null))]
+    {
+        let retry = order(&fixture, header, key).await;
+        assert_eq!((retry.header(REPLAYED), &retry.body), (Some("true"), &first.body));
+    }
+    let mut client = fixture.client().await;
+    for (key, is_replayed) in [("4711", true), ("4712", false)] {
+        let variables = format!(r#"{{"beegateIdempotency\u004bey":{key},"a":1}}"#);
+        let response = client.create_process_instance(creation("order", &variables)).await.unwrap();
+        assert_eq!(response.metadata().get(REPLAYED).is_some_and(|it| it == "true"), is_replayed);
+    }
+    for _ in 0..2 {
+        assert_eq!(order(&fixture, None, json!(null)).await.header(REPLAYED), None);
+    }
+    assert_eq!(variables_of_jobs(&fixture).await, [r#"{"a":1}"#; 4]);
+    drop(client);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unclear_key_is_refused() {
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("order", "work")).await.expect("deployed");
+    let types =
+        [json!(1.5), json!(true), json!(["a"]), json!({})].map(|key| (None, key, "to be a string"));
+    let others = [(Some("a"), json!("b"), "different ones"), (None, json!(""), "1 to 255")];
+    for (header, key, cause) in types.into_iter().chain(others) {
+        let response = order(&fixture, header, key).await;
+        assert!(response.status == 400 && response.body.contains(cause), "{response:?}");
+    }
+    assert!(variables_of_jobs(&fixture).await.is_empty());
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_variable_is_ordinary_if_it_is_nested_or_keys_are_off() {
+    for (enabled, variables) in
+        [(true, json!({"a": {VARIABLE: "k"}})), (false, json!({VARIABLE: 1.5}))]
+    {
+        let fixture = Fixture::start(|config| config.idempotency.enabled = enabled).await;
+        fixture.deploy(&task_process("order", "work")).await.expect("deployed");
+        for _ in 0..2 {
+            let body = json!({"processDefinitionId": "order", "variables": variables});
+            assert_eq!(post(&fixture, "/v2/process-instances", None, body).await.status, 200);
+        }
+        assert_eq!(variables_of_jobs(&fixture).await, vec![variables.to_string(); 2]);
+        fixture.end().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_key_serves_a_creation_and_each_message_and_signal_once() {
+    let fixture = Fixture::start(|config| config.broker.partitions = 1).await;
+    let started_by = |id: &str, trigger: &str, root: &str| {
+        let flows = harness::models::flows("start>task");
+        process_with(
+            id,
+            &[triggered_start("start", trigger), task("task", "work"), flows].concat(),
+            root,
+        )
+    };
+    for model in [
+        task_process("order", "work"),
+        started_by("by-message", &on_message("paid"), &start_message("paid")),
+        started_by("by-signal", &on_signal("paid"), &signal("paid")),
+    ] {
+        fixture.deploy(&model).await.expect("deployed");
+    }
+    assert_eq!(order(&fixture, None, json!("4711")).await.status, 200);
+    for (path, field) in [
+        ("/v2/messages/publication", "name"),
+        ("/v2/messages/correlation", "name"),
+        ("/v2/signals/broadcast", "signalName"),
+    ] {
+        for part in [1, 2] {
+            let plain = json!({field: "paid", "variables": {"part": part}});
+            let first = post(&fixture, path, Some("4711"), plain).await;
+            assert_eq!((first.status, first.header(REPLAYED)), (200, None), "{first:?}");
+            let keyed = json!({field: "paid", "variables": {"part": part, VARIABLE: 4711}});
+            let retry = post(&fixture, path, None, keyed).await;
+            assert_eq!((retry.header(REPLAYED), &retry.body), (Some("true"), &first.body));
+        }
+    }
+    let mut client = fixture.client().await;
+    let name = "paid".to_owned();
+    let variables = json!({"part": 1, VARIABLE: 4711}).to_string();
+    let message = pb::PublishMessageRequest { name, variables, ..Default::default() };
+    let retry = client.publish_message(message).await.expect("replayed");
+    assert!(retry.metadata().contains_key(REPLAYED));
+    let jobs = variables_of_jobs(&fixture).await;
+    assert!(jobs.len() == 7 && !jobs.concat().contains(VARIABLE), "{jobs:?}");
+    drop(client);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_brokers_themselves_refuse_a_message_with_an_id_and_a_time_to_live() {
+    let fixture = Fixture::start(|_| ()).await;
+    for (time_to_live, statuses) in [(60_000, [200, 409]), (0, [200, 200])] {
+        let id = format!("id-{time_to_live}");
+        let body = json!({"name": "paid", "messageId": id, "timeToLive": time_to_live});
+        for status in statuses {
+            let response =
+                post(&fixture, "/v2/messages/publication", Some("k"), body.clone()).await;
+            assert_eq!(response.status, status, "{response:?}");
+        }
+    }
+    assert_eq!(fixture.observed("idempotency")["ran"], 1);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_client_can_publish_a_claim() {
+    let fixture = Fixture::start(|config| config.idempotency.enabled = false).await;
+    let mut client = fixture.client().await;
+    let message = pb::PublishMessageRequest { name: CLAIM.to_owned(), ..Default::default() };
+    let (code, text) = refused(client.publish_message(message).await);
+    assert!(code == Code::InvalidArgument && text.contains("reserved"), "{text}");
+    for path in ["/v2/messages/publication", "/v2/messages/correlation"] {
+        assert_eq!(post(&fixture, path, None, json!({"name": CLAIM})).await.status, 400);
+    }
+    drop(client);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_embedded_broker_shows_no_claim() {
+    let fixture = Fixture::with_searches(|config| config.broker.partitions = 1).await;
+    fixture.deploy(&task_process("order", "work")).await.expect("deployed");
+    let mut events = fixture.broker().events()();
+    assert_eq!(order(&fixture, None, json!("k")).await.status, 200);
+    let marker = json!({"name": "marker", "timeToLive": 60_000});
+    assert_eq!(post(&fixture, "/v2/messages/publication", None, marker).await.status, 200);
+    while let Some(line) = events.next().await.filter(|line| !line.contains("marker")) {
+        assert!(!line.contains(CLAIM), "{line}");
+    }
+    let found = post(&fixture, "/v2/published-messages/search", None, json!({})).await;
+    assert!(found.body.contains("marker") && !found.body.contains(CLAIM), "{found:?}");
+    harness::eventually("only the marker", || fixture.count("messages") == 1).await;
+    drop(events);
     fixture.end().await;
 }

@@ -158,26 +158,30 @@ async fn an_exact_gateway_keeps_camundas_statuses() {
 async fn a_key_invites_a_repetition_only_in_a_fleet_that_shares_keys() {
     const SECRET: &str = "known to the fleet";
     let refused = (500, Code::Aborted);
-    for (fleet, secret, enabled, with_key) in [
+    let rows = [
         ("", "", true, refused),
         ("fleet", "", true, refused),
         ("fleet", SECRET, false, refused),
         ("fleet", SECRET, true, (504, Code::DeadlineExceeded)),
-    ] {
+    ];
+    let scenes = rows.map(async |(fleet, secret, enabled, with_key)| {
         let scene = Scene::start(|config| {
             config.fleet.cluster_id = fleet.to_owned();
             config.fleet.secret = secret.to_owned();
             config.idempotency.enabled = enabled;
+            // The claim must be accepted within it.
+            config.cluster.request_timeout = Duration::from_secs(2);
         });
         let scene = scene.await;
         let handle = scene.fixture.gateway.fleet();
         handle.serve(1, None);
         eventually("its announcement", || handle.view().own().is_some()).await;
-        assert_eq!(scene.order("idempotency-key").await, with_key, "{fleet} {secret} {enabled}");
         assert_eq!(scene.order("other").await, refused);
-        let signal = json!({"signalName": "s"});
-        assert_eq!(scene.rest(GO, "idempotency-key", "signals/broadcast", &signal).await, 500);
-    }
+        assert_eq!(scene.order("idempotency-key").await, with_key, "{fleet} {secret} {enabled}");
+        let signal = json!({"signalName": "s", "variables": {"beegateIdempotencyKey": 1}});
+        assert_eq!(scene.rest(GO, "other", "signals/broadcast", &signal).await, with_key.0);
+    });
+    futures::future::join_all(scenes).await;
 }
 
 #[tokio::test]

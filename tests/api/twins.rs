@@ -90,7 +90,7 @@ async fn compare(authentication: fn(&mut Config), expected_statuses: &[u16]) {
             check(row, &pair, &over_rest, &context);
             statuses.insert(over_rest.status);
             if over_rest.status == 200 {
-                let is_replayed = attempt > 0 && pair.rpc.starts_with("Create");
+                let is_replayed = attempt > 0 && takes_claim(&pair);
                 assert_eq!(over_rest.commands.len(), usize::from(!is_replayed), "{context}");
                 succeeded.insert(pair.rpc);
             }
@@ -98,6 +98,17 @@ async fn compare(authentication: fn(&mut Config), expected_statuses: &[u16]) {
     }
     assert_eq!(succeeded.len(), ROWS.len(), "{succeeded:?}");
     assert_eq!(Vec::from_iter(statuses), expected_statuses);
+}
+
+/// Whether a key applies to the call. The brokers themselves refuse the copy of a message with an id.
+fn takes_claim(pair: &Pair) -> bool {
+    let has = |field| {
+        pair.message.get(field).is_some_and(|it| !["0", "\"\""].contains(&&*it.to_string()))
+    };
+    match pair.rpc {
+        "PublishMessage" => !(has("messageId") && has("timeToLive")),
+        rpc => rpc.starts_with("Create") || rpc == "BroadcastSignal",
+    }
 }
 
 fn remove_differences(rpc: &str, grpc: &mut Value, rest: &mut Value) {

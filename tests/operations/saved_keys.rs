@@ -1,4 +1,4 @@
-//! Idempotency keys across a restart of the only gateway.
+//! Idempotency keys across a restart of the only gateway, and in the file of release 0.2.0.
 
 use std::path::Path;
 
@@ -6,6 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use harness::process::{Broker, Process, creation};
 use tonic::{Code, Status};
+
+use crate::jobs::fleet::fleet;
 
 /// Creates an instance, and returns its key.
 async fn order(gateway: &Process, key: &str) -> Result<i64, Status> {
@@ -24,47 +26,36 @@ fn settings(folder: &Path, port: u16) -> [String; 3] {
     ]
 }
 
-async fn stop(mut gateway: Process) {
-    gateway.signal("TERM");
-    assert_eq!(gateway.ended().await, Some(0));
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn a_retry_after_restarts_starts_no_second_instance() {
+async fn a_retry_after_a_stop_or_a_kill_starts_no_second_instance() {
     let broker = Broker::start();
-    for fleet in [&[][..], &["fleet.cluster_id=alone", "fleet.secret=known to the fleet"]] {
-        let folder = tempfile::tempdir().unwrap();
-        let own = settings(folder.path(), harness::ports::next());
-        let all: Vec<&str> = own.iter().map(String::as_str).chain(fleet.iter().copied()).collect();
-        let mut gateway = Process::with_broker(broker.clone(), &all).await;
-        gateway.deploy("work").await;
-        order(&gateway, "first").await.expect("created");
-        for new_key in ["second", "third"] {
-            stop(gateway).await;
-            gateway = Process::with_broker(broker.clone(), &all).await;
-            let refusal = order(&gateway, "first").await.expect_err("a retry");
-            assert_eq!(refusal.code(), Code::FailedPrecondition);
-            assert!(refusal.message().contains("the gateway has restarted since"), "{refusal}");
-            let instance = order(&gateway, new_key).await.expect("created");
-            assert_eq!(order(&gateway, new_key).await.expect("replayed"), instance);
-        }
+    let folder = tempfile::tempdir().unwrap();
+    let settings = settings(folder.path(), harness::ports::next());
+    let settings = settings.each_ref().map(String::as_str);
+    let mut gateway = Process::with_broker(broker.clone(), &settings).await;
+    gateway.deploy("work").await;
+    for signal in ["TERM", "KILL"] {
+        let instance = order(&gateway, signal).await.expect("created");
+        assert_eq!(order(&gateway, signal).await.expect("replayed"), instance);
+        gateway.signal(signal);
+        gateway.ended().await;
+        gateway = Process::with_broker(broker.clone(), &settings).await;
+        let refusal = order(&gateway, signal).await.expect_err("a retry");
+        assert_eq!(refusal.code(), Code::FailedPrecondition);
+        assert!(refusal.message().contains("no gateway has its response"), "{refusal}");
     }
+    let mut files = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().file_name());
+    assert!(!files.any(|name| name.to_string_lossy().starts_with("idempotency")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_cannot_be_read_or_written_is_reported_and_stops_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let port = harness::ports::next();
-    let file = folder.path().join(format!("idempotency-keys-zeebe-cluster-{port}.bin"));
-    std::fs::write(&file, [2]).unwrap();
-    std::fs::create_dir(file.with_extension("partial")).unwrap();
-    let settings = settings(folder.path(), port);
-    let mut gateway = Process::start(&settings.each_ref().map(String::as_str)).await;
-    gateway.deploy("work").await;
-    order(&gateway, "first").await.expect("created");
-    gateway.signal("TERM");
-    gateway.logged("event=idempotency_keys_lost count=1 cause=").await;
-    assert_eq!(gateway.ended().await, Some(0));
+async fn a_stopping_gateway_reports_the_responses_that_no_other_one_takes() {
+    let gateways = fleet(&Broker::start(), 2, "known to the fleet").await;
+    gateways[0].deploy("work").await;
+    order(&gateways[0], "first").await.expect("created");
+    gateways[1].freeze().await;
+    gateways[0].signal("TERM");
+    gateways[0].logged("event=idempotency_responses_lost count=1").await;
 }
 
 /// A file of version 1 with the key `a`, which never expires, for the creation in the next test.

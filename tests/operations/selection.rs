@@ -100,6 +100,18 @@ async fn a_rerun_keeps_the_business_id_and_the_tags() {
 }
 
 #[tokio::test]
+async fn a_rerun_drops_an_idempotency_key_that_was_stored_as_a_variable() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", harness::models::one_task("p", "a"))]);
+    let key = dev.instance("p", "{}");
+    let variables = json!({"variables": {"beegateIdempotencyKey": "k"}});
+    let route = format!("PUT /v2/element-instances/{key}/variables");
+    success(dev.request("rest", &route, variables)).await;
+    dev.ok(&format!("instances rerun {key}"));
+    dev.ok(&format!("instances rerun {key}"));
+    assert_eq!(dev.json("instances").as_array().map(Vec::len), Some(3));
+}
+
+#[tokio::test]
 async fn a_description_has_the_subscriptions_that_stay_open_after_a_message() {
     let body = [
         start("start"),

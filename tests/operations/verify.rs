@@ -327,6 +327,7 @@ async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
         "deployment",
         "polling",
         "message",
+        "idempotency",
         "job-push",
         "completion",
         "search",

@@ -11,16 +11,12 @@ use crate::shared::Shared;
 use beegate_config::{Advertised, BrokerRacks};
 use beegate_fleet::{self as fleet, FleetView, PartitionMapping};
 use beegate_model::{BrokerId, BrokerView, Frontend, Millis};
-use beegate_net::membership::Membership;
-use beegate_wire::Address;
 
 /// Reads the fleet's state. Cheap to clone; never waits for the actor.
 #[derive(Clone)]
 pub struct FleetHandle {
     shared: Shared,
     board: Arc<FleetState>,
-    /// `None` if the cluster view is fixed.
-    membership: Option<Membership>,
     /// Makes the actor refresh its view.
     pub(crate) refresh: Arc<dyn Fn() + Send + Sync>,
     racks: Arc<BrokerRacks>,
@@ -37,7 +33,6 @@ impl FleetHandle {
     pub(super) fn new(
         shared: Shared,
         board: Arc<FleetState>,
-        membership: Option<Membership>,
         refresh: impl Fn() + Send + Sync + 'static,
         advertised_host: &str,
     ) -> Self {
@@ -45,7 +40,6 @@ impl FleetHandle {
         Self {
             shared,
             board,
-            membership,
             refresh: Arc::new(refresh),
             racks,
             advertised_host: advertised_host.into(),
@@ -56,19 +50,6 @@ impl FleetHandle {
     #[must_use]
     pub fn view(&self) -> Arc<FleetView> {
         self.board.view()
-    }
-
-    /// The other members that announce any fleet; `None` until gossip has read a member list. It
-    /// reads gossip itself, because the view follows that only later.
-    pub(crate) fn announcers(&self) -> Option<Vec<Address>> {
-        let Some(membership) = &self.membership else { return Some(Vec::new()) };
-        let members = membership.members();
-        if members.counters.syncs == 0 {
-            return None;
-        }
-        let others = members.others.iter().map(|known| &known.member);
-        let announcers = others.filter(|member| member.properties.contains_key(fleet::PROPERTY));
-        Some(announcers.map(|member| member.address.clone()).collect())
     }
 
     /// Subscribes to the view of the fleet.

@@ -89,13 +89,12 @@ pub fn start(
     let started = shared.clock().now();
     let actor_board = Arc::clone(&board);
     let actor_shared = shared.clone();
-    let actor_membership = membership.clone();
     let mailbox = supervise::start(shared.spawner().control(), cell, supervision, move |mailbox| {
         let secret = secret(&actor_shared.config().fleet);
         let parts = FleetParts {
             mailbox,
             shared: actor_shared,
-            membership: actor_membership,
+            membership,
             board: actor_board,
             started,
             secret,
@@ -105,7 +104,7 @@ pub fn start(
     let follower = mailbox.clone();
     shared.on_view(move |_| follower.send(Refresh));
     let refresh = move || mailbox.send(Refresh);
-    FleetHandle::new(shared.clone(), board, membership, refresh, advertised_host)
+    FleetHandle::new(shared.clone(), board, refresh, advertised_host)
 }
 
 /// The secret of a configuration.
@@ -113,7 +112,7 @@ pub(crate) fn secret(config: &beegate_config::Fleet) -> Secret {
     Secret::new(&config.secret, config.admit_unauthenticated).replacing(&config.previous_secret)
 }
 
-/// Whether this gateway serves its idempotency keys to the others of a fleet.
+/// Whether this gateway serves the responses for its idempotency keys to the others of a fleet.
 pub(crate) fn shares_keys(config: &beegate_config::Config) -> bool {
     let fleet = &config.fleet;
     config.idempotency.enabled && !fleet.cluster_id.is_empty() && !fleet.secret.is_empty()

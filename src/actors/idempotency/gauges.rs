@@ -18,7 +18,6 @@ pub(super) struct Gauges {
     pub waited: AtomicU64,
     pub repeated: AtomicU64,
     pub refused: AtomicU64,
-    pub relayed: AtomicU64,
     pub recalled: AtomicU64,
     /// The attempts that count against `limits.in_flight`.
     pub running: AtomicUsize,
@@ -44,7 +43,6 @@ pub(super) struct IdempotencyStatus {
     waited: u64,
     replayed: u64,
     refused: u64,
-    relayed: u64,
     known_elsewhere: u64,
 }
 
@@ -60,7 +58,6 @@ impl Observe for Totals {
             waited: self.sum(|gauges| &gauges.waited),
             replayed: self.sum(|gauges| &gauges.repeated),
             refused: self.sum(|gauges| &gauges.refused),
-            relayed: self.sum(|gauges| &gauges.relayed),
             known_elsewhere: self.sum(|gauges| &gauges.recalled),
         }
     }
@@ -72,14 +69,13 @@ impl Source for Totals {
         const KEYS: &str = "beegate_idempotency_keys";
         const BYTES: &str = "beegate_idempotency_bytes";
         const EVICTED: &str = "beegate_idempotency_evicted_total";
-        let help = "Creations with an idempotency key, by outcome.";
+        let help = "Creations, messages and signals with an idempotency key, by outcome.";
         out.family(CREATIONS, Kind::Counter, help);
         for (outcome, count) in [
             ("ran", self.sum(|gauges| &gauges.ran)),
             ("waited", self.sum(|gauges| &gauges.waited)),
             ("answered-again", self.sum(|gauges| &gauges.repeated)),
             ("refused", self.sum(|gauges| &gauges.refused)),
-            ("relayed", self.sum(|gauges| &gauges.relayed)),
         ] {
             out.sample(CREATIONS, &[("outcome", outcome)], count);
         }

@@ -1,20 +1,22 @@
 //! Passes the outcomes of a stopping gateway to the gateways that stay.
 //!
-//! Any of them will do, because the next owner of a key asks each gateway that may have it. They
-//! get the batches in turn, so that none has to store all keys twice over.
+//! Any of them will do, because the gateway of a retry asks them all. They get the batches in turn,
+//! so that none has to store all outcomes twice over.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures::future::join_all;
 
+use super::messages::encode_outcomes;
 use super::peers::Peers;
-use super::relay::encode_outcomes;
 use beegate_routing::idempotency::{Outcome, StoredOutcome};
-use beegate_runtime::clock::instant;
+use beegate_runtime::clock::{instant, wall};
+use beegate_wire::Address;
 
 /// The subject of a batch of outcomes.
-pub(super) const ADOPT: &str = "beegate-adopt-keys";
+pub(super) const ADOPT: &str = "beegate-adopt-outcomes";
 /// How long a stop may take for this.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A batch ends with the outcome that reaches this size.
@@ -22,29 +24,46 @@ const BATCH_BYTES: usize = 256 << 10;
 /// About the size of an outcome without its response.
 const OUTCOME_BYTES: usize = 80;
 
-/// Sends outcomes to the other gateways, and returns those that none has taken.
-pub(super) async fn send(peers: &Peers, mut outcomes: Vec<StoredOutcome>) -> Vec<StoredOutcome> {
-    // The newest come first, because their retries are the likeliest.
-    outcomes.sort_by_key(|outcome| std::cmp::Reverse(outcome.ttl));
+/// Sends outcomes to the successors, and returns how many none has taken.
+pub(super) async fn send(
+    peers: &Peers,
+    successors: &[Address],
+    outcomes: &[StoredOutcome],
+) -> usize {
     let mut batches = Vec::new();
-    let mut rest = outcomes.as_slice();
+    let mut rest = outcomes;
     while !rest.is_empty() {
         let (batch, later) = rest.split_at(batch_length(rest));
-        batches.push(batch);
+        batches.push(Batch { outcomes: batch, was_offered: AtomicBool::new(false) });
         rest = later;
     }
-    let successors = peers.successors();
     let offer = |successor: usize, batch: usize, timeout: Duration| {
-        peers.confirms(&successors[successor], ADOPT, encode_outcomes(batches[batch]), timeout)
+        let request = encode_outcomes(batches[batch].offer(), peers.now(), wall());
+        let response = peers.call(&successors[successor], ADOPT, request, timeout);
+        async { response.await.is_ok() }
     };
     let left = deliver(successors.len(), batches.len(), offer).await;
-    left.into_iter().flat_map(|batch| batches[batch]).cloned().collect()
+    left.into_iter().map(|batch| batches[batch].outcomes.len()).sum()
+}
+
+struct Batch<'a> {
+    outcomes: &'a [StoredOutcome],
+    was_offered: AtomicBool,
+}
+
+impl Batch<'_> {
+    /// The outcomes for the next successor. Only the first gets the unused claims, because it may
+    /// have stored them without a confirmation, and two holders could both use one.
+    fn offer(&self) -> impl Iterator<Item = &StoredOutcome> {
+        let is_first = !self.was_offered.swap(true, Relaxed);
+        self.outcomes.iter().filter(move |it| is_first || !matches!(it.outcome, Outcome::Unused(_)))
+    }
 }
 
 /// Offers batches to successors, both by their index, and returns those that none has taken.
 ///
-/// Each round offers one batch to each successor at once. A successor may confirm its first batch
-/// only after the term of a promise, and one such wait after another would use up the time.
+/// Each round offers one batch to each successor at once. Waiting for one slow successor after
+/// another would use up the time.
 async fn deliver<F: Future<Output = bool>>(
     successors: usize,
     batches: usize,
@@ -86,6 +105,7 @@ fn batch_length(outcomes: &[StoredOutcome]) -> usize {
         bytes += match &stored.outcome {
             Outcome::Replied(reply) => reply.value.len(),
             Outcome::Unknown(cause) => cause.len(),
+            Outcome::Unused(_) => 0,
         };
         if bytes >= BATCH_BYTES {
             return index + 1;
@@ -102,7 +122,8 @@ mod tests {
     use tokio::time::{Instant, sleep_until};
 
     use super::*;
-    use beegate_fleet::promises::TERM;
+    use beegate_model::Millis;
+    use beegate_routing::idempotency::{Claim, Fingerprint, IdempotencyKey};
 
     const FROZEN: Duration = Duration::from_secs(60);
 
@@ -121,9 +142,24 @@ mod tests {
         rest.len()
     }
 
+    #[test]
+    fn an_unused_claim_is_offered_to_only_one_successor() {
+        let outcomes =
+            [Outcome::Unused(Claim { expires: Millis(1) }), Outcome::Unknown("?".into())];
+        let outcomes = outcomes.map(|outcome| StoredOutcome {
+            key: IdempotencyKey::from_bytes([1; 32]),
+            fingerprint: Fingerprint::from_bytes([2; 32]),
+            until: Millis(2),
+            outcome,
+        });
+        let batch = Batch { outcomes: &outcomes, was_offered: AtomicBool::new(false) };
+        assert!(batch.offer().eq(&outcomes));
+        assert!(batch.offer().eq(&outcomes[1..]));
+    }
+
     #[tokio::test(start_paused = true)]
-    async fn successors_that_cannot_reach_the_holder_of_their_promises_take_every_batch() {
-        let mut waits = [Duration::from_millis(TERM.0.unsigned_abs()); 11];
+    async fn slow_successors_take_every_batch() {
+        let mut waits = [Duration::from_millis(800); 11];
         waits[0] = FROZEN;
         assert_eq!(lost(&waits, 5).await, 0);
         assert_eq!(lost(&waits, 100).await, 0);

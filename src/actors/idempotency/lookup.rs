@@ -1,46 +1,72 @@
-//! Looks a key up without ever running its creation, for a caller that may no longer start one. The
-//! requests carry no command, so no gateway can run it either.
+//! Finds the earlier attempt for a key, at this gateway or at another one of the fleet.
 
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 
-use super::Idempotency;
-use super::actor::{Find, Waiter};
-use super::mac::RemoteCaller;
-use super::relay::RelayRequest;
-use crate::ticket::CommandResult;
+use super::peers::{Peer, Peers};
 use beegate_error::GatewayError;
-use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
+use beegate_model::{Backoff, Millis};
+use beegate_routing::idempotency::{Finding, IdempotencyKey, Outcome, Query};
 
-impl Idempotency {
-    pub(super) fn find_for_peer(&self, request: RelayRequest, caller: RemoteCaller) {
-        let waiter = Waiter::Remote(Box::new(caller));
-        self.shard(&request.key).mailbox.send(Find { request, waiter });
-    }
+/// The pauses between the queries for a running attempt. Asking again costs little, and notices a
+/// gateway that stops or freezes meanwhile.
+const BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(5), max: Duration::from_millis(250) };
 
-    /// The outcome of an earlier attempt at any gateway of the fleet, for which it waits if that is
-    /// still running. `None` if there was none.
-    pub async fn find(
-        &self,
-        key: IdempotencyKey,
-        fingerprint: Fingerprint,
-        timeout: Duration,
-    ) -> Option<CommandResult> {
-        let request = RelayRequest { key, fingerprint, command: None };
-        let (waiter, response) = oneshot::channel();
-        let find = Find { request: request.clone(), waiter: Waiter::Local(waiter) };
-        self.shard(&key).mailbox.send(find);
-        match tokio::time::timeout(timeout, response).await {
-            Ok(Ok(outcome)) => Some(outcome),
-            Ok(Err(_dropped)) => {
-                let there = self.peers.recall(&request, || self.peers.others()).await?;
-                Some(self.peers.fetch(&there, &request, timeout).await)
+/// This gateway's actor for a key, as its lookups and attempts use it.
+pub(super) trait OwnKeys {
+    /// What it knows of a key.
+    async fn find(&self, query: &Query) -> Finding;
+    /// Tells it what a running attempt has learned of its claim.
+    fn set_has_claim(&self, key: IdempotencyKey, has_claim: bool);
+}
+
+pub(super) struct Lookup<'a, K> {
+    pub own: &'a K,
+    pub peers: &'a Peers,
+}
+
+impl<K: OwnKeys> Lookup<'_, K> {
+    /// What the fleet knows of a key. It waits for a running attempt until the given time.
+    pub(super) async fn wait_for(&self, query: &Query, until: Millis) -> Finding {
+        let mut round = 0;
+        loop {
+            // A frozen gateway responds when nobody listens any more, so it must not pass a claim on.
+            let (mut finding, peer) = self.ask_all(&Query { takes_claim: false, ..*query }).await;
+            if query.takes_claim && matches!(finding, Finding::Ended(Outcome::Unused(_))) {
+                finding = match peer {
+                    Some(peer) => self.peers.ask(&peer, query).await,
+                    None => self.own.find(query).await,
+                };
             }
-            Err(_elapsed) => {
-                let cause = format!("no response within {} ms", timeout.as_millis());
-                Some(Err(GatewayError::Timeout { cause }))
+            round += 1;
+            let pause = BACKOFF.delay(round);
+            if finding != Finding::Running || self.peers.now() >= until {
+                return finding;
             }
+            tokio::time::sleep(pause).await;
         }
     }
+
+    /// The finding that counts, and the peer that it is from, unless it is this gateway's.
+    async fn ask_all(&self, query: &Query) -> (Finding, Option<Peer>) {
+        let ask = async |peer: Peer| (self.peers.ask(&peer, query).await, Some(peer));
+        let mut others: FuturesUnordered<_> = self.peers.others().into_iter().map(ask).collect();
+        let mut best = (self.own.find(query).await, None);
+        while !best.0.is_conclusive()
+            && let Some(next) = others.next().await
+        {
+            best = std::cmp::max_by_key(best, next, |(finding, _)| finding.rank());
+        }
+        best
+    }
+}
+
+/// The error of a call that ends before its attempt does.
+pub(super) fn still_running() -> GatewayError {
+    let cause = "the command has no response yet; a retry with the same idempotency key gets it from \
+                 this gateway, or from one of its fleet";
+    GatewayError::Timeout { cause: cause.to_owned() }
 }

@@ -93,7 +93,7 @@ impl RemoteCaller {
         self.responder.reply(self.auth.sign_response(&self.tag, response));
     }
 
-    /// Responds to `Peers::confirms`. A denial needs no MAC, because silence means the same.
+    /// Confirms a request, or denies it. A denial needs no MAC, because silence means the same.
     pub fn confirm_if(self, is_true: bool) {
         if is_true {
             self.reply(Bytes::from_static(b"\x01"));

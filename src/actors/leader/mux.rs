@@ -126,6 +126,10 @@ impl Mux {
             if request.ticket.command().authorization.is_too_old_for(self.target.release) {
                 admitted = Err(GatewayError::NoAuthenticationMode);
             }
+            if request.ticket.send_by() < now {
+                let cause = "its timeout was over before it could be sent".to_owned();
+                admitted = Err(GatewayError::KeyUnavailable { cause });
+            }
             if let Err(error) = admitted {
                 let late = table.cancel(id);
                 drop(table);

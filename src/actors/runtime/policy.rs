@@ -19,7 +19,7 @@ pub const DISPATCHER: Policy = ESSENTIAL;
 pub const TOPOLOGY: Policy = ESSENTIAL;
 /// Policy of job activation.
 pub const JOB_ACTIVATION: Policy = ESSENTIAL;
-/// Policy of idempotent creations.
+/// Policy of the idempotency actors.
 pub const IDEMPOTENCY: Policy = ESSENTIAL;
 /// Policy of the verdict "cut off".
 pub const ISOLATION: Policy = ESSENTIAL;

@@ -1,55 +1,17 @@
-//! The idempotency keys of a gateway that stops.
+//! The stored responses and unused claims of a gateway that stops.
 
 use std::assert_matches;
 use std::sync::atomic::Ordering::Relaxed;
 
-use tokio::sync::mpsc::UnboundedReceiver;
-
-use super::broker::{Arrived, FakeBroker, Member, view};
+use super::broker::{Arrived, FakeBroker, view};
+use super::claims::Pair;
 use super::fixture::announce;
 use super::idempotency::{
-    all_know, create, joined, joined_with, keys_of_neighbour, number_responses, response_of,
-    responses,
+    all_know, create, joined, joined_with, number_responses, once, response_of, responses,
 };
 use super::*;
 
 const KEYS: usize = 24;
-
-/// A creation that `other` has relayed to its key's owner, and that waits at the broker.
-struct Relayed {
-    arrived: UnboundedReceiver<Arrived>,
-    other: Gateway,
-    session: SessionHandle,
-    key: &'static str,
-    call: Call,
-    _running: (StopOnDrop, Gateway, Member, FakeBroker),
-}
-
-impl Relayed {
-    /// Also returns the creation at the broker, and the owner's stop.
-    async fn start() -> (Self, Arrived, StopOnDrop) {
-        let broker = FakeBroker::start(&[1]).await;
-        let mut arrived = broker.hold();
-        let contact = announce(&broker.address).await;
-        let (owner, owner_stop) = joined("owner", &contact).await;
-        let (other, other_stop) = joined("other", &contact).await;
-        all_know(&[&owner, &other]).await;
-        let [key] = keys_of_neighbour(&other).await;
-        let session = session(&other);
-        let call = create(&session, key, creation());
-        let at_broker = arrived.recv().await.expect("the creation");
-        let _running = (other_stop, owner, contact, broker);
-        (Self { arrived, other, session, key, call, _running }, at_broker, owner_stop)
-    }
-
-    /// The response to a retry after the owner has left. It must not reach the broker.
-    async fn retry(mut self) -> Result<Reply, GatewayError> {
-        all_know(&[&self.other]).await;
-        let response = response_of(create(&self.session, self.key, creation())).await;
-        assert!(self.arrived.try_recv().is_err(), "the broker saw one creation");
-        response
-    }
-}
 
 /// Completes a creation once a stop has had time to begin.
 async fn complete_later(at_broker: Arrived) {
@@ -78,24 +40,32 @@ async fn keys_outlast_the_replacement_of_every_gateway() {
 
 #[tokio::test]
 async fn a_lookup_finds_the_key_of_another_gateway_and_creates_nothing() {
-    let broker = FakeBroker::start(&[1]).await;
-    let created = number_responses(&broker);
-    let contact = announce(&broker.address).await;
-    let (owner, _owner_stop) = joined("owner", &contact).await;
-    let (other, _other_stop) = joined("other", &contact).await;
-    all_know(&[&owner, &other]).await;
-    let [used, unused] = keys_of_neighbour(&other).await;
-    let session = session(&other);
-    let first = response_of(create(&session, used, creation())).await;
-    let fingerprint = crate::gateway::Fingerprint::of(&creation());
-    let timeout = Some(TEST_TIMEOUT);
-    assert_eq!(
-        session.find_creation(used.as_bytes(), None, fingerprint, timeout).await,
-        Some(first)
-    );
-    assert_eq!(session.find_creation(unused.as_bytes(), None, fingerprint, timeout).await, None);
+    let pair = Pair::start().await;
+    pair.fail_at_first("unused").await;
+    let created = number_responses(&pair.broker);
+    let first = once(&pair.sessions[0], "used", creation()).await;
+    let command = creation();
+    let fingerprint = crate::gateway::Fingerprint::of(&command);
+    for (key, found) in [("used", Some(first)), ("unused", None), ("new", None)] {
+        let session = &pair.sessions[1];
+        assert_eq!(session.find_attempt(key.as_bytes(), None, fingerprint, &command).await, found);
+    }
     assert_eq!(created.load(Relaxed), 1);
-    response_of(create(&session, unused, creation())).await.expect("the key is still unused");
+    for key in ["unused", "new"] {
+        once(&pair.sessions[1], key, creation()).await.expect("the lookup has not used it");
+    }
+}
+
+#[tokio::test]
+async fn an_unused_claim_passes_to_the_gateway_that_stays() {
+    let mut pair = Pair::start().await;
+    pair.fail_at_first("a").await;
+    let created = number_responses(&pair.broker);
+    pair.stops.remove(0).stop(TEST_TIMEOUT).await;
+    for _ in 0..2 {
+        once(&pair.sessions[1], "a", creation()).await.expect("created");
+    }
+    assert_eq!(created.load(Relaxed), 1);
 }
 
 #[tokio::test]
@@ -123,11 +93,16 @@ async fn keys_pass_over_gateways_that_ignore_them_or_stop_too() {
 }
 
 #[tokio::test]
-async fn a_creation_that_outlasts_its_owner_is_not_repeated() {
-    let (relayed, _at_broker, owner_stop) = Relayed::start().await;
-    owner_stop.stop(Duration::ZERO).await;
-    let retry = relayed.retry().await;
+async fn a_creation_that_outlasts_its_gateway_is_not_repeated() {
+    let mut pair = Pair::start().await;
+    let mut arrived = pair.broker.hold();
+    let _call = create(&pair.sessions[0], "a", creation());
+    let _at_broker = arrived.recv().await.expect("the creation");
+    pair.stops.remove(0).stop(Duration::ZERO).await;
+    all_know(&[&pair.gateways[1]]).await;
+    let retry = once(&pair.sessions[1], "a", creation()).await;
     assert_matches!(retry, Err(GatewayError::OutcomeUnknown { .. }));
+    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
 }
 
 #[tokio::test]
@@ -148,11 +123,15 @@ async fn a_lone_gateway_waits_only_for_creations_whose_callers_wait() {
 }
 
 #[tokio::test]
-async fn a_stopping_owner_awaits_the_response_for_a_retry_at_another_gateway() {
-    let (relayed, at_broker, owner_stop) = Relayed::start().await;
-    relayed.call.abort();
-    tokio::join!(owner_stop.stop(TEST_TIMEOUT), complete_later(at_broker));
-    relayed.retry().await.expect("the first response");
+async fn a_stopping_gateway_awaits_the_response_for_a_retry_at_another_one() {
+    let mut pair = Pair::start().await;
+    let mut arrived = pair.broker.hold();
+    let call = create(&pair.sessions[0], "a", creation());
+    let at_broker = arrived.recv().await.expect("the creation");
+    call.abort();
+    tokio::join!(pair.stops.remove(0).stop(TEST_TIMEOUT), complete_later(at_broker));
+    once(&pair.sessions[1], "a", creation()).await.expect("the first response");
+    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
 }
 
 #[tokio::test]

@@ -1,21 +1,18 @@
 //! Creations with an idempotency key.
 
 use std::assert_matches;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::broker::{FakeBroker, Member, info, messenger, view};
-use super::fixture::{announce, join, start};
-use super::scenes::link::Link;
+use super::fixture::{announce, join};
 use super::*;
-use crate::gateway::MemberOptions;
-use crate::idempotency::Peers;
-use crate::idempotency::relay::RelayRequest;
 use beegate_metrics::connections::Connections;
-use beegate_model::ErrorCode;
+use beegate_model::{ErrorCode, Millis};
 use beegate_net::RequestError;
-use beegate_routing::IdempotencyKey;
-use beegate_routing::idempotency::Fingerprint;
+use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
+use beegate_runtime::clock::wall;
 use beegate_wire::broker_info::property_of;
 
 /// Sends a creation with a key, in its own task.
@@ -99,7 +96,7 @@ async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
             all.iter().map(|actor| actor.messages_out).filter(|&sent| sent > 0).collect::<Vec<_>>()
         };
         assert_eq!((sent("idempotency").len(), sent("dispatcher").len()), (actors, actors));
-        assert_eq!(sent("dispatcher").iter().sum::<u64>(), 40, "each runs once");
+        assert_eq!(sent("dispatcher").iter().sum::<u64>(), 80, "each is claimed and runs once");
         let first = gateway.actors().into_iter().find(|actor| actor.name == "idempotency").unwrap();
         assert_eq!(
             (&first.observed["keys"], &first.observed["replayed"]),
@@ -110,16 +107,35 @@ async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
 
 #[tokio::test]
 async fn an_expired_key_is_evicted_without_new_keys() {
-    let broker = FakeBroker::start(&[1]).await;
-    let mut config = config();
-    config.idempotency.ttl = Duration::from_millis(10);
-    let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let (gateway, _shutdown) = gateway(config(), view(1, &[None]));
+    let folder = tempfile::tempdir().unwrap();
+    save_key(folder.path(), "default", "a", wall() + Millis(500));
+    gateway.restore_idempotency_keys(folder.path());
     let keys =
         || gateway.actors_of(|kind| kind == "idempotency").remove(0).observed["keys"].clone();
-    for key in ["first", "second"] {
-        response_of(create(&session(&gateway), key, creation())).await.expect("created");
-        eventually("evicted", || keys() == 0).await;
-    }
+    eventually("restored", || keys() == 1).await;
+    eventually("evicted", || keys() == 0).await;
+}
+
+#[tokio::test]
+async fn a_file_of_keys_that_cannot_be_read_is_reported() {
+    let events = harness::events::Events::capture();
+    let (gateway, _shutdown) = gateway(config(), view(1, &[None]));
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join(KEY_FILE), [2]).unwrap();
+    gateway.restore_idempotency_keys(folder.path());
+    events.logged_with("event=idempotency_keys_lost", "does not have version 1").await;
+}
+
+const KEY_FILE: &str = "idempotency-keys-zeebe-cluster-26500.bin";
+
+/// Writes the file of release 0.2.0, with one key for [`creation`].
+pub(super) fn save_key(folder: &Path, physical_tenant: &str, key: &str, expires: Millis) {
+    let fingerprint = Fingerprint::of(&creation());
+    let key = IdempotencyKey::new(None, key.as_bytes(), creation().kind, &fingerprint).unwrap();
+    let keys = vec![(physical_tenant, vec![(*key.bytes(), *fingerprint.bytes(), expires.0)])];
+    let bytes = bincode::encode_to_vec((1_u8, keys), bincode::config::standard()).unwrap();
+    std::fs::write(folder.join(KEY_FILE), bytes).unwrap();
 }
 
 #[tokio::test]
@@ -128,7 +144,7 @@ async fn a_late_response_is_cached_for_the_retry() {
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
-    let brief = Command { timeout: Some(Duration::from_millis(100)), ..creation() };
+    let brief = Command { timeout: Some(Duration::from_secs(1)), ..creation() };
     connected(&gateway).await;
     let error = response_of(create(&session, "late", brief)).await.expect_err("no response yet");
     assert_matches!(error, GatewayError::Timeout { .. }, "{error}");
@@ -150,7 +166,7 @@ async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
     let broker = FakeBroker::start(&[1]).await;
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
-    broker.on_command(|arrived| arrived.fail(ErrorCode::ResourceExhausted, "full"));
+    broker.on_command(|arrived| arrived.fail(ErrorCode::ResourceExhausted, "no disk space"));
     let full = response_of(create(&session, "a", creation())).await;
     assert_matches!(full, Err(GatewayError::AllPartitionsFailed { .. }));
     broker.on_command(|arrived| arrived.fail(ErrorCode::InternalError, "broken"));
@@ -188,11 +204,12 @@ async fn keys_are_ignored_unless_enabled() {
     wanted.idempotency.enabled = true;
     wanted.idempotency.keys = 1;
     gateway.reconfigure(wanted);
-    for key in ["a", "b", "a"] {
+    for key in ["a", "b"] {
         assert!(response_of(create(&session, key, creation())).await.is_ok());
     }
+    assert_unknown(response_of(create(&session, "a", creation())).await);
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
-    assert_eq!((&observed["ran"], &observed["evicted"]), (&3.into(), &2.into()), "{observed}");
+    assert_eq!((&observed["ran"], &observed["evicted"]), (&2.into(), &1.into()), "{observed}");
     shutdown.stop(TEST_TIMEOUT).await;
 }
 
@@ -223,7 +240,7 @@ pub(super) fn of_fleet(name: &str) -> Config {
     config.threads.data = 1;
     config.cluster.member_id = name.to_owned();
     config.cluster.membership.gossip_interval = Duration::from_millis(20);
-    // A suspect would lose its keys, and a busy machine must not make one.
+    // A suspect gets little time to respond, and a busy machine must not make one.
     config.cluster.membership.probe_timeout = TEST_TIMEOUT;
     config.fleet.cluster_id = "fleet".to_owned();
     config.fleet.secret = SECRET.to_owned();
@@ -283,14 +300,6 @@ async fn gateways_of_a_fleet_create_once_together() {
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
 
-    // A healthy gateway gets a whole second for a lookup. With the 100 ms of a suspect, a short
-    // pause there would make its keys look new, and create them again.
-    let peers =
-        Peers::new(one.shared().clone(), messenger(broker.address.clone()), one.fleet().clone());
-    eventually("authenticated", || !peers.others().is_empty()).await;
-    let (_, timeout) = peers.others().remove(0);
-    assert_eq!(timeout, Duration::from_secs(1));
-
     // Through both gateways concurrently, then again.
     let (through_one, through_two) = tokio::join!(responses(&one, KEYS), responses(&two, KEYS));
     assert_eq!(through_one, through_two);
@@ -299,47 +308,19 @@ async fn gateways_of_a_fleet_create_once_together() {
         let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
         usize::try_from(observed["keys"].as_u64().expect("a number")).expect("few")
     };
-    assert!(cached(&one) > 0 && cached(&two) > 0, "{} and {}", cached(&one), cached(&two));
     assert_eq!(cached(&one) + cached(&two), KEYS);
 
-    // A new gateway owns keys that others had before, and queries them.
     let (three, three_stop) = joined("three", &contact).await;
     all_know(&[&one, &two, &three]).await;
     assert_eq!(responses(&three, KEYS).await, through_one);
     assert_eq!(responses(&one, KEYS).await, through_one);
     assert_eq!(created.load(Relaxed), KEYS, "none again");
-    assert!(cached(&three) > 0);
 
     one_stop.stop(TEST_TIMEOUT).await;
     all_know(&[&two, &three]).await;
     assert_eq!(responses(&two, KEYS).await, through_one);
     assert_eq!(responses(&three, KEYS).await, through_one);
     for stop in [two_stop, three_stop] {
-        stop.stop(TEST_TIMEOUT).await;
-    }
-}
-
-#[tokio::test]
-async fn an_owner_finds_the_keys_that_another_gateway_took_without_its_knowledge() {
-    const KEYS: usize = 24;
-    let broker = FakeBroker::start(&[1]).await;
-    number_responses(&broker);
-    let contact = announce(&broker.address).await;
-    // The owner refuses its keys at first, although its fleet does not change for a whole ttl.
-    let refusing = |config: &mut Config| {
-        config.idempotency.enabled = false;
-        config.idempotency.ttl = Duration::from_millis(1);
-    };
-    let (owner, owner_stop) = joined_with("owner", &contact, refusing).await;
-    let (other, other_stop) = joined("other", &contact).await;
-    all_know(&[&owner, &other]).await;
-    let first = responses(&other, KEYS).await;
-
-    let mut serving = Config::clone(&owner.shared().config());
-    serving.idempotency.enabled = true;
-    owner.reconfigure(serving);
-    assert_eq!(responses(&owner, KEYS).await, first);
-    for stop in [owner_stop, other_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
 }
@@ -379,7 +360,7 @@ async fn a_closing_session_admits_only_jobs_results_and_interrupts_none_of_them(
 }
 
 #[tokio::test]
-async fn an_interrupted_caller_may_retry_unless_its_gateway_loses_the_key() {
+async fn an_attempt_outlasts_its_caller_and_a_restart_of_its_actor() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
@@ -393,107 +374,14 @@ async fn an_interrupted_caller_may_retry_unless_its_gateway_loses_the_key() {
     response_of(create(&second, "a", creation())).await.expect("the first attempt's response");
 
     let created = create(&second, "b", creation());
-    let _at_broker = arrived.recv().await.expect("the creation");
+    let at_broker = arrived.recv().await.expect("the creation");
     gateway.inject_panics("idempotency").await.expect("the actor exists");
-    assert_unknown(response_of(created).await);
-
-    let created = create(&second, "c", creation());
-    let _at_broker = arrived.recv().await.expect("the creation");
-    gateway.fleet().leave();
-    interrupt(&second).await;
-    assert_unknown(response_of(created).await);
-}
-
-/// Waits for a fleet of two, and returns keys that the neighbour of `relay` owns.
-pub(super) async fn keys_of_neighbour<const N: usize>(relay: &Gateway) -> [&'static str; N] {
-    let unused = messenger(Address::new("127.0.0.1", 1));
-    let peers = Peers::new(relay.shared().clone(), unused, relay.fleet().clone());
-    eventually("authenticated", || !peers.others().is_empty()).await;
-    let mut keys = (0..1_000).map(|number| format!("order-{number}")).filter(|key| {
-        !peers.before_us(&IdempotencyKey::new(None, key.as_bytes()).expect("valid")).is_empty()
-    });
-    std::array::from_fn(|_| &*keys.next().expect("a key").leak())
-}
-
-#[tokio::test]
-async fn a_stopping_owner_serves_the_keys_that_it_has_and_takes_no_others() {
-    let broker = FakeBroker::start(&[1]).await;
-    let contact = announce(&broker.address).await;
-    let (owner, _owner_stop) = joined("owner", &contact).await;
-    let (relay, _relay_stop) = joined("relay", &contact).await;
-    all_know(&[&owner, &relay]).await;
-    let [old, new] = keys_of_neighbour(&relay).await;
-    let created = number_responses(&broker);
-    let session = session(&relay);
-    let first = response_of(create(&session, old, creation())).await.expect("created");
-    owner.shared().admission().stop();
-    assert_eq!(response_of(create(&session, old, creation())).await, Ok(first));
-    response_of(create(&session, new, creation())).await.expect("created");
-    assert_eq!(created.load(Relaxed), 2);
-    assert_eq!(owner.actors_of(|kind| kind == "idempotency").remove(0).observed["keys"], 1);
-}
-
-#[tokio::test]
-async fn a_relayed_caller_may_retry_only_while_the_owner_stays() {
-    let broker = FakeBroker::start(&[1]).await;
-    let mut arrived = broker.hold();
-    let contact = announce(&broker.address).await;
-    let (owner, owner_stop) = joined("owner", &contact).await;
-    let (relay, _relay_stop) = joined("relay", &contact).await;
-    all_know(&[&owner, &relay]).await;
-    let [healthy, draining, gone] = keys_of_neighbour(&relay).await.map(|key| {
-        let session = session(&relay);
-        (create(&session, key, creation()), session)
-    });
-    let _at_broker = [arrived.recv().await, arrived.recv().await, arrived.recv().await];
-    interrupt(&healthy.1).await;
-    assert_eq!(response_of(healthy.0).await, Err(GatewayError::Interrupted));
-
-    owner.fleet().leave();
-    let has_heard = || relay.fleet().view().members.iter().any(|one| !one.own && !one.is_usable());
-    eventually("the owner's announcement", has_heard).await;
-    interrupt(&draining.1).await;
-    assert_unknown(response_of(draining.0).await);
-
-    let began = std::time::Instant::now();
-    owner_stop.stop(Duration::ZERO).await;
-    assert!(began.elapsed() >= Duration::from_millis(250), "it waits for the last relayed calls");
-    assert_unknown(response_of(gone.0).await);
-}
-
-#[tokio::test]
-async fn a_broken_link_to_a_healthy_owner_allows_a_retry() {
-    let broker = FakeBroker::start(&[1]).await;
-    let mut arrived = broker.hold();
-    let contact = announce(&broker.address).await;
-    let port = harness::ports::next();
-    let link = Link::to(&Address::new("127.0.0.1", port)).await;
-    let options = MemberOptions::for_embedded_broker(&contact.address);
-    let options = MemberOptions { port, advertised_port: link.address.port, ..options };
-    let (owner, _owner_stop) = start(of_fleet("owner"), options).await;
-    eventually("a leader", || owner.view().has_leader(PartitionId(1))).await;
-    let (relay, _relay_stop) = gateway(of_fleet("relay"), ClusterView::default());
-    let sender = messenger(Address::new("127.0.0.1", 1));
-    let peers = Peers::new(relay.shared().clone(), sender, relay.fleet().clone());
-    let request = RelayRequest {
-        key: IdempotencyKey::new(None, b"order-1").expect("valid"),
-        fingerprint: Fingerprint::of(&creation()),
-        command: Some(creation()),
-    };
-
-    let mut relayed = Box::pin(peers.create(&link.address, &request, TEST_TIMEOUT));
-    let at_broker = tokio::select! {
-        ended = &mut relayed => panic!("{ended:?}"),
-        at_broker = arrived.recv() => at_broker.expect("the creation"),
-    };
-    link.reset();
-    let error = relayed.await.expect("it was sent").expect_err("the link broke");
-    assert_eq!(error.http_status(), 502, "{error}");
-
+    assert_matches!(response_of(created).await, Err(GatewayError::Timeout { .. }));
     at_broker.complete();
-    let retried = peers.create(&link.address, &request, TEST_TIMEOUT).await;
-    retried.expect("it was sent").expect("the first attempt's response");
-    assert!(arrived.try_recv().is_err(), "the broker saw one creation");
+    let keys = || gateway.actors_of(|kind| kind == "idempotency")[0].observed["keys"].clone();
+    eventually("its response", || keys() == 1).await;
+    response_of(create(&second, "b", creation())).await.expect("the first attempt's response");
+    assert_unknown(response_of(create(&second, "a", creation())).await);
 }
 
 #[tokio::test]
@@ -528,9 +416,8 @@ async fn gateways_of_a_fleet_share_keys_within_each_physical_tenant() {
 }
 
 #[tokio::test]
-async fn unauthenticated_peers_create_nothing() {
+async fn unauthenticated_peers_get_no_responses() {
     let broker = FakeBroker::start(&[1]).await;
-    let created = number_responses(&broker);
     let contact = announce(&broker.address).await;
     let (guarded, guarded_stop) = joined("guarded", &contact).await;
     let (alone, alone_stop) = joined_as("alone", &contact, "").await;
@@ -547,20 +434,13 @@ async fn unauthenticated_peers_create_nothing() {
         };
         eventually("its address", || address().is_some()).await;
         let there: Address = address().expect("it was present a moment ago");
-        for subject in [
-            "beegate-create-once",
-            "beegate-recall",
-            "beegate-adopt-keys",
-            "beegate-promise-keys",
-            "beegate-withdraw-promise",
-        ] {
+        for subject in ["beegate-find-key", "beegate-adopt-outcomes"] {
             let request =
                 messenger.request(&there, subject, Bytes::from_static(b"\x01"), TEST_TIMEOUT);
             let refused = request.await;
             assert_matches!(refused, Err(RequestError::NoHandler { .. }));
         }
     }
-    assert_eq!(created.load(Relaxed), 0);
     for stop in [guarded_stop, alone_stop, open_stop, lenient_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
@@ -578,7 +458,7 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     let (one, one_stop) = joined_with("one", &contact, first).await;
     let (two, two_stop) = joined_with("two", &contact, first).await;
     all_know(&[&old, &one, &two]).await;
-    // Gateways with the secret share keys with each other; the one without owns its own.
+    // Gateways with the secret share their responses; the one without refuses their keys.
     let verified = |gateway: &Gateway| {
         gateway.fleet().view().members.iter().filter(|member| member.authenticated).count()
     };
@@ -587,8 +467,8 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     let through_one = responses(&one, KEYS).await;
     assert_eq!(responses(&two, KEYS).await, through_one);
     assert_eq!(created.load(Relaxed), KEYS, "each once");
-    assert_ne!(responses(&old, KEYS).await, through_one);
-    assert_eq!(created.load(Relaxed), 2 * KEYS);
+    assert_unknown(once(&session(&old), "order-0", creation()).await);
+    once(&session(&old), "new", creation()).await.expect("created");
     for stop in [old_stop, one_stop, two_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }

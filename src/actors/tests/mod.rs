@@ -1,6 +1,7 @@
 //! Tests of the whole path against a scripted broker.
 
 mod channels;
+mod claims;
 mod cluster;
 mod failures;
 mod faults;
@@ -17,8 +18,6 @@ mod physical_tenants;
 mod polls;
 mod probes;
 mod procedures;
-mod promises;
-mod relays;
 mod releases;
 mod scenes;
 mod threads;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use prost::Message as _;
 
 use super::broker::{Arrived, FakeBroker, StreamChange, info, on_streams, push};
-use super::idempotency::once;
+use super::idempotency::{once, save_key};
 use super::panics::poll;
 use super::polls::activate_one;
 use super::*;
@@ -327,20 +327,16 @@ async fn a_physical_tenant_that_is_enabled_again_streams_from_a_broker_that_join
 #[tokio::test]
 async fn a_saved_idempotency_key_returns_to_its_physical_tenant() {
     let folder = tempfile::tempdir().unwrap();
-    for has_restarted in [false, true] {
-        let (fixture, billing) = fixture(|_| ()).await;
-        let _default = note(&fixture.broker);
-        let other = note(&billing);
-        fixture.gateway.keep_idempotency_keys_in(folder.path());
-        let here = session(&fixture.gateway);
-        let there =
-            here.for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
-        let result = once(&there, "order-1", creation()).await;
-        assert_eq!(matches!(result, Err(GatewayError::OutcomeUnknown { .. })), has_restarted);
-        assert_eq!(partitions(&other).len(), usize::from(!has_restarted));
-        if has_restarted {
-            once(&here, "order-1", creation()).await.expect("the key is new here");
-        }
-        fixture.shutdown.stop(TEST_TIMEOUT).await;
-    }
+    save_key(folder.path(), "billing", "order-1", beegate_model::Millis(i64::MAX));
+    let (fixture, billing) = fixture(|_| ()).await;
+    let _default = note(&fixture.broker);
+    let other = note(&billing);
+    fixture.gateway.restore_idempotency_keys(folder.path());
+    let here = session(&fixture.gateway);
+    let there = here.for_call(in_physical_tenant(&fixture.open_physical_tenant(&billing).await));
+    let result = once(&there, "order-1", creation()).await;
+    assert!(matches!(result, Err(GatewayError::OutcomeUnknown { .. })), "{result:?}");
+    assert!(partitions(&other).is_empty());
+    once(&here, "order-1", creation()).await.expect("the key is new here");
+    fixture.shutdown.stop(TEST_TIMEOUT).await;
 }

@@ -108,6 +108,7 @@ async fn idempotency_keys_end_with_the_data_of_the_cluster() {
     let session = session(&gateway);
     let purged = Some(Millis(5));
     for (replaced_at, instance) in [(None, 1), (None, 1), (purged, 2), (purged, 2)] {
+        broker.on_claim(super::broker::accept_once());
         gateway.publish(ClusterView { replaced_at, ..leaders.clone() });
         let fingerprint = crate::gateway::Fingerprint::of(&creation());
         let (reply, _) = session.execute_once(b"order", None, fingerprint, creation(), None).await;

@@ -65,6 +65,7 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
         Cause::Limit => (Kind::GatewayLimit, format!("{subject} is reached")),
         Cause::Quota if is_frequent => (Kind::Quota, format!("{subject} is exceeded")),
         Cause::DiskFull => (Kind::DiskFull, "A broker's disk is full".into()),
+        Cause::ClaimRefused => (Kind::ClaimsRefused, "Brokers refuse idempotency keys".into()),
         Cause::RestApi => (Kind::RestApiDown, REST_API_DOWN.into()),
         Cause::IdentityProvider => (Kind::IdentityProviderDown, PROVIDER_DOWN.into()),
         Cause::Revoked => {

@@ -258,6 +258,10 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("disk_full", "out of disk", |stage| stage.exhaust("out of disk space")),
     ("backpressure", "write limit. At least", |stage| stage.exhaust("write limit")),
     ("backpressure", "exhausted. At least", |stage| stage.exhaust("The limit is exhausted.")),
+    ("claims_refused", "not allowed", |stage| {
+        let now = stage.facts.now;
+        (0..3).for_each(|_| stage.failures.record(Cause::ClaimRefused, "", &"not allowed", now));
+    }),
     ("no_authentication_mode", "runs 8.8.0", |stage| {
         stage.facts.is_open_only_to_old_brokers = true;
         stage.view().brokers[0].version = "8.8.0".into();

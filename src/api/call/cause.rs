@@ -41,6 +41,9 @@ pub(crate) fn describe(error: &GatewayError) -> String {
         GatewayError::IdempotencyKeyReused => {
             "the idempotency key was used for another request".to_owned()
         }
+        GatewayError::KeyUnavailable { .. } => {
+            "the idempotency key could not be claimed or looked up".to_owned()
+        }
         GatewayError::OutcomeUnknown { .. } => {
             "an attempt with this idempotency key has an unknown outcome".to_owned()
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::access::{Asker, Denial};
 use super::account;
 use super::caller::Caller;
+use super::idempotency;
 use super::job_access::{JobAccess, JobRequest};
 use super::large::offload_if_large;
 use super::name_limit::NameLimit;
@@ -14,15 +15,12 @@ use beegate_actors::gateway::{
 use beegate_auth::Lease;
 use beegate_error::{ConnectCause, GatewayError};
 use beegate_model::{
-    ActivateJobs, BrokerView, Command, CommandKind, DispatchInfo, ErrorCode, RejectionType, Reply,
-    Requirement, StreamJobs, ValueType,
+    ActivateJobs, Command, CommandKind, DispatchInfo, ErrorCode, RejectionType, Reply, Requirement,
+    StreamJobs, ValueType,
 };
 use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
 use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
-
-/// The headers and metadata keys that carry an idempotency key. Both frontends accept both.
-pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 
 /// What a frontend knows about a call besides its command.
 pub(crate) struct Context<'a> {
@@ -34,7 +32,7 @@ pub(crate) struct Context<'a> {
     pub(crate) bytes: Option<&'a RequestBytes>,
     /// The size of the request, after decompression.
     pub(crate) size: usize,
-    /// It applies only to creations.
+    /// The key in its header.
     pub(crate) idempotency_key: Option<&'a [u8]>,
 }
 
@@ -50,10 +48,18 @@ pub(crate) async fn execute(
     if caller.relies_on_brokers() && kind.names_tenant() && tenant.is_none() {
         Requirement::TenantCheck.add_to(&mut command.requirement);
     }
+    idempotency::check_message(&command)?;
+    let mut key = None;
+    // Boxed here and below, so that the future of a call without a key stays small.
+    if idempotency::may_have_key(&command, call.idempotency_key)
+        && call.gateway.honours_idempotency_keys()
+    {
+        key = Box::pin(idempotency::take_key(&mut command, call.idempotency_key)).await?;
+    }
     call.name_limit.check(&command, call.gateway)?;
     // Boxed, so that calls do not carry its state while there are no rules.
     if call.gateway.access().has_rules()
-        && let Some(reply) = Box::pin(check_access(&command, call)).await?
+        && let Some(reply) = Box::pin(check_access(&command, key.as_deref(), call)).await?
     {
         return Ok(reply);
     }
@@ -71,17 +77,9 @@ pub(crate) async fn execute(
             note.payload = Some(Box::new(Payload::new(command.value.clone())));
         }
     });
-    let (result, dispatch) = match call.idempotency_key {
-        // Boxed, so that the future of a call without a key stays small.
-        Some(key) if kind.value_type() == ValueType::ProcessInstanceCreation => {
-            // It may be relayed to a gateway that would send it to a broker of any release.
-            let is_too_new = |it: &BrokerView| command.authorization.is_too_old_for(it.release());
-            if call.gateway.view().brokers.iter().any(is_too_new) {
-                return Err(GatewayError::NoAuthenticationMode);
-            }
-            Box::pin(execute_once(key, command, tenant, call)).await
-        }
-        _ => session.execute_traced(command, tenant).await,
+    let (result, dispatch) = match &key {
+        Some(key) => Box::pin(execute_once(key, command, tenant, call)).await,
+        None => session.execute_traced(command, tenant).await,
     };
     note(|note| {
         note.dispatch = dispatch;
@@ -97,15 +95,16 @@ pub(crate) async fn execute(
     Ok(reply)
 }
 
-/// Applies the access rules. For a creation that they refuse, it returns the reply of an earlier
+/// Applies the access rules. For a command that they refuse, it returns the reply of an earlier
 /// attempt with the same idempotency key, so that its caller still learns of the instance.
 async fn check_access(
     command: &Command,
+    key: Option<&[u8]>,
     call: &Context<'_>,
 ) -> Result<Option<Reply>, GatewayError> {
     let asker = Asker::new(call.gateway, call.caller);
     match asker.denial_of_command(command, call.size).await? {
-        Some(denial) => Box::pin(earlier_reply(denial, command, call)).await.map(Some),
+        Some(denial) => Box::pin(earlier_reply(denial, command, key, call)).await.map(Some),
         None => Ok(None),
     }
 }
@@ -113,16 +112,14 @@ async fn check_access(
 async fn earlier_reply(
     denial: Denial,
     command: &Command,
+    key: Option<&[u8]>,
     call: &Context<'_>,
 ) -> Result<Reply, GatewayError> {
     let Context { caller, session, gateway, .. } = call;
-    let is_creation = command.kind.value_type() == ValueType::ProcessInstanceCreation;
-    let Some(key) = call.idempotency_key.filter(|_| is_creation) else {
-        return Err(denial.record(gateway));
-    };
+    let Some(key) = key else { return Err(denial.record(gateway)) };
     let fingerprint = fingerprint(command).await?;
     let owner = caller.id();
-    let found = session.find_creation(key, owner.as_deref(), fingerprint, command.timeout).await;
+    let found = session.find_attempt(key, owner.as_deref(), fingerprint, command).await;
     let Some(outcome) = found else { return Err(denial.record(gateway)) };
     let mut reply = outcome.inspect_err(|error| session.record_error(error))?;
     if let Some(lease) = caller.lease() {
@@ -137,7 +134,7 @@ async fn fingerprint(command: &Command) -> Result<Fingerprint, GatewayError> {
     offload_if_large(command.value.len(), move || Ok(Fingerprint::of(&copy))).await
 }
 
-/// Executes a creation that has an idempotency key.
+/// Executes a command that has an idempotency key.
 async fn execute_once(
     key: &[u8],
     command: Command,
@@ -237,6 +234,9 @@ async fn if_still_permitted(
     kind: CommandKind,
     reply: Reply,
 ) -> Result<Reply, GatewayError> {
+    if kind.value_type() != ValueType::ProcessInstanceCreation {
+        return Ok(reply);
+    }
     // The record of a result has the process id under the same name.
     let record = ProcessInstanceCreationRecord::from_bytes(&reply.value);
     let process =

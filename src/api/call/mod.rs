@@ -12,10 +12,12 @@
 //! | The request is valid | `grpc::convert`, `http::v2` | |
 //! | The caller may use the tenant | [`Caller::tenant`] | `multi_tenancy` |
 //! | The brokers support its fields | [`VersionedFields::apply`] | the cluster's release |
+//! | Its idempotency key is clear, and it is no claim | [`idempotency`] | `idempotency.enabled` |
 //! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
 //! | No access rule refuses it | [`access::Asker`], [`JobAccess`] | `access.rules` |
 //! | If it awaits a result, it leaves memory for other calls | [`execute()`] | `limits.request_bytes` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
+//! | With an idempotency key, it has that key's claim | `actors::idempotency` | `idempotency.ttl` |
 //! | A partition can accept it now | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
 //! | The brokers still support its fields, and check a tenant that was left to them | `routing::versions` | the cluster's release after any wait |
 //! | With an idempotency key, the caller may still start the process | [`execute()`] | `broker.authorizations` |
@@ -33,6 +35,7 @@ pub(crate) mod cause;
 mod execute;
 pub(crate) mod fields;
 mod guard;
+pub(crate) mod idempotency;
 pub(crate) mod job;
 mod job_access;
 mod kind;
@@ -46,9 +49,7 @@ pub(crate) mod user_task;
 mod versioned;
 
 pub(crate) use caller::{Caller, is_blank};
-pub(crate) use execute::{
-    Context, IDEMPOTENCY_HEADERS, execute, missing_broker_hint, poll, stream,
-};
+pub(crate) use execute::{Context, execute, missing_broker_hint, poll, stream};
 pub(crate) use guard::Guard;
 pub(crate) use job_access::JobAccess;
 pub(crate) use kind::CallKind;

@@ -6,10 +6,10 @@
 
 use bytes::Bytes;
 
+use super::idempotency::is_unique_message;
 use beegate_actors::gateway::Gateway;
-use beegate_model::{CommandKind, ValueType};
+use beegate_model::CommandKind;
 use beegate_request_log::{Blame, note};
-use beegate_wire::record::{MessageRecord, Record as _};
 
 /// What a client would send again.
 #[derive(Clone, Copy, Debug)]
@@ -18,8 +18,6 @@ pub(crate) enum Repeated<'a> {
         kind: CommandKind,
         /// The record, if the gateway has it. Only that of a message matters.
         record: Option<&'a Bytes>,
-        /// Whether this gateway has stored an idempotency key for it.
-        has_key: bool,
     },
     /// A change that only the cluster's REST API knows, such as a batch operation.
     UnknownChange,
@@ -31,8 +29,10 @@ pub(crate) fn must_not_repeat(repeated: Repeated<'_>, gateway: &Gateway) -> bool
     if gateway.config().compatibility.exact {
         return false;
     }
-    let Repeated::Command { kind, record, has_key } = repeated else { return true };
-    if has_key && kind.value_type() == ValueType::ProcessInstanceCreation {
+    let Repeated::Command { kind, record } = repeated else { return true };
+    let mut has_key = false;
+    note(|note| has_key = note.has_idempotency_key);
+    if has_key {
         // The retry gets the first response, but it may arrive at any gateway.
         return !gateway.shares_idempotency_keys();
     }
@@ -52,16 +52,10 @@ pub(crate) fn note_timeout() {
 /// commands the second time, or arrive at the same state.
 fn acts_twice(kind: CommandKind, record: Option<&Bytes>) -> bool {
     match kind {
-        CommandKind::PublishMessage => !record.is_some_and(is_unique_message),
+        CommandKind::PublishMessage => !record.is_some_and(|it| is_unique_message(kind, it)),
         CommandKind::ModifyProcessInstance
         | CommandKind::MigrateProcessInstance
         | CommandKind::ActivateAdHocActivities => true,
         _ => kind.starts_instances(),
     }
-}
-
-/// Whether the brokers refuse a second copy. They know an id only while its message lives.
-fn is_unique_message(record: &Bytes) -> bool {
-    let message = MessageRecord::from_bytes(record);
-    message.is_ok_and(|message| !message.message_id.is_empty() && message.time_to_live > 0)
 }

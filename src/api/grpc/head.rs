@@ -8,7 +8,7 @@ use tonic::Status;
 use tonic::metadata::MetadataValue;
 
 use super::response::Stop;
-use crate::call::IDEMPOTENCY_HEADERS;
+use crate::call::idempotency;
 use crate::physical_tenant;
 use beegate_model::text::shortened;
 use beegate_request_log::Headers;
@@ -19,7 +19,7 @@ pub struct Head<'a> {
     pub request_log: Headers<'a>,
     pub authorization: Option<&'a [u8]>,
     pub physical_tenant: Option<&'a [u8]>,
-    idempotency_keys: [Option<&'a [u8]>; IDEMPOTENCY_HEADERS.len()],
+    idempotency_keys: [Option<&'a [u8]>; idempotency::HEADERS.len()],
     content_type: Option<&'a [u8]>,
     encoding: Option<&'a [u8]>,
     accepted_encodings: Option<&'a [u8]>,
@@ -44,7 +44,7 @@ impl<'a> Head<'a> {
                 "authorization" => head.authorization = Some(value),
                 physical_tenant::HEADER => head.physical_tenant = Some(value),
                 other => {
-                    if let Some(rank) = IDEMPOTENCY_HEADERS.iter().position(|key| *key == other) {
+                    if let Some(rank) = idempotency::HEADERS.iter().position(|key| *key == other) {
                         first(&mut head.idempotency_keys[rank]);
                     }
                 }

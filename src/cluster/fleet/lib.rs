@@ -16,23 +16,20 @@
 //! the local gateway is in the view once it has announced itself.
 
 mod announcement;
-mod key_filter;
 mod mapping;
-mod ownership;
 mod pace;
-pub mod promises;
 mod seal;
+mod shared_keys;
 mod shedding;
 #[cfg(test)]
 mod tests;
 mod view;
 
 pub use announcement::{Announcement, AnnouncementError, Limit, Load, PROPERTY, is_listener};
-pub use key_filter::KeyFilter;
 pub use mapping::{BrokerRackOf, PartitionMapping, brokers, candidates, partitions, preferred};
-pub use ownership::{Rank, all_share_keys, owners};
 pub use pace::Pace;
 pub use seal::{SEAL, SealError, Secret};
+pub use shared_keys::all_share_keys;
 pub use shedding::Shedding;
 pub use view::{
     AuthenticationFailure, Fleet, FleetMember, FleetView, Ignored, Peer, UnauthenticatedPeer,

@@ -71,7 +71,7 @@ pub struct FleetMember {
     pub own: bool,
     /// Whether gossip suspects that it has failed.
     pub suspect: bool,
-    /// Whether its announcement has a valid MAC. Only such members share idempotency keys.
+    /// Whether its announcement has a valid MAC. Only such members share their responses.
     pub authenticated: bool,
     /// When its announcement last changed.
     pub updated_at: Millis,

@@ -36,9 +36,6 @@ pub enum ConnectCause {
     /// The command was held for so many milliseconds after this error.
     #[error("{0}; not executed, after {1} ms without a leader")]
     Held(String, i64),
-    /// The owner of an idempotency key has sent this text.
-    #[error("{0}")]
-    Relayed(String),
 }
 
 impl ConnectCause {

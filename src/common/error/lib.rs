@@ -208,10 +208,16 @@ pub enum GatewayError {
          key starts another one"
     )]
     IdempotencyKeyReused,
-    /// A creation with the same idempotency key may have been executed, but its result is unknown.
+    /// The idempotency key cannot be used at present; the command was not sent.
+    #[error("This attempt was not executed, because {cause}; retry with the same idempotency key")]
+    KeyUnavailable {
+        /// Why.
+        cause: String,
+    },
+    /// A command with the same idempotency key may have been executed, but its result is unknown.
     #[error(
-        "A creation with this idempotency key was tried, and it is not known whether there is a \
-         process instance: {cause}; search for the instance before retrying with a new key"
+        "A request with this idempotency key was tried, and its outcome is not known: {cause}; wait \
+         a minute, and then search for the instance before retrying with a new key"
     )]
     OutcomeUnknown {
         /// How the attempt ended.
@@ -371,6 +377,7 @@ impl GatewayError {
             | Self::Connect { .. }
             | Self::ConnectTimeout { .. }
             | Self::ActorRestarted { partition: None, .. }
+            | Self::KeyUnavailable { .. }
             | Self::SessionClosing
             | Self::ShuttingDown => ErrorClass::Unavailable,
             Self::Unsupported { .. } => ErrorClass::Unimplemented,
@@ -455,6 +462,7 @@ impl GatewayError {
             | Self::Interrupted
             | Self::ActorRestarted { partition: Some(_), .. } => "ABORTED",
             Self::ActorRestarted { partition: None, .. }
+            | Self::KeyUnavailable { .. }
             | Self::SessionClosing
             | Self::ShuttingDown => "UNAVAILABLE",
             Self::Internal(_) => "INTERNAL",

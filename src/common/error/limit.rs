@@ -45,7 +45,6 @@ limits! {
     QueueTime "limits.max_queue_time", Apart, Other "milliseconds";
     Adaptive "limits.adaptive_concurrency", Apart, Commands "commands";
     XdsClients "fleet.xds_clients", Apart, Other "xDS clients";
-    KeyOwner "of the gateway that keeps this idempotency key", Apart, Other "any unit";
 }
 
 /// The description of a limit.
@@ -113,7 +112,7 @@ mod tests {
     #[test]
     fn the_manual_lists_every_limit() {
         let manual = include_str!("../../../docs/reference/limits.md");
-        for row in LIMITS.iter().filter(|row| row.limit != Limit::KeyOwner) {
+        for row in LIMITS {
             assert!(manual.contains(&format!("\n| `{}` |", row.name)), "{}", row.name);
         }
     }

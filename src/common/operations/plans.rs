@@ -7,6 +7,7 @@ use serde_json::json;
 
 use crate::outline::{self, Process};
 use crate::{Failure, Rest, if_served};
+use beegate_model::IDEMPOTENCY_VARIABLE;
 use beegate_rest_model::items::{
     Definition, Element, ElementCounts, Instance, Items, VariableChange,
 };
@@ -211,6 +212,8 @@ pub async fn rerun<R: Rest>(
             )));
         }
     }
+    // With the first run's key, the new one would count as its retry.
+    variables.0.retain(|name, _| name != IDEMPOTENCY_VARIABLE);
     variables.0.extend(given.0);
     Ok(RerunPlan {
         process_definition_key: newest.key,

@@ -392,7 +392,7 @@ mod tests {
             "{warnings}"
         );
         config.idempotency.enabled = true;
-        assert!(config.cautions()[0].contains("do not share idempotency keys"));
+        assert!(config.cautions()[0].contains("responses for idempotency keys"));
         config.fleet.secret = "0123456789abcdef".to_owned();
         assert_eq!(config.cautions(), Vec::<String>::new());
         config.fleet.cluster_id.clear();

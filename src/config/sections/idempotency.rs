@@ -1,4 +1,4 @@
-//! `[idempotency]`: deduplication of process instance creations.
+//! `[idempotency]`: deduplication of creations, messages and signals.
 
 use std::time::Duration;
 

@@ -24,6 +24,8 @@ pub enum Cause {
     Backpressure,
     /// A broker's disk is full.
     DiskFull,
+    /// A broker has refused the claim of an idempotency key, although it has no other one.
+    ClaimRefused,
     /// A limit of the gateway is reached. The subject is its key.
     Limit,
     /// A quota is exceeded. The subject is its key.

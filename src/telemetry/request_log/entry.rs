@@ -244,6 +244,10 @@ pub struct Note {
     pub request_bytes: u64,
     /// Whether it awaits a process result, which the operation alone does not reveal.
     pub waits: bool,
+    /// Whether it has an idempotency key that is honoured.
+    pub has_idempotency_key: bool,
+    /// Whether an earlier attempt with that key has decided its response.
+    pub is_replayed: bool,
     /// Whether it has made changes with entries of their own, which count as its requests.
     pub has_parts: bool,
     /// The start time, if the call is sampled for tracing.

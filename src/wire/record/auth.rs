@@ -19,7 +19,7 @@ use super::property::{Record, Symbol};
 use crate::error::DecodeError;
 use crate::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
 use crate::msgpack::list_budget;
-use beegate_model::{Authorization, BrokerCaller, DEFAULT_TENANT, Release, Subject, Tenants};
+use beegate_model::{Authorization, BrokerCaller, DEFAULT_TENANT, Subject, Tenants};
 
 record! {
     /// Authorization data of a command.
@@ -57,7 +57,7 @@ struct JwtPayload<'a> {
     aud: &'static str,
     sub: &'static str,
     authorized_tenants: Vec<&'a str>,
-    /// Only between gateways.
+    /// Only the embedded broker reads it.
     #[serde(flatten)]
     subject: Option<&'a Subject>,
 }
@@ -132,28 +132,6 @@ impl AuthInfo {
     #[must_use]
     pub fn own() -> Authorization {
         Self::unrestricted().with_legacy(Self::unknown())
-    }
-
-    /// Encodes an authorization for another gateway of the fleet, as a JWT with caller and tenants.
-    /// That is the only encoding from which gateways of every release read the tenants.
-    #[must_use]
-    pub fn to_relayed(authorization: &Authorization) -> Bytes {
-        let newest = authorization.for_release(Release::NEWEST);
-        match Self::decode(newest) {
-            Ok((subject, tenants)) => Self::jwt(&tenants, Some(&subject)),
-            // The broker rejects it, and the client gets that error.
-            Err(_) => newest.clone(),
-        }
-    }
-
-    /// Decodes the authorization of a command that another gateway relayed.
-    #[must_use]
-    pub fn relayed(bytes: Bytes) -> Authorization {
-        match Self::decode(&bytes) {
-            Ok((subject, tenants)) => Self::of(&subject, &tenants),
-            // The broker rejects it, and the client gets that error.
-            Err(_) => bytes.into(),
-        }
     }
 
     /// Authorization data for brokers before 8.8.
@@ -244,12 +222,6 @@ impl AuthInfo {
         Self::parse(bytes)?.tenants()
     }
 
-    /// Caller and tenants, from either encoding.
-    fn decode(bytes: &Bytes) -> Result<(Subject, Vec<String>), DecodeError> {
-        let auth = Self::parse(bytes)?;
-        Ok((auth.subject()?, auth.tenants()?))
-    }
-
     /// Whether it names no caller at all, like [`AuthInfo::unknown`].
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -307,6 +279,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use beegate_model::Release;
 
     fn jwt(token: String) -> Bytes {
         AuthInfo { format: "JWT".into(), auth_data: token, ..AuthInfo::default() }.to_bytes()
@@ -381,7 +354,6 @@ mod tests {
             let authorization = AuthInfo::of(&subject, &["a"]);
             assert_eq!(claims(&authorization), expected);
             assert_eq!(authorization.for_release(Release::V8_7), &AuthInfo::for_tenants(&["a"]));
-            assert_eq!(AuthInfo::relayed(AuthInfo::to_relayed(&authorization)), authorization);
         }
         assert_eq!(AuthInfo::own().for_release(Release::V8_6), &AuthInfo::unknown());
         assert_eq!(claims(&AuthInfo::own())["authorized_anonymous_user"], true);
@@ -412,21 +384,6 @@ mod tests {
         assert_eq!(claims["user_token_claims"], Value::Object(subject.token));
     }
 
-    /// Released gateways read and write exactly this payload.
-    #[test]
-    fn the_encoding_between_gateways_is_stable() {
-        let payload = r#"{"iss":"zeebe-gateway","aud":"zeebe-broker","sub":"zeebe-client","authorized_tenants":["a","b"],"authorized_username":"demo","user_groups_claims":["g"],"user_token_claims":{"realm":{"roles":["r"]}}}"#;
-        let released = jwt(format!("{JWT_HEADER}{}.", BASE64_URL_SAFE_NO_PAD.encode(payload)));
-        let subject = Subject {
-            groups: Some(vec!["g".to_owned()]),
-            token: serde_json::from_str(r#"{"realm":{"roles":["r"]}}"#).unwrap(),
-            ..Subject::user("demo")
-        };
-        let authorization = AuthInfo::of(&subject, &["a", "b"]);
-        assert_eq!(AuthInfo::to_relayed(&authorization), released);
-        assert_eq!(AuthInfo::relayed(released), authorization);
-    }
-
     #[test]
     fn malformed_data_is_rejected() {
         assert!(AuthInfo::parse(&Bytes::new()).is_err());
@@ -436,7 +393,6 @@ mod tests {
         for token in ["", "x", "x.y.z", "e30.e30.", "x.IiI."] {
             let broken = jwt(token.to_owned());
             assert!(AuthInfo::authorized_tenants(&broken).is_err(), "{token}");
-            assert_eq!(AuthInfo::relayed(broken.clone()), broken.into());
         }
         let truncated = Document::from_msgpack(Bytes::from_static(&[0x81])).unwrap();
         assert!(AuthInfo { claims: truncated, ..AuthInfo::default() }.tenants().is_err());

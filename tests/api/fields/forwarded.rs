@@ -132,6 +132,37 @@ async fn a_version_tag_reaches_the_clusters_rest_api_or_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn neither_a_key_nor_a_claim_is_left_to_the_cluster() {
+    let cluster = protected(|_| ()).await;
+    for (path, field) in [
+        ("/v2/process-instances", "processDefinitionId"),
+        ("/v2/messages/publication", "name"),
+        ("/v2/messages/correlation", "name"),
+        ("/v2/signals/broadcast", "signalName"),
+    ] {
+        let route = format!("POST {path}");
+        for (name, key, is_refused) in [
+            ("p", json!(null), false),
+            ("p", json!("k"), true),
+            ("beegate-idempotency-claim", json!(null), field == "name"),
+        ] {
+            let variables = json!({"beegateIdempotencyKey": key});
+            let body = json!({field: name, "tenantId": "a", "variables": variables, "newField": 1});
+            let status = if is_refused { 400 } else { FORWARDED };
+            assert_eq!(send(&cluster, &route, body).await.status, status, "{path} {name} {key}");
+        }
+    }
+    for (key, status) in [(json!(null), FORWARDED), (json!(1), 400)] {
+        let arguments =
+            json!({"processDefinitionId": "p", "variables": {"beegateIdempotencyKey": key}});
+        let params = json!({"name": "createProcessInstance", "arguments": arguments});
+        let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+        assert_eq!(send(&cluster, "POST /mcp/cluster", call).await.status, status);
+    }
+    assert!(cluster.take_commands().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_forwarded_command_may_use_only_half_of_the_memory() {
     let cluster = protected(|config| config.limits.request_bytes = 100_000).await;
     for (size, status) in [(40_000, FORWARDED), (60_000, 503)] {

@@ -2,7 +2,7 @@
 
 use beegate_model::{ErrorCode, RecordType, RejectionType, ValueType};
 use beegate_net::{Handlers, Message as Inbound, Responder};
-use beegate_wire::record::{JobBatchRecord, Record as _};
+use beegate_wire::record::{JobBatchRecord, MessageRecord, Record as _};
 use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
 use bytes::Bytes;
 
@@ -52,6 +52,12 @@ impl Arrived {
         self.value_type() == ValueType::JobBatch
             && JobBatchRecord::from_bytes(&self.request.value)
                 .is_ok_and(|batch| batch.job_type == "beegate-probe")
+    }
+
+    /// Its record, if it claims an idempotency key.
+    pub fn claim(&self) -> Option<MessageRecord> {
+        let record = (self.value_type() == ValueType::Message).then_some(&self.request.value)?;
+        MessageRecord::from_bytes(record).ok().filter(|it| it.name == "beegate-idempotency-claim")
     }
 
     /// The event that follows the command, and echoes its key and value.

@@ -38,9 +38,13 @@ pub struct Joining {
 impl Member {
     /// Binds an unused port for a member of the cluster with this name.
     pub async fn bind(cluster: &str) -> (Self, Joining) {
-        let port = crate::ports::next();
-        let (listener, udp) = membership::bind("127.0.0.1", port).await.expect("the port is free");
-        let address = Address::new("127.0.0.1", port);
+        Self::bind_at(cluster, Address::new("127.0.0.1", crate::ports::next())).await
+    }
+
+    /// Like [`Self::bind`], at this address.
+    pub async fn bind_at(cluster: &str, address: Address) -> (Self, Joining) {
+        let bound = membership::bind("127.0.0.1", address.port).await;
+        let (listener, udp) = bound.expect("the port is free");
         let endpoint = super::endpoint_in(cluster, address.clone());
         let messenger = Messenger::new(endpoint, Default::default());
         let candidate = Candidate::new();

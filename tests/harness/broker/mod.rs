@@ -7,6 +7,7 @@ mod commands;
 mod jobs;
 mod member;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use beegate_model::{ClusterView, RejectionType};
@@ -36,6 +37,7 @@ pub struct FakeBroker {
     pub address: Address,
     script: Script,
     probe_script: Script,
+    claim_script: Script,
     _stop: DropGuard,
 }
 
@@ -65,17 +67,23 @@ impl FakeBroker {
         let script: Script = Arc::new(Mutex::new(Box::new(Arrived::complete)));
         let reject = |probe: Arrived| probe.reject(RejectionType::InvalidArgument);
         let probe_script: Script = Arc::new(Mutex::new(Box::new(reject)));
+        let claim_script: Script = Arc::new(Mutex::new(Box::new(accept_once())));
         for prefix in prefixes {
             let script = Arc::clone(&script);
             let probe_script = Arc::clone(&probe_script);
+            let claim_script = Arc::clone(&claim_script);
             let run = move |arrived: Arrived| {
-                let script = if arrived.is_probe() { &probe_script } else { &script };
+                let script = match (arrived.is_probe(), arrived.claim()) {
+                    (true, _) => &probe_script,
+                    (_, Some(_)) => &claim_script,
+                    _ => &script,
+                };
                 (script.lock().expect("no script has panicked"))(arrived);
             };
             on_commands(&mut handlers, prefix, partitions, run);
         }
         let (address, stop) = serve(port, handlers).await;
-        Self { address, script, probe_script, _stop: stop }
+        Self { address, script, probe_script, claim_script, _stop: stop }
     }
 
     /// Replaces the script.
@@ -88,6 +96,11 @@ impl FakeBroker {
         *self.probe_script.lock().expect("no script has panicked") = Box::new(script);
     }
 
+    /// Replaces the script for claims of idempotency keys, which is [`accept_once`].
+    pub fn on_claim(&self, script: impl FnMut(Arrived) + Send + 'static) {
+        *self.claim_script.lock().expect("no script has panicked") = Box::new(script);
+    }
+
     /// Hands all further commands to the test.
     pub fn hold(&self) -> mpsc::UnboundedReceiver<Arrived> {
         let (sender, receiver) = mpsc::unbounded_channel();
@@ -95,6 +108,15 @@ impl FakeBroker {
             let _ended = sender.send(arrived);
         });
         receiver
+    }
+}
+
+/// A script for claims that refuses each id that it has accepted. They never expire.
+pub fn accept_once() -> impl FnMut(Arrived) + Send {
+    let mut ids = BTreeSet::new();
+    move |arrived| match ids.insert(arrived.claim().expect("a claim").message_id) {
+        true => arrived.complete(),
+        false => arrived.reject(RejectionType::AlreadyExists),
     }
 }
 

@@ -4,7 +4,7 @@ mod backlog;
 mod breaker;
 mod commands;
 mod delivery;
-mod fleet;
+pub mod fleet;
 mod listing;
 mod problems;
 mod rules;

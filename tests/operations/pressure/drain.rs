@@ -293,16 +293,3 @@ async fn a_silent_connection_does_not_delay_shutdown() {
     let (mut process, _silent) = connected_before_drain(|process| &process.grpc).await;
     assert_eq!(process.ended().await, Some(0));
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_gateway_of_a_fleet_reports_the_keys_that_end_with_it() {
-    let fleet = ["fleet.cluster_id=alone", "fleet.secret=known to the fleet", "drain.delay=0s"];
-    let gateway = Process::start(&fleet).await;
-    gateway.deploy("work").await;
-    let mut order = tonic::Request::new(creation("work", String::new()));
-    order.metadata_mut().insert("x-idempotency-key", "order-1".parse().expect("ASCII"));
-    gateway.client().await.create_process_instance(order).await.expect("created");
-    harness::process::signal(gateway.pid(), "TERM");
-    let line = gateway.logged("event=idempotency_keys_lost").await;
-    assert!(line.ends_with("count=1"), "{line}");
-}

@@ -3,8 +3,10 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use beegate_model::{DEFAULT_TENANT, Release, Subject};
-use beegate_wire::record::AuthInfo;
+use beegate_wire::record::{AuthInfo, Record as _};
 
 use super::process::{Peers, Received, Version};
 use crate::root;
@@ -52,7 +54,11 @@ fn a_jwt_loses_the_token_claims(peers: &mut Peers) -> Result<()> {
     let request = read("auth-empty-bytes", "req")?;
     let request = request.strip_suffix("00000000").context("no empty authorization at the end")?;
     let claims = caller.for_release(Release::V8_8).clone();
-    let jwt = AuthInfo::to_relayed(&caller);
+    let payload = r#"{"iss":"zeebe-gateway","aud":"zeebe-broker","sub":"zeebe-client","authorized_tenants":["<default>"],"authorized_client_id":"mapped","user_token_claims":{"realm_access":{"roles":["process-admin"]}}}"#;
+    let [header, payload] =
+        [r#"{"alg":"none","typ":"JWT"}"#, payload].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part));
+    let auth_data = format!("{header}.{payload}.");
+    let jwt = AuthInfo { format: "JWT".into(), auth_data, ..AuthInfo::default() }.to_bytes();
     for (authorization, accepted) in [(claims, true), (jwt, false)] {
         let length = u32::try_from(authorization.len())?.swap_bytes();
         let received = execute(peers, &format!("{request}{length:08x}{authorization:x}"))?;

@@ -61,7 +61,7 @@ pub(in crate::http) fn prevent_forwarded(
     }
     let row = exchange.frontend.router.lookup_relative(&target.method, &target.path);
     let repeated = match row.map(|row| row.endpoint.kind()) {
-        Some(CallKind::Command(kind)) => Repeated::Command { kind, record: None, has_key: false },
+        Some(CallKind::Command(kind)) => Repeated::Command { kind, record: None },
         _ => Repeated::UnknownChange,
     };
     prevent(exchange, repeated, result)

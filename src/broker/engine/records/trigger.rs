@@ -81,12 +81,12 @@ impl TriggerStep {
             Event::TimerCreated { timer } => Self::timer(state, timer, "CREATED"),
             Event::TimerFired { key } => Self::timer(state, state.timers.get(*key)?, "TRIGGERED"),
             Event::TimerRemoved { key } => Self::timer(state, state.timers.get(*key)?, "CANCELED"),
-            Event::MessagePublished { message } => {
+            Event::MessagePublished { message } if !message.is_claim() => {
                 Some(Self::Message { intent: "PUBLISHED", message: (**message).clone() })
             }
             Event::MessageExpired { key } => Some(Self::Message {
                 intent: "EXPIRED",
-                message: state.messages.get(*key)?.clone(),
+                message: state.messages.get(*key).filter(|it| !it.is_claim())?.clone(),
             }),
             Event::StartSubscriptionOpened { subscription } => {
                 Self::subscription(state, subscription, "CREATED")
@@ -109,7 +109,8 @@ impl TriggerStep {
         let published = |it: &Message| Self::Message { intent: "PUBLISHED", message: it.clone() };
         let starts =
             state.starts.subscriptions().filter_map(|it| Self::subscription(state, it, "CREATED"));
-        timers.chain(starts).chain(state.messages.iter().map(published))
+        let messages = state.messages.iter().filter(|it| !it.is_claim());
+        timers.chain(starts).chain(messages.map(published))
     }
 
     pub(crate) fn timer(state: &State, timer: &Timer, intent: &'static str) -> Option<Self> {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::schedule::{Deadline, Schedule};
 use super::shared::SharedValues;
 use crate::api::request::RequestId;
-use beegate_model::{Key, Millis, PartitionId};
+use beegate_model::{IDEMPOTENCY_CLAIM, Key, Millis, PartitionId};
 use beegate_wire::record::Document;
 
 /// The key on which messages and subscriptions are matched.
@@ -54,6 +54,13 @@ pub struct Message {
     /// The business id of the instances that it reaches or starts; empty to reach any.
     #[serde(default)]
     pub business_id: String,
+}
+
+impl Message {
+    /// Whether it is a gateway's claim of an idempotency key, which users do not see.
+    pub fn is_claim(&self) -> bool {
+        &*self.address.name == IDEMPOTENCY_CLAIM
+    }
 }
 
 /// An element instance's subscription to a message.
@@ -114,6 +121,7 @@ pub struct Messages {
     by_address: BTreeMap<Address, Mailbox>,
     ids: BTreeSet<(Address, String)>,
     held_requests: usize,
+    claims: usize,
     documents: SharedValues,
     /// The memory of the messages without their variables.
     envelopes: usize,
@@ -161,10 +169,10 @@ impl Messages {
         self.subscriptions.values()
     }
 
-    /// The number of messages.
+    /// The number of messages, without claims.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.by_key.len()
+        self.by_key.len() - self.claims
     }
 
     /// The number of messages with a waiting request.
@@ -190,6 +198,7 @@ impl Messages {
         let shared = self.documents.acquire(message.variables.as_msgpack());
         message.variables = Document::from_msgpack(shared).expect("equal to a document");
         self.envelopes += envelope_bytes(&message);
+        self.claims += usize::from(message.is_claim());
         self.held_requests += usize::from(message.request.is_some());
         self.by_address.entry(message.address.clone()).or_default().keys.insert(message.key);
         self.by_key.insert(message.key, message);
@@ -242,6 +251,7 @@ impl Messages {
             schedule.remove(expires, Deadline::MessageExpiry(key));
         }
         self.envelopes -= envelope_bytes(&message);
+        self.claims -= usize::from(message.is_claim());
         self.documents.release(message.variables.as_msgpack().clone());
         self.held_requests -= usize::from(message.request.is_some());
         if let Some(mailbox) = self.by_address.get_mut(&message.address) {

@@ -19,13 +19,13 @@ use super::report::{Finding, Outcome, Report, fail, pass, skip};
 use super::table::pattern::text;
 use crate::error::CallError;
 use crate::output::listed;
-use beegate_model::Key;
+use beegate_model::{IDEMPOTENCY_VARIABLE, Key};
 use beegate_proto::gateway::{self as pb, ActivatedJob, TopologyResponse};
 use beegate_runtime::clock::whole_millis;
 
 /// The checks of [`Run::check`], in order.
-pub(super) const CHECKS: [&str; 6] =
-    ["deployment", "creation", "polling", "message", "job-push", "completion"];
+pub(super) const CHECKS: [&str; 7] =
+    ["deployment", "creation", "idempotency", "polling", "message", "job-push", "completion"];
 
 const MODEL: &str = include_str!("process.bpmn");
 const WORKER: &str = "beegate verify";
@@ -71,6 +71,7 @@ impl Run<'_> {
         report: &mut Report,
         pushes: &mut mpsc::Receiver<Result<ActivatedJob, Status>>,
     ) {
+        report.record("idempotency", self.retry_with_key().await);
         if !report.record("polling", self.poll().await) {
             return;
         }
@@ -158,6 +159,21 @@ impl Run<'_> {
             "check that the gateway reaches these partitions' leaders on port 26501, and that the \
              brokers distribute deployments",
         ))
+    }
+
+    /// Makes the gateway claim a key at the brokers. The command is a message that nothing waits for.
+    async fn retry_with_key(&self) -> Outcome {
+        let request = json!({
+            "name": format!("{}-keyed", self.id),
+            "variables": {IDEMPOTENCY_VARIABLE: self.id},
+            "tenantId": self.arguments.tenant.id(),
+        });
+        let first = key(&self.send("PublishMessage", request.clone()).await?, "key")?;
+        let retry = key(&self.send("PublishMessage", request).await?, "key")?;
+        Ok(match first == retry {
+            true => pass("the brokers accepted a key's claim, and a retry got the first response"),
+            false => skip("this gateway ignores idempotency keys"),
+        })
     }
 
     async fn poll(&self) -> Outcome {

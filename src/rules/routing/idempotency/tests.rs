@@ -1,22 +1,37 @@
-//! The table of attempts and outcomes.
+//! Keys, their claims, and the table of attempts and outcomes.
 
 use std::assert_matches;
+use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
-use beegate_model::{Key, PartitionId};
-use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
+use beegate_error::GatewayError;
+use beegate_model::{
+    CommandKind, ErrorCode, Key, Millis, PartitionId, RejectionType, Reply, Route, ValueType,
+};
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
+use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
 
-const BOUNDS: Bounds = Bounds { ttl: Millis(1000), keys: 4, bytes: 100 };
-
-fn key(text: &str) -> IdempotencyKey {
-    IdempotencyKey::new(None, text.as_bytes()).expect("a valid key")
-}
+const BOUNDS: Bounds = Bounds { ttl: Millis(1_000), keys: 4, bytes: 100 };
+const CLAIM: Claim = Claim { expires: Millis(2_000) };
+/// Two minutes after [`CLAIM`] has expired.
+const FORGOTTEN: Millis = Millis(122_000);
+const CREATE: CommandKind = CommandKind::CreateProcessInstance;
 
 fn fingerprint_of(of: u8) -> Fingerprint {
     Fingerprint::from_bytes([of; 32])
+}
+
+fn query(key: &str, request: u8) -> Query {
+    let fingerprint = fingerprint_of(request);
+    let key = IdempotencyKey::new(None, key.as_bytes(), CREATE, &fingerprint).expect("a valid key");
+    Query { key, fingerprint, duration: Millis(500), takes_claim: true }
+}
+
+fn peek(key: &str, request: u8) -> Query {
+    Query { takes_claim: false, ..query(key, request) }
 }
 
 fn reply(bytes: usize) -> Reply {
@@ -29,229 +44,276 @@ fn reply(bytes: usize) -> Reply {
     }
 }
 
-fn timeout() -> GatewayError {
-    GatewayError::Timeout { cause: "slow".to_owned() }
+fn rejected(rejection: RejectionType) -> GatewayError {
+    GatewayError::Rejected { intent: "CREATE", rejection, reason: String::new() }
+}
+
+fn broker(code: ErrorCode, message: &str) -> GatewayError {
+    GatewayError::Broker { code, message: message.to_owned() }
+}
+
+/// A table in which an attempt for the key `a` has had [`CLAIM`], and this result.
+fn after(result: &Result<Reply, GatewayError>) -> Attempts<char> {
+    let mut attempts = Attempts::new(BOUNDS);
+    assert_matches!(attempts.begin(&query("a", 1), 'a', Millis(0)), Decision::Run(None));
+    assert_eq!(attempts.finish(&query("a", 1), Some(CLAIM), result, Millis(1)), ['a']);
+    attempts
+}
+
+fn with_unused_claim() -> Attempts<char> {
+    after(&Err(rejected(RejectionType::NotFound)))
 }
 
 #[test]
 fn keys_are_scoped_to_their_principal() {
-    assert_eq!(key("a"), key("a"));
-    let of = |principal, text: &str| IdempotencyKey::new(principal, text.as_bytes());
+    let of = |principal, text: &str| {
+        IdempotencyKey::new(principal, text.as_bytes(), CREATE, &fingerprint_of(1))
+    };
     assert_ne!(of(Some("x"), "ya"), of(Some("xy"), "a"));
     assert_ne!(of(None, "a"), of(Some("x"), "a"));
     for wrong in ["", "a b", "ä", &"x".repeat(256), "a\n"] {
-        let error = of(None, wrong).expect_err("must be rejected");
-        assert_matches!(error, GatewayError::InvalidArgument(_), "{error}");
+        assert_matches!(of(None, wrong), Err(GatewayError::InvalidArgument(_)));
     }
     assert!(of(None, &"x".repeat(255)).is_ok());
 }
 
 #[test]
-fn a_stored_response_releases_its_read_buffer() {
-    let mut attempts = Attempts::new(BOUNDS);
-    let buffer = Bytes::from(vec![7; 16 << 10]);
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)), Decision::Run);
-    attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
-    assert!(buffer.is_unique());
-    let again = attempts.begin(key("a"), fingerprint_of(1), (), Millis(0));
-    assert_matches!(again, Decision::Completed((), reply) if reply.value == buffer[..10]);
+fn only_the_key_of_a_message_or_signal_covers_its_content() {
+    let of = |kind, request| IdempotencyKey::new(None, b"4711", kind, &fingerprint_of(request));
+    assert_eq!(of(CREATE, 1), of(CommandKind::CreateProcessInstanceWithResult, 2));
+    for kind in
+        [CommandKind::PublishMessage, CommandKind::CorrelateMessage, CommandKind::BroadcastSignal]
+    {
+        assert_ne!(of(kind, 1), of(kind, 2));
+        assert_ne!(of(kind, 1), of(CREATE, 1));
+    }
+}
+
+/// Gateways of different releases must claim the same id. It is from Python's hashlib: SHA-256 of
+/// the principal and the key, each behind its length in eight little-endian bytes.
+#[test]
+fn a_claim_is_an_anonymous_message_whose_id_is_the_digest() {
+    const ID: &str = "6ddd6525e95be01e3048b74d54ad193a5d25f735a81a24f0e93866e380301fe6";
+    let key = IdempotencyKey::new(Some("shop"), b"order-1", CREATE, &fingerprint_of(1)).unwrap();
+    let deadlines = Deadlines { send_by: Millis(16_000), give_up: Millis(61_000) };
+    let (command, claim) =
+        Claim::request(&key, Duration::from_secs(600), &deadlines, Millis(1_000));
+    let expected = MessageRecord {
+        name: "beegate-idempotency-claim".to_owned(),
+        correlation_key: ID.to_owned(),
+        message_id: ID.to_owned(),
+        time_to_live: 660_000,
+        tenant_id: "<default>".to_owned(),
+        ..MessageRecord::default()
+    };
+    assert_eq!(MessageRecord::from_bytes(&command.value), Ok(expected));
+    assert_eq!(command.route, Route::CorrelationKey(ID.into()));
+    assert_eq!(command.authorization, AuthInfo::own());
+    assert_eq!(claim.expires, Millis(661_000));
+}
+
+#[test]
+fn a_timeout_adds_at_most_a_day_to_a_claim() {
+    let deadlines = Deadlines { send_by: Millis(i64::MAX), give_up: Millis(i64::MAX) };
+    let (_, claim) = Claim::request(&query("a", 1).key, Duration::ZERO, &deadlines, Millis(0));
+    assert_eq!(claim.expires, Millis(86_400_000));
+}
+
+#[test]
+fn a_full_disk_is_no_backpressure() {
+    let busy = broker(ErrorCode::ResourceExhausted, "busy");
+    assert!(met_backpressure(&GatewayError::AllPartitionsFailed { attempts: vec![busy] }));
+    assert!(!met_backpressure(&broker(ErrorCode::ResourceExhausted, "out of disk space")));
+    assert!(!met_backpressure(&GatewayError::AllPartitionsFailed { attempts: Vec::new() }));
 }
 
 #[test]
 fn one_attempt_runs_and_the_others_get_its_response() {
     let mut attempts = Attempts::new(BOUNDS);
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run);
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(1)), Decision::Wait);
+    assert_matches!(attempts.begin(&query("a", 1), 'a', Millis(0)), Decision::Run(None));
+    assert_matches!(attempts.begin(&query("a", 1), 'b', Millis(1)), Decision::Wait);
     assert_matches!(
-        attempts.begin(key("a"), fingerprint_of(2), 'c', Millis(2)),
-        Decision::Refused('c', GatewayError::IdempotencyKeyReused)
+        attempts.begin(&query("a", 2), 'c', Millis(2)),
+        Decision::Respond('c', Err(GatewayError::IdempotencyKeyReused))
     );
-    assert_eq!(attempts.finish(key("a"), &Ok(reply(10)), Millis(3)), ['a', 'b']);
+    assert_eq!(attempts.finish(&query("a", 1), Some(CLAIM), &Ok(reply(10)), Millis(3)), ['a', 'b']);
+    let last = FORGOTTEN - Millis(1);
+    assert_matches!(attempts.begin(&query("a", 1), 'd', last), Decision::Respond('d', Ok(_)));
+    assert_matches!(attempts.begin(&query("a", 2), 'e', last), Decision::Respond('e', Err(_)));
+    assert_matches!(attempts.begin(&query("a", 2), 'f', FORGOTTEN), Decision::Run(None));
+    assert_eq!((attempts.keys(), attempts.bytes()), (1, 0));
+}
+
+#[test]
+fn a_response_that_outlasts_its_claim_stays_for_the_ttl() {
+    let mut attempts = Attempts::<()>::new(BOUNDS);
+    attempts.finish(&query("a", 1), Some(CLAIM), &Ok(reply(1)), FORGOTTEN);
+    assert_eq!(attempts.next_expiry(), Some(FORGOTTEN + BOUNDS.ttl));
+}
+
+#[test]
+fn an_attempt_without_the_claim_is_hidden_and_leaves_nothing() {
+    let mut attempts = Attempts::new(BOUNDS);
+    attempts.begin(&query("a", 1), 'a', Millis(0));
+    assert_eq!(attempts.find(&peek("a", 1), Millis(0)), Finding::Running);
+    assert_eq!(attempts.find(&peek("a", 2), Millis(0)), Finding::Reused);
+    attempts.set_may_have_claim(&query("a", 1).key, false);
+    assert_eq!(attempts.find(&peek("a", 1), Millis(0)), Finding::Absent);
+    assert_eq!(attempts.finish(&query("a", 2), None, &Ok(reply(1)), Millis(0)), []);
+    assert_eq!(attempts.finish(&query("a", 1), None, &Ok(reply(1)), Millis(0)), ['a']);
+    assert_eq!(attempts.keys(), 0);
+}
+
+#[test]
+fn a_claim_is_unused_only_if_its_command_was_certainly_not_executed() {
+    let restarted = |partition| GatewayError::ActorRestarted { actor: "actor", partition };
+    let text = String::new;
+    for (error, is_unused) in [
+        (rejected(RejectionType::NotFound), true),
+        (GatewayError::NoTopology, true),
+        (GatewayError::KeyUnavailable { cause: text() }, true),
+        (broker(ErrorCode::ResourceExhausted, ""), true),
+        (restarted(None), true),
+        (restarted(Some(PartitionId(1))), false),
+        (broker(ErrorCode::InternalError, ""), false),
+        (GatewayError::Timeout { cause: text() }, false),
+        (GatewayError::ConnectionClosed { detail: text() }, false),
+        (GatewayError::LeaderChanged { detail: text() }, false),
+    ] {
+        match after(&Err(error.clone())).begin(&query("a", 1), 'b', Millis(2)) {
+            Decision::Run(claim) => assert_eq!((claim, is_unused), (Some(CLAIM), true), "{error}"),
+            Decision::Respond(_, Err(GatewayError::OutcomeUnknown { cause })) => {
+                assert_eq!((cause, is_unused), (error.to_string(), false));
+            }
+            other => panic!("{error}: {other:?}"),
+        }
+    }
+}
+
+#[test]
+fn one_retry_takes_an_unused_claim_over_even_with_a_corrected_request() {
+    let unused = Finding::Ended(Outcome::Unused(CLAIM));
+    let mut attempts = with_unused_claim();
+    assert_eq!(attempts.find(&peek("a", 2), Millis(2)), unused);
+    assert_eq!(attempts.find(&query("a", 2), Millis(2)), unused);
+    assert_eq!(attempts.find(&query("a", 2), Millis(2)), Finding::Running, "at its new holder");
+    assert_eq!(attempts.export(Millis(2)), []);
+    assert_matches!(attempts.begin(&query("a", 1), 'b', Millis(2)), Decision::Run(None));
+}
+
+#[test]
+fn a_claim_that_could_expire_during_the_attempt_is_not_taken_over() {
     assert_matches!(
-        attempts.begin(key("a"), fingerprint_of(1), 'd', Millis(1002)),
-        Decision::Completed('d', _)
+        with_unused_claim().begin(&query("a", 1), 'b', Millis(1_500)),
+        Decision::Run(Some(CLAIM))
     );
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(2), 'e', Millis(1003)), Decision::Run);
-    assert_eq!((attempts.len(), attempts.bytes()), (1, 0));
+    let mut attempts = with_unused_claim();
+    assert_eq!(attempts.find(&query("a", 1), Millis(1_501)), Finding::Expiring);
+    assert_matches!(attempts.begin(&query("a", 1), 'b', Millis(1_501)), Decision::Run(None));
 }
 
 #[test]
-fn lower_bounds_apply_at_once() {
-    let mut attempts = Attempts::new(BOUNDS);
-    for key in ["a", "b"].map(key) {
-        assert_matches!(attempts.begin(key, fingerprint_of(1), (), Millis(0)), Decision::Run);
-        attempts.finish(key, &Ok(reply(40)), Millis(0));
-    }
-    attempts.set_bounds(Bounds { bytes: 50, ..BOUNDS });
-    assert_eq!(attempts.bytes(), 40);
-}
-
-#[test]
-fn an_outcome_that_just_fits_is_stored() {
-    let mut attempts = Attempts::new(Bounds { keys: 1, ..BOUNDS });
-    attempts.begin(key("a"), fingerprint_of(1), (), Millis(0));
-    attempts.finish(key("a"), &Ok(reply(BOUNDS.bytes)), Millis(0));
-    assert_eq!((attempts.bytes(), attempts.evicted()), (BOUNDS.bytes, 0));
-}
-
-#[test]
-fn an_unexecuted_attempt_may_be_retried() {
-    let mut attempts = Attempts::new(BOUNDS);
-    let refused = GatewayError::NoTopology;
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run);
-    assert_eq!(attempts.finish(key("a"), &Err(refused), Millis(1)), ['a']);
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(2), 'b', Millis(2)), Decision::Run);
-}
-
-#[test]
-fn a_restart_uses_up_the_key_only_if_the_command_may_have_been_sent() {
-    for (actor, partition, may_retry) in
-        [("dispatcher", None, true), ("leader-connection", Some(PartitionId(1)), false)]
-    {
-        let mut attempts = Attempts::new(BOUNDS);
-        let first = attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0));
-        assert_matches!(first, Decision::Run);
-        let restarted = GatewayError::ActorRestarted { actor, partition };
-        assert_eq!(attempts.finish(key("a"), &Err(restarted), Millis(1)), ['a']);
-        let retry = attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(2));
-        assert_eq!(matches!(retry, Decision::Run), may_retry, "{actor}");
+fn an_export_moves_unused_claims_and_copies_responses() {
+    let mut old = with_unused_claim();
+    old.finish(&query("b", 1), Some(CLAIM), &Ok(reply(10)), Millis(1));
+    let mut new = Attempts::<char>::new(BOUNDS);
+    new.adopt(old.export(Millis(2)));
+    for (key, at_old, at_new) in [
+        ("a", Finding::Running, Outcome::Unused(CLAIM)),
+        ("b", Finding::Ended(Outcome::Replied(reply(10))), Outcome::Replied(reply(10))),
+    ] {
+        assert_eq!(old.find(&query(key, 1), Millis(3)), at_old);
+        assert_eq!(new.find(&query(key, 1), Millis(3)), Finding::Ended(at_new));
     }
 }
 
 #[test]
-fn a_possibly_executed_attempt_is_not_repeated() {
-    let mut attempts = Attempts::new(BOUNDS);
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Decision::Run);
-    assert_eq!(attempts.finish(key("a"), &Err(timeout()), Millis(1)), ['a']);
-    let Decision::Refused('b', error) = attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(2))
-    else {
-        panic!("must be rejected");
-    };
-    assert!(error.to_string().contains("slow"), "{error}");
-    assert_matches!(attempts.begin(key("a"), fingerprint_of(1), 'c', Millis(1001)), Decision::Run);
+fn a_stored_response_has_no_variables_and_releases_its_read_buffer() {
+    let variables = document_from_json(&format!(r#"{{"a":"{:500}"}}"#, ""), JsonDialect::Strict);
+    let buffer = MessageRecord { variables: variables.unwrap(), ..Default::default() }.to_bytes();
+    let published = Reply { value_type: ValueType::Message, value: buffer.clone(), ..reply(0) };
+    let attempts = after(&Ok(published));
+    assert!(buffer.is_unique());
+    assert_eq!(attempts.bytes(), MessageRecord::default().to_bytes().len());
 }
 
-/// Runs an attempt to its end.
-fn complete(attempts: &mut Attempts<()>, name: &str, reply: Reply, now: i64) {
-    let decision = attempts.begin(key(name), fingerprint_of(1), (), Millis(now));
-    assert_matches!(decision, Decision::Run);
-    attempts.finish(key(name), &Ok(reply), Millis(now));
-}
-
-/// What becomes of a retry.
-fn retry(attempts: &mut Attempts<()>, name: &str, now: i64) -> &'static str {
-    match attempts.begin(key(name), fingerprint_of(1), (), Millis(now)) {
-        Decision::Run => "runs",
-        Decision::Wait => "waits",
-        Decision::Completed(..) => "response",
-        Decision::Refused((), GatewayError::OutcomeUnknown { .. }) => "refused",
-        Decision::Refused((), other) => panic!("{other}"),
+#[test]
+fn the_oldest_outcomes_are_evicted_although_they_would_expire_last() {
+    let mut attempts = Attempts::<()>::new(BOUNDS);
+    for (key, expires) in [("a", 9_000), ("b", 2_000)] {
+        let claim = Claim { expires: Millis(expires) };
+        attempts.finish(&query(key, 1), Some(claim), &Ok(reply(50)), Millis(0));
     }
+    assert_eq!((attempts.bytes(), attempts.evicted()), (100, 0));
+    attempts.set_bounds(Bounds { bytes: 99, ..BOUNDS });
+    assert_eq!((attempts.bytes(), attempts.evicted()), (50, 1));
+    assert_eq!(attempts.find(&peek("a", 1), Millis(0)), Finding::Absent);
 }
 
 #[test]
-fn the_oldest_keys_are_evicted() {
-    let mut attempts = Attempts::new(BOUNDS);
-    for name in ["a", "b", "c", "d", "e"] {
-        complete(&mut attempts, name, reply(10), 0);
-    }
-    assert_eq!((attempts.len(), attempts.bytes(), attempts.evicted()), (4, 40, 1));
-    assert_eq!(["a", "b"].map(|name| retry(&mut attempts, name, 1)), ["runs", "response"]);
-}
-
-#[test]
-fn keys_outlast_their_responses() {
-    let mut attempts = Attempts::new(BOUNDS);
-    for (name, bytes) in [("a", 60), ("b", 30), ("c", 60), ("d", 101)] {
-        complete(&mut attempts, name, reply(bytes), 0);
-    }
-    assert_eq!((attempts.len(), attempts.bytes(), attempts.evicted()), (4, 90, 0));
-    let retries = ["a", "b", "c", "d"].map(|name| retry(&mut attempts, name, 999));
-    assert_eq!(retries, ["refused", "response", "response", "refused"]);
-    assert_eq!(retry(&mut attempts, "a", 1000), "runs");
-}
-
-#[test]
-fn only_a_result_is_stored_with_its_variables() {
-    let bare = ProcessInstanceCreationRecord { process_instance_key: 7, ..Default::default() };
-    let variables = Document::from_msgpack(Bytes::from_static(b"\x81\xa1a\x01")).expect("a map");
-    let full = ProcessInstanceCreationRecord { variables, ..bare.clone() };
-    for (value_type, expected) in
-        [(ValueType::ProcessInstanceCreation, &bare), (ValueType::ProcessInstanceResult, &full)]
-    {
-        let stored = to_store(&Reply { value_type, value: full.to_bytes(), ..reply(0) });
-        assert_eq!(ProcessInstanceCreationRecord::from_bytes(&stored.value).as_ref(), Ok(expected));
-    }
-}
-
-#[test]
-fn adopted_outcomes_keep_their_remaining_time() {
-    let mut stopping = Attempts::new(BOUNDS);
-    complete(&mut stopping, "expired", reply(10), 0);
-    complete(&mut stopping, "done", reply(10), 300);
-    complete(&mut stopping, "both", reply(101), 300);
-    assert_eq!(retry(&mut stopping, "running", 900), "runs");
-
-    let mut staying = Attempts::new(BOUNDS);
-    complete(&mut staying, "both", reply(10), 5000);
-    staying.adopt(stopping.outcomes(Millis(1000)), Millis(5000));
-    assert_eq!((staying.len(), staying.bytes()), (3, 20));
-    let retries = ["done", "both", "running"].map(|name| retry(&mut staying, name, 5299));
-    assert_eq!(retries, ["response", "response", "refused"]);
-    assert_eq!(retry(&mut staying, "done", 5300), "runs");
-}
-
-#[test]
-fn adopted_responses_count_against_the_bounds() {
-    let mut stopping = Attempts::new(BOUNDS);
-    complete(&mut stopping, "old", reply(60), 0);
-    let mut staying = Attempts::new(BOUNDS);
-    complete(&mut staying, "a", reply(60), 10);
-    complete(&mut staying, "b", reply(60), 10);
-    staying.adopt(stopping.outcomes(Millis(20)), Millis(20));
-    let retries = ["old", "a", "b"].map(|name| retry(&mut staying, name, 20));
-    assert_eq!(retries, ["refused", "refused", "response"]);
+fn a_response_that_is_too_large_evicts_no_others() {
+    let mut attempts = after(&Ok(reply(10)));
+    attempts.finish(&query("b", 1), Some(CLAIM), &Ok(reply(101)), Millis(1));
+    assert_eq!((attempts.keys(), attempts.bytes()), (2, 10));
+    assert_matches!(attempts.find(&peek("b", 1), Millis(1)), Finding::Ended(Outcome::Unknown(_)));
 }
 
 proptest! {
-    /// For any input, one attempt per key runs at a time, every waiter is returned once, and
-    /// the limits hold.
+    /// Three gateways begin and end attempts, take claims from each other and hand them over, with
+    /// small tables. The brokers grant each key's claim once.
     #[test]
-    fn every_waiter_is_returned_once(
-        steps in proptest::collection::vec((0u8..4, 0u8..6, 0u8..5, 0i64..400), 1..200),
+    fn no_key_is_executed_twice_and_every_waiter_is_returned_once(
+        steps in proptest::collection::vec((0..4_u8, 0..3_usize, 0..3_usize, 0..6_usize, 0..3_u8), 0..200)
     ) {
-        let mut attempts = Attempts::new(BOUNDS);
-        let mut running = std::collections::BTreeSet::new();
-        let mut now = Millis(0);
-        let mut submitted = 0;
-        let mut returned = Vec::new();
-        for (what, name, fingerprint, pause) in steps {
-            now = now + Millis(pause);
-            let key = key(&name.to_string());
-            if what > 0 {
-                submitted += 1;
-                match attempts.begin(key, fingerprint_of(fingerprint / 3), submitted, now) {
-                    Decision::Run => prop_assert!(running.insert(key), "two run at a time"),
-                    Decision::Wait => prop_assert!(running.contains(&key)),
-                    Decision::Completed(waiter, _) | Decision::Refused(waiter, _) => returned.push(waiter),
+        let mut tables = [(); 3].map(|()| Attempts::new(BOUNDS));
+        let mut running: Vec<(usize, usize, Query, Option<Claim>)> = Vec::new();
+        let mut is_claimed = [false; 6];
+        let mut executions = [0; 6];
+        let mut waiting = std::collections::BTreeSet::new();
+        for (waiter, (step, here, there, key, variant)) in steps.into_iter().enumerate() {
+            let now = Millis(waiter as i64);
+            let new = query(&key.to_string(), variant / 2);
+            match step {
+                0 | 1 => match tables[here].begin(&new, waiter, now) {
+                    Decision::Respond(returned, _) => prop_assert_eq!(returned, waiter),
+                    Decision::Wait => prop_assert!(waiting.insert(waiter)),
+                    Decision::Run(mut claim) => {
+                        waiting.insert(waiter);
+                        if claim.is_none() && !std::mem::replace(&mut is_claimed[key], true) {
+                            claim = Some(CLAIM);
+                        } else if claim.is_none()
+                            && let Finding::Ended(Outcome::Unused(taken)) = tables[there].find(&new, now)
+                        {
+                            claim = Some(taken);
+                        }
+                        running.push((here, key, new, claim));
+                    }
+                },
+                2 if !running.is_empty() => {
+                    let (at, key, query, claim) = running.swap_remove(key % running.len());
+                    let result = match variant {
+                        0 => Ok(reply(30)),
+                        1 => Err(GatewayError::Timeout { cause: String::new() }),
+                        _ => Err(rejected(RejectionType::NotFound)),
+                    };
+                    executions[key] += usize::from(claim.is_some() && variant < 2);
+                    for returned in tables[at].finish(&query, claim, &result, now) {
+                        prop_assert!(waiting.remove(&returned));
+                    }
                 }
-            } else {
-                let result = match fingerprint {
-                    0 => Err(timeout()),
-                    1 => Err(GatewayError::NoTopology),
-                    bytes => Ok(reply(usize::from(bytes) * 15)),
-                };
-                let waiters = attempts.finish(key, &result, now);
-                prop_assert_eq!(running.remove(&key), !waiters.is_empty());
-                returned.extend(waiters);
+                _ => {
+                    let outcomes = tables[here].export(now);
+                    tables[there].adopt(outcomes);
+                }
             }
-            prop_assert!(attempts.bytes() <= BOUNDS.bytes);
-            prop_assert!(attempts.len() <= BOUNDS.keys + running.len());
+            prop_assert!(executions.iter().all(|count| *count <= 1), "{executions:?}");
+            prop_assert!(tables.iter().all(|table| table.bytes() <= BOUNDS.bytes));
         }
-        for key in running {
-            returned.extend(attempts.finish(key, &Ok(reply(1)), now));
+        for (at, _, query, _) in running {
+            for returned in tables[at].finish(&query, None, &Ok(reply(0)), Millis(200)) {
+                prop_assert!(waiting.remove(&returned));
+            }
         }
-        returned.sort_unstable();
-        prop_assert_eq!(returned, (1..=submitted).collect::<Vec<_>>());
+        prop_assert!(waiting.is_empty() && tables.iter().all(|table| table.keys() <= BOUNDS.keys));
     }
 }
