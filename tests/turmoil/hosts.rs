@@ -25,7 +25,7 @@ pub const GATEWAYS: usize = 2;
 pub const BROKER: &str = "broker";
 /// The timeout of each command.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-const COMMAND_PORT: u16 = 26501;
+pub const COMMAND_PORT: u16 = 26501;
 pub const INTERNAL_PORT: u16 = 26502;
 /// The job timeout.
 const LOCK_MS: i64 = 5_000;

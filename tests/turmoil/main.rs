@@ -20,7 +20,6 @@ mod hosts;
 mod jobs;
 mod keys;
 mod ledger;
-mod logger;
 mod quiet;
 mod scenario;
 mod slots;
@@ -42,7 +41,7 @@ const STALL_SEEDS: u64 = 4;
 const STALL_EVENTS: u64 = 6;
 /// Two consecutive seeds give a run with one idempotency actor, and one with several.
 const KEY_SEEDS: u64 = 2;
-const KEY_EVENTS: u64 = 5;
+const KEY_EVENTS: u64 = 6;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {
@@ -65,7 +64,7 @@ fn seeds(pinned: &str, more: u64) -> Vec<u64> {
 
 /// Runs each seed, and prints its outcome.
 fn run_all(seeds: Vec<u64>, run: impl Fn(u64) -> String + Sync) {
-    logger::install();
+    let _installed_by_another_test = env_logger::builder().is_test(true).try_init();
     let seeds = Mutex::new(seeds.into_iter());
     let next = || seeds.lock().ok().and_then(|mut seeds| seeds.next());
     // A simulation is bound to its thread, so run one per thread.
@@ -107,7 +106,7 @@ fn only_stalls_eject_a_partition_and_each_ejection_ends() {
 }
 
 #[test]
-fn an_order_with_a_key_runs_once_and_needs_almost_no_lookups() {
+fn an_order_with_a_key_never_runs_twice() {
     let events = setting("SIM_STEPS").unwrap_or(KEY_EVENTS);
     run_all(seeds("", KEY_SEEDS), |seed| keys::run(seed, events));
 }

@@ -1,23 +1,22 @@
 //! A busy fleet gets orders with idempotency keys, and retries of them at any gateway, while its
-//! gateways restart, freeze, lose links in both directions or in one, and crash.
+//! gateways restart, freeze, lose links in both directions or in one, and crash, and leaders change.
 //!
-//! An order may run twice only if it was retried while a gateway could not respond, or was joining. A
-//! crash loses keys, so the orders from before it are not retried. After each fault, a new key must
-//! again cost almost no lookups. `history` names the cause of each duplicate, and checks that no promise
-//! is broken.
+//! No order may run twice, and each acknowledgement must name its order's only instance. Only a join,
+//! or a fault that loses a response, may cause a 409. After each fault, a new key must again cost no lookup.
 
-pub mod history;
-mod start;
+mod brokers;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use beegate_actors::Gateway;
 use beegate_actors::gateway::{Fingerprint, SessionHandle, SessionInfo};
-use beegate_model::{ActivateJobs, Frontend};
+use beegate_error::GatewayError;
+use beegate_model::Frontend;
 use beegate_runtime::random;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -26,9 +25,9 @@ use tokio::time::sleep;
 use turmoil::Sim;
 
 use crate::commands;
-use crate::hosts::{self, BROKER, INTERNAL_PORT, SharedState, WORK, gateway_name};
+use crate::hosts::{self, INTERNAL_PORT, WORK, gateway_name};
 use crate::scenario::simulation;
-use history::{Cause, HISTORY};
+use brokers::{BROKERS, Log};
 
 const GATEWAYS: usize = 4;
 /// The time between two calls at each gateway.
@@ -51,22 +50,29 @@ enum Fault {
     /// The same, while its neighbour restarts and hands its keys over.
     OneWayRestart,
     Crash,
-    /// The next process starts at once, while the promises of the crashed one still hold.
+    /// The next process starts at once, while the others still know the crashed one.
     Bounce,
+    /// All gateways crash.
+    Blackout,
+    /// Both partitions get another leader.
+    Election,
 }
 
-/// Two consecutive seeds share these among their first five faults.
-const FAULTS: [Fault; 10] = [
+/// Two consecutive seeds share these among their first six faults. Nothing is lost in a restart or a
+/// short freeze, so each seed begins with those.
+const FAULTS: [Fault; 12] = [
     Fault::Restart,
     Fault::Freeze,
+    Fault::Election,
     Fault::OneWay,
-    Fault::Cut,
     Fault::Bounce,
+    Fault::Blackout,
     Fault::Restart,
-    Fault::Freeze,
-    Fault::OneWayRestart,
-    Fault::Bounce,
+    Fault::Cut,
     Fault::Crash,
+    Fault::OneWayRestart,
+    Fault::Freeze,
+    Fault::Election,
 ];
 
 #[derive(Default)]
@@ -74,9 +80,8 @@ struct Order {
     /// Whether a call has ended.
     has_ended: bool,
     called_at: Duration,
-    began_in_split: bool,
-    may_run_twice: bool,
-    instances: usize,
+    /// The instances that responses have named.
+    acknowledged: BTreeSet<i64>,
 }
 
 impl Order {
@@ -104,12 +109,14 @@ struct Shop {
     is_open: Cell<bool>,
     /// Whether clients repeat earlier orders.
     retries: Cell<bool>,
-    /// The oldest order that they may repeat.
-    first_retried: Cell<usize>,
-    /// Whether some gateway cannot respond to another, or is unknown to it.
-    is_split: Cell<bool>,
     calls: Cell<u64>,
     failures: Cell<u64>,
+    /// The failures with the status 409.
+    unknown: Cell<u64>,
+    /// Whether a gateway has started that gossip has not announced to all others.
+    is_joining: Cell<bool>,
+    /// Whether a fault may have lost responses or claims.
+    may_have_lost: Cell<bool>,
 }
 
 impl Shop {
@@ -118,7 +125,6 @@ impl Shop {
         let mut orders = self.orders.borrow_mut();
         let mut rng = random::rng();
         let now = turmoil::sim_elapsed().expect("in the simulation");
-        let is_split = self.is_split.get();
         if self.retries.get() && rng.random_bool(0.4) {
             let recent = orders.len().saturating_sub(RECENT);
             let oldest = orders.len().saturating_sub(RETRIED[rng.random_range(0..RETRIED.len())]);
@@ -129,53 +135,31 @@ impl Shop {
                 _ => rng.random_range(oldest..orders.len()),
             };
             let order = &mut orders[number];
-            if (order.has_ended || order.is_overdue(now)) && number >= self.first_retried.get() {
-                order.may_run_twice |= is_split || (order.began_in_split && !order.has_ended);
+            if order.has_ended || order.is_overdue(now) {
                 order.called_at = now;
                 return number;
             }
         }
-        orders.push(Order { called_at: now, began_in_split: is_split, ..Order::default() });
+        orders.push(Order { called_at: now, ..Order::default() });
         orders.len() - 1
     }
 
     async fn call(self: Rc<Self>, session: SessionHandle) {
         let number = self.next_order();
-        let command = commands::create(WORK, number as u64);
-        let key = key_of(number);
+        let command = commands::create(WORK, number as u64).with_reference(Some(number as u64));
+        let key = format!("order-{number}");
         let fingerprint = Fingerprint::of(&command);
         let (response, _) =
             session.execute_once(key.as_bytes(), None, fingerprint, command, None).await;
-        self.calls.set(self.calls.get() + 1);
-        self.failures.set(self.failures.get() + u64::from(response.is_err()));
+        let is_unknown = matches!(response, Err(GatewayError::OutcomeUnknown { .. }));
+        assert!(!is_unknown || self.may_have_lost.get() || self.is_joining.get(), "409 for {key}");
+        self.calls.update(|calls| calls + 1);
+        self.failures.update(|failures| failures + u64::from(response.is_err()));
+        self.unknown.update(|unknown| unknown + u64::from(is_unknown));
         let order = &mut self.orders.borrow_mut()[number];
-        order.may_run_twice |= order.has_ended && self.is_split.get();
+        order.acknowledged.extend(response.map(|reply| reply.key.0));
         order.has_ended = true;
     }
-
-    /// Counts the instances of each order by their jobs.
-    async fn count_instances(&self, session: &SessionHandle) {
-        loop {
-            let poll = ActivateJobs { max_jobs: 500, ..commands::poll(WORK, 3_600_000, 2_000) };
-            let mut deliveries = session.activate_jobs(poll);
-            let mut is_empty = true;
-            while let Some(delivery) = deliveries.next().await {
-                let delivery = delivery.expect("the cluster is healthy");
-                for job in &delivery.jobs {
-                    self.orders.borrow_mut()[commands::number(&job.record) as usize].instances += 1;
-                    is_empty = false;
-                }
-                delivery.delivered();
-            }
-            if is_empty {
-                return;
-            }
-        }
-    }
-}
-
-fn key_of(order: usize) -> String {
-    format!("order-{order}")
 }
 
 fn session(gateway: &Gateway) -> turmoil::Result<SessionHandle> {
@@ -214,27 +198,12 @@ async fn gateway(shop: Rc<Shop>, number: usize) -> turmoil::Result {
     std::future::pending().await
 }
 
-/// Deploys the process, and counts its instances once the shop has closed. It is in no fleet.
-async fn auditor(shop: Rc<Shop>) -> turmoil::Result {
-    let (gateway, _shutdown) = hosts::start_gateway(hosts::config(), GATEWAYS).await?;
-    let session = session(&gateway)?;
-    sleep(Duration::from_secs(8)).await;
-    session.execute(commands::deploy(WORK, 0)).await?;
-    sleep(Duration::from_secs(1)).await;
-    shop.is_open.set(true);
-    while shop.is_open.get() {
-        sleep(Duration::from_secs(1)).await;
-    }
-    sleep(Duration::from_secs(2)).await;
-    shop.count_instances(&session).await;
-    Ok(())
-}
-
 struct World {
     seed: u64,
     rng: StdRng,
     sim: Sim<'static>,
     shop: Rc<Shop>,
+    log: Arc<Mutex<Log>>,
     /// The gateway whose port nobody reaches.
     deaf: Option<IpAddr>,
 }
@@ -272,7 +241,6 @@ impl World {
 
     /// Holds all messages between a gateway and these hosts for a while, and then runs `at_end`.
     fn split(&mut self, name: &str, others: &[String], at_end: impl FnOnce(&mut Self)) {
-        self.shop.is_split.set(true);
         others.iter().for_each(|other| self.sim.hold(name, other.as_str()));
         let millis = self.rng.random_range(200..6_000);
         self.pass(millis);
@@ -286,39 +254,34 @@ impl World {
         self.wait_for("the stop", |shop| !shop.hosts[number].must_stop.get());
     }
 
-    /// Ends the retries of all orders so far.
-    fn forget_orders(&mut self) {
-        // A retry that is under way would find its key lost, too.
-        self.shop.retries.set(false);
-        self.pass(1_000);
-        self.shop.first_retried.set(self.shop.orders.borrow().len());
-        self.shop.retries.set(true);
+    /// Ends the processes of these gateways, and starts others after this many milliseconds.
+    fn replace(&mut self, numbers: &[usize], pause: u64) {
+        for &number in numbers {
+            self.sim.crash(gateway_name(number));
+            self.shop.hosts[number].started.set(None);
+            self.shop.hosts[number].sees_fleet.set(false);
+        }
+        self.pass(pause);
+        self.shop.is_joining.set(true);
+        numbers.iter().for_each(|number| self.sim.bounce(gateway_name(*number)));
     }
 
-    /// Ends a gateway's process, and starts another after this many milliseconds.
-    fn replace(&mut self, number: usize, pause: u64) {
-        let name = gateway_name(number);
-        self.sim.crash(name.as_str());
-        HISTORY.with_borrow_mut(|history| history.ended(&name));
-        self.shop.hosts[number].started.set(None);
-        self.shop.hosts[number].sees_fleet.set(false);
-        self.pass(pause);
-        // Until gossip reaches them, the others do not ask the new gateway for its keys.
-        self.shop.is_split.set(true);
-        self.sim.bounce(name.as_str());
+    fn wait_for_fleet(&mut self) {
+        self.wait_for("the fleet", |shop| shop.hosts.iter().all(|host| host.sees_fleet.get()));
+        self.shop.is_joining.set(false);
     }
 
     fn suffer(&mut self, fault: Fault) {
         let number = self.rng.random_range(0..GATEWAYS);
         let neighbour = (number + 1) % GATEWAYS;
         let name = gateway_name(number);
-        let mut others = Vec::from_iter((0..=GATEWAYS).map(gateway_name));
-        others[number] = BROKER.to_owned();
+        let mut others = Vec::from_iter((0..GATEWAYS).map(gateway_name));
+        others.splice(number..=number, BROKERS.map(str::to_owned));
         let shop = Rc::clone(&self.shop);
         match fault {
             Fault::Restart => {
                 self.stop(number);
-                self.replace(number, 1_000);
+                self.replace(&[number], 1_000);
             }
             Fault::Freeze => {
                 shop.hosts[number].is_frozen.set(true);
@@ -334,22 +297,22 @@ impl World {
                 self.deaf = Some(self.sim.lookup(name.as_str()));
                 self.split(&name, &others, |world| {
                     world.stop(neighbour);
-                    world.replace(neighbour, 1_000);
+                    world.replace(&[neighbour], 1_000);
                 });
             }
-            Fault::Crash => {
-                self.forget_orders();
-                self.replace(number, 1_000);
-            }
-            Fault::Bounce => {
-                self.forget_orders();
-                self.replace(number, 0);
+            Fault::Crash => self.replace(&[number], 1_000),
+            Fault::Bounce => self.replace(&[number], 0),
+            Fault::Blackout => self.replace(&Vec::from_iter(0..GATEWAYS), 1_000),
+            Fault::Election => {
+                self.log.lock().unwrap().is_electing = true;
+                self.pass(300);
+                let mut log = self.log.lock().unwrap();
+                (log.is_electing, log.elections) = (false, log.elections + 1);
             }
         }
         self.deaf = None;
         self.pass(200);
-        self.wait_for("the fleet", |shop| shop.hosts.iter().all(|host| host.sees_fleet.get()));
-        shop.is_split.set(false);
+        self.wait_for_fleet();
         self.pass(3_000);
     }
 
@@ -370,48 +333,53 @@ impl World {
 pub fn run(seed: u64, events: u64) -> String {
     let mut sim = simulation(seed);
     let shop = Rc::new(Shop::default());
-    let state = SharedState::new();
-    sim.host(BROKER, move || hosts::broker(Rc::clone(&state)));
+    let log: Arc<Mutex<Log>> = Arc::default();
+    for (node, name) in BROKERS.into_iter().enumerate() {
+        let log = Arc::clone(&log);
+        sim.host(name, move || brokers::run(node, Arc::clone(&log)));
+    }
     for number in 0..GATEWAYS {
         let shop = Rc::clone(&shop);
         sim.host(gateway_name(number), move || gateway(Rc::clone(&shop), number));
     }
-    sim.client(gateway_name(GATEWAYS), auditor(Rc::clone(&shop)));
     let rng = StdRng::seed_from_u64(seed);
-    let mut world = World { seed, rng, sim, shop: Rc::clone(&shop), deaf: None };
-    world.wait_for("the deployment", |shop| shop.is_open.get());
+    let mut world = World { seed, rng, sim, shop: Rc::clone(&shop), log, deaf: None };
+    world.wait_for_fleet();
+    shop.is_open.set(true);
     world.pass(1_000);
     let mut messages = world.messages_per_key();
     let faults = FAULTS.into_iter().cycle().skip(seed as usize % 2 * FAULTS.len() / 2);
     for fault in faults.take(events as usize) {
+        let loses_nothing = matches!(fault, Fault::Restart | Fault::Freeze | Fault::Cut);
+        shop.may_have_lost.update(|before| before || !loses_nothing);
         world.suffer(fault);
         messages = messages.max(world.messages_per_key());
     }
     shop.is_open.set(false);
-    world.sim.run().expect("no host fails");
+    world.pass(2_000);
 
-    let history = HISTORY.take();
+    let log = world.log.lock().unwrap();
     let orders = shop.orders.borrow();
-    let mut twice: BTreeMap<Cause, usize> = BTreeMap::new();
-    let mut forbidden = Vec::new();
-    for (number, order) in orders.iter().enumerate().filter(|(_, order)| order.instances > 1) {
-        match history.cause(&key_of(number)) {
-            Some(cause) if order.may_run_twice => *twice.entry(cause).or_default() += 1,
-            cause => forbidden.push((number, cause)),
-        }
+    for (number, order) in (0..).zip(orders.iter()) {
+        let instances = log.instances.get(&number).map_or(&[][..], Vec::as_slice);
+        let is_right =
+            instances.len() <= 1 && order.acknowledged.iter().all(|key| instances.contains(key));
+        assert!(
+            is_right,
+            "SIM_SEED={seed}: order {number}: {instances:?}, {:?}",
+            order.acknowledged
+        );
     }
-    let created = orders.iter().filter(|order| order.instances > 0).count();
+    let acknowledged = orders.iter().filter(|order| !order.acknowledged.is_empty()).count();
     let outcome = format!(
-        "{} calls, {} failed; {created} of {} orders ran, twice {twice:?}, forbidden \
-         {forbidden:?}; {} skips, wrong {:?}; at most {messages:.2} messages for a key",
+        "{} calls, {} failed, {} of them with 409; {acknowledged} of {} orders acknowledged, {} ran, \
+         none twice; at most {messages:.2} messages for a key",
         shop.calls.get(),
         shop.failures.get(),
+        shop.unknown.get(),
         orders.len(),
-        history.skips,
-        history.wrong_skips,
+        log.instances.len(),
     );
-    let are_promises_kept = history.skips > 0 && history.wrong_skips.is_empty();
-    let is_right = forbidden.is_empty() && messages < 2.5 && created > orders.len() * 9 / 10;
-    assert!(are_promises_kept && is_right, "SIM_SEED={seed}: {outcome}");
+    assert!(messages < 2.5 && acknowledged > orders.len() * 8 / 10, "SIM_SEED={seed}: {outcome}");
     outcome
 }

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::exceptions::Exceptions;
 use super::history::{
-    Call, Command, History, JOB_TIMEOUT, Job, Outcome, PARTITIONS, RETRIES, SLOTS, Span, TICKS,
-    Time,
+    Call, Command, History, JOB_TIMEOUT, Job, KEY_TTL, Outcome, PARTITIONS, RETRIES, SLOTS, Span,
+    TICKS, Time,
 };
 use super::models::{LAST, LIMITED, MESSAGE, PAUSED, PROTECTED};
 use super::schedule::Step;
@@ -179,8 +179,9 @@ impl Checker<'_> {
         if instances.len() > 1 {
             match first.command {
                 Create { keyed: true, .. } => {
-                    let is_exception = self.exceptions.may_create_twice(&starts);
-                    self.violated_unless(is_exception, Guarantee::IdempotencyKey, evidence);
+                    let last = starts.iter().map(|call| call.span.end).max().unwrap_or_default();
+                    let has_expired = last - first.span.start >= KEY_TTL;
+                    self.violated_unless(has_expired, Guarantee::IdempotencyKey, evidence);
                 }
                 Publish { .. } => self.violated(Guarantee::MessageId, evidence),
                 _ => self.violated(Guarantee::AtMostOnce, evidence),

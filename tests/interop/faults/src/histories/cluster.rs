@@ -15,8 +15,7 @@ use super::models::PROTECTED;
 use super::schedule::{Member, Step};
 
 /// The exceptions rest on debug events of these modules.
-const LOG_MODULES: &str =
-    "actix_server=warn,beegate_actors::idempotency=debug,beegate_broker::jobs::delivery=debug";
+const LOG_MODULES: &str = "actix_server=warn,beegate_broker::jobs::delivery=debug";
 
 /// The ports of a gateway, as the first one's offsets from the cluster's first port.
 #[derive(Clone, Copy)]

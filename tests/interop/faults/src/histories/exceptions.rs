@@ -1,7 +1,7 @@
 //! When the manual promises less. Each exception rests on a recorded fault or on a member's log, so
 //! a busy machine causes more exceptions, but no violations.
 
-use super::history::{Call, GATEWAYS, History, Job, KEY_TTL, NEVER, Outcome, Span, Time};
+use super::history::{Call, GATEWAYS, History, Job, NEVER, Span, Time};
 use super::schedule::Member::{Broker, Gateway};
 use super::schedule::Step;
 
@@ -25,10 +25,6 @@ struct Troubles {
     away: Vec<Span>,
     /// Its sessions panicked.
     disconnected: Vec<Span>,
-    /// It lost its idempotency keys.
-    keys_lost: Vec<Span>,
-    /// It did not know, suspected or failed to reach the other gateway.
-    alone: Vec<Span>,
     /// It had restarted, and was yet to get the job rules that are not in its configuration.
     without_rules: Vec<Span>,
 }
@@ -50,17 +46,10 @@ impl Troubles {
         let left = [ended.clone(), faults(&[Step::Freeze(member)])].concat();
         let returns: Vec<_> = faults(&[Step::Start(member)]).iter().map(|it| it.end).collect();
 
-        let parted = logged(&["event=fleet_member_left", "suspect=true"]);
-        let met = logged(&["event=fleet_member_joined", "suspect=false"]);
-        let mut alone = spans(ended_at().chain(parted), &met);
-        let unreached = logged(&["event=idempotency_keeper_unreachable"]);
-        alone.extend(unreached.into_iter().map(|at| Span { start: at, end: at }));
         Self {
             away: spans(left.iter().map(|span| span.start), &returns),
             disconnected: faults(&[Step::Panic { gateway, actor: "session" }]),
-            alone,
             without_rules: spans(ended_at(), &logged(&["event=job_rule_started rule=pause"])),
-            keys_lost: [ended, faults(&[Step::Panic { gateway, actor: "idempotency" }])].concat(),
         }
     }
 }
@@ -79,22 +68,6 @@ impl Exceptions {
     pub fn may_lack_response(&self, call: &Call) -> bool {
         self.was_away(call.gateway, call.span)
             || touches(&self.0[usize::from(call.gateway)].disconnected, call.span)
-    }
-
-    /// Whether the attempts with one idempotency key may create several instances.
-    pub fn may_create_twice(&self, attempts: &[&Call]) -> bool {
-        let [first, retries @ ..] = attempts else { return false };
-        let end = attempts.iter().map(|call| call.span.end).fold(first.span.end, Time::max);
-        let whole = Span { end, ..first.span };
-        // Once a gateway has the key, it does not matter under which faults it got it.
-        let is_stored = first.response.outcome == Outcome::Accepted
-            && retries.iter().all(|retry| retry.span.start > first.span.end);
-        let doubtful = if is_stored { retries } else { attempts };
-        let is_to_blame = |Troubles { away, alone, keys_lost, .. }: &Troubles| {
-            touches(keys_lost, whole)
-                || doubtful.iter().any(|call| touches(away, call.span) || touches(alone, call.span))
-        };
-        whole.end - whole.start >= KEY_TTL || self.0.iter().any(is_to_blame)
     }
 
     /// Whether a broker unlocked a delivered job within this span, because a fault kept the

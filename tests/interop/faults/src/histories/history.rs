@@ -17,7 +17,7 @@ pub const PARTITIONS: u16 = 3;
 pub const GATEWAYS: u16 = 2;
 /// Long enough for a gateway to return a job, which needs a lock of 10 s.
 pub const JOB_TIMEOUT: Time = 14_000;
-/// `idempotency.ttl`. It is short, so that the fleet outlives it.
+/// `idempotency.ttl`.
 pub const KEY_TTL: Time = 20_000;
 /// The limit on jobs in progress.
 pub const SLOTS: usize = 2;

@@ -152,7 +152,7 @@ fn each_defect_violates_its_guarantee_and_no_other() {
 }
 
 #[test]
-fn a_duplicate_is_admitted_only_if_the_retry_could_not_find_the_key() {
+fn a_duplicate_is_admitted_only_if_the_key_has_expired() {
     let is_admitted = |trouble: Defect| {
         let found = violations(|it| {
             it.duplicate_key(20);
@@ -160,11 +160,8 @@ fn a_duplicate_is_admitted_only_if_the_retry_could_not_find_the_key() {
         });
         found.is_empty()
     };
-    assert!(!is_admitted(|it| it.freeze(1, 8, 14)));
-    assert!(is_admitted(|it| it.freeze(1, 14, 24)));
-    assert!(is_admitted(|it| it.logs(20, "event=idempotency_keeper_unreachable")));
-    assert!(is_admitted(|it| _ = it.fault(15, Step::Panic { gateway: 1, actor: "idempotency" })));
-    assert!(!is_admitted(|it| _ = it.fault(15, Step::Panic { gateway: 1, actor: "fleet" })));
+    assert!(!is_admitted(|it| it.freeze(1, 14, 24)));
+    assert!(!is_admitted(|it| _ = it.fault(15, Step::Panic { gateway: 1, actor: "idempotency" })));
     assert_eq!(violations(|it| it.duplicate_key(40)), [], "the key has expired");
 }
 
