@@ -47,7 +47,7 @@ fn python(bin: &Path) -> Result<()> {
 fn javascript() -> Result<()> {
     let Some(tools) = npm_project("lint")? else { return Ok(()) };
     let bin = tools.join("node_modules/.bin");
-    let scripts = "{deploy,examples,src,tests}/**/*.{js,mjs}";
+    let scripts = "{deploy,examples,src,tests}/**/*.{js,mjs,mts}";
     let mut prettier = Command::new(bin.join("prettier"));
     crate::run(prettier.args(["--check", scripts])).with_context(|| {
         format!("{} --write FILE formats a file", bin.join("prettier").display())

@@ -6,9 +6,9 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
-use super::contract;
 use super::libraries::Libraries;
 use super::tours::{Target, environment, point, script};
+use super::{contract, orders};
 use crate::gateway::{Backend, Gateway};
 use crate::{cache, run};
 
@@ -37,6 +37,7 @@ pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
     }
     gateway.stop()?;
     generated_client(binary)?;
+    orders::check_retries(binary)?;
     let newest = pythons.last().context("no Python SDK")?;
     contract::check(binary, newest, libraries.node())
 }

@@ -28,3 +28,19 @@ pub fn check(binary: &Path) -> Result<()> {
     let mut test = script(&python, "test_orders.py");
     run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_CLIENTS", serde_json::to_string(&clients)?))
 }
+
+/// Runs the manual's safe retries, in the languages whose toolchains are installed.
+pub fn check_retries(binary: &Path) -> Result<()> {
+    let bin = environment("orchestration-10", "orchestration-10-requirements.txt")?;
+    let python = bin.join("python");
+    let mut clients = BTreeMap::from([("Python", words(&script(&python, "safe_retry.py")))]);
+    if let Some(java) = libraries::newest_java("beegate.tour.SafeRetry")? {
+        clients.insert("Java", words(&java));
+    }
+    if let Some(folder) = libraries::node()? {
+        clients
+            .insert("TypeScript", words(Command::new("node").arg(folder.join("safe_retry.mts"))));
+    }
+    let mut test = script(&python, "test_retries.py");
+    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_CLIENTS", serde_json::to_string(&clients)?))
+}
