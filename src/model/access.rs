@@ -67,7 +67,7 @@ impl AccessOperation {
 }
 
 /// A name in which each `*` stands for any text.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct NamePattern {
     text: String,

@@ -40,7 +40,7 @@ impl Sub for Millis {
 
 /// A date and time in UTC. Use it for users' dates instead of `jiff::Timestamp`, which ends a day
 /// before 9999-12-31, the usual date for "never".
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(try_from = "String")]
 pub struct UtcTime(pub civil::DateTime);
 

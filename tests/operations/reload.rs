@@ -242,3 +242,27 @@ async fn sighup_reopens_rotated_logs() {
     gateway.logged("event=log_reopened log=access").await;
     assert!(log.exists() && old.exists());
 }
+
+#[tokio::test]
+async fn the_cost_of_a_reload_grows_only_with_the_number_of_access_rules() {
+    let gateway = Process::embedded("[reload]\ncheck_every = '0s'").await;
+    let reload = async |prefix: &str, count: usize| {
+        // No index tells patterns apart that begin with a star.
+        let rule = |n| format!("[[access.rules]]\neffect = 'deny'\ntenants = ['*/{prefix}{n}']\n");
+        let rules: String = (0..count).map(rule).collect();
+        gateway.rewrite(&format!("[reload]\ncheck_every = '0s'\n{rules}"));
+        let before = gateway.cpu();
+        gateway.signal("HUP");
+        gateway.logged("event=configuration_reloaded").await;
+        gateway.cpu() - before
+    };
+    // The system counts in ticks, so the small reload is measured several times.
+    reload("a", 1_000).await;
+    let mut small = std::time::Duration::ZERO;
+    for prefix in ["b", "c", "d", "e", "f"] {
+        small += reload(prefix, 1_000).await;
+    }
+    reload("a", 10_000).await;
+    let large = reload("b", 10_000).await;
+    assert!(large <= small * 3, "{large:?} for 10,000 rules, and {small:?} for five times 1,000");
+}

@@ -2,6 +2,8 @@
 //!
 //! Nothing runs at those times, so their events are added later, with the time at which they were due.
 
+use std::collections::HashSet;
+
 use super::list::{Events, Kind};
 use beegate_config::{AccessEffect, AccessRule};
 use beegate_model::{Millis, UtcTime};
@@ -31,13 +33,15 @@ impl AccessPeriods {
     /// Replaces the rules. One that only gets another number neither ends nor begins.
     pub(crate) fn replace(&mut self, rules: &[AccessRule], now: Millis, events: &Events) {
         self.advance(now, events);
+        let old: HashSet<_> = self.rules.iter().collect();
+        let new: HashSet<_> = rules.iter().collect();
         for (rule, number) in self.rules.iter().zip(1..) {
-            if applies(rule, now) && !rules.contains(rule) {
+            if applies(rule, now) && !new.contains(rule) {
                 record(events, now, Kind::AccessRuleEnded, number, rule);
             }
         }
         for (rule, number) in rules.iter().zip(1..) {
-            if applies(rule, now) && !self.rules.contains(rule) {
+            if applies(rule, now) && !old.contains(rule) {
                 record(events, now, Kind::AccessRuleBegan, number, rule);
             }
         }

@@ -15,7 +15,7 @@ pub struct Access {
 }
 
 /// `[[access.rules]]`. It matches a call if all conditions that it has hold.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct AccessRule {
     /// What happens to a call that matches.
@@ -51,7 +51,7 @@ pub struct AccessRule {
 }
 
 /// What a rule does with a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AccessEffect {
     /// Lets it go on, whatever the later rules say.

@@ -7,6 +7,9 @@ use crate::sections::access::{AccessEffect, AccessRule};
 use crate::sections::authentication::AuthenticationMode;
 
 const RULES_MAX: usize = 10_000;
+/// A rule is compared with about this many earlier ones that the index cannot tell from it, so that
+/// the cost of the warnings grows only with the number of rules.
+const COMPARED_MAX: usize = 50;
 /// The names of [`AccessRule::lists`].
 const LISTS: [&str; 4] = ["callers", "groups", "names", "tenants"];
 
@@ -40,6 +43,12 @@ impl Config {
                 return Some(format!("has an empty name in `{list}`"));
             }
         }
+        if let Some(name) = impossible_process_id(rule) {
+            return Some(format!(
+                "has `{name}` in `names`, but no process id has white space or a comma; give each \
+                 id its own string"
+            ));
+        }
         let mut without_names = AccessOperation::ALL.into_iter().filter(|it| !it.has_names());
         let defect = if rule.names.is_some() && without_names.any(|it| rule.concerns(it)) {
             "has `names`, so it needs `operations` with only deploy, start, work or message; other \
@@ -72,6 +81,7 @@ impl Config {
         let mut deciding = RuleIndex::default();
         for (index, rule) in rules.iter().enumerate().take(RULES_MAX) {
             let earlier = deciding.candidates(rule.lists().map(|it| Some(it.unwrap_or_default())));
+            let has_room = earlier.len() < COMPARED_MAX;
             let hiding = earlier.into_iter().find(|earlier| hides(&rules[*earlier], rule));
             let cause = match hiding {
                 Some(earlier) => Some(format!("rule {} decides its calls first", earlier + 1)),
@@ -80,7 +90,7 @@ impl Config {
             if let Some(cause) = cause {
                 let number = index + 1;
                 warnings.push(format!("rule {number} of access.rules can never match: {cause}"));
-            } else if rule.effect != AccessEffect::Report {
+            } else if has_room && rule.effect != AccessEffect::Report {
                 deciding.add(index, rule.lists());
             }
         }
@@ -119,6 +129,13 @@ impl Config {
         }
         None
     }
+}
+
+/// The names of other operations, such as those of messages and files, may be any text.
+fn impossible_process_id(rule: &AccessRule) -> Option<&str> {
+    let only_starts = rule.operations.as_ref()?.iter().all(|it| *it == AccessOperation::Start);
+    let mut names = rule.names.iter().flatten().map(AsRef::<str>::as_ref);
+    names.find(|name| only_starts && name.contains(|c: char| c == ',' || c.is_whitespace()))
 }
 
 fn lists(patterns: &[NamePattern], name: &str) -> bool {
@@ -175,12 +192,19 @@ mod tests {
             ("effect = 'deny', names = ['a']", "has `names`, so it needs `operations`"),
             ("effect = 'deny', names = ['a'], operations = ['start', 'read']", "has `names`"),
             ("effect = 'deny', names = ['a'], operations = ['operate']", "has `names`"),
+            ("effect = 'deny', names = ['a,b'], operations = ['start']", "has `a,b` in `names`"),
+            ("effect = 'allow', names = ['a', 'b '], operations = ['start']", "has `b ` in"),
             ("effect = 'deny', callers = ['a']", "has `callers`, but callers have no name"),
             ("effect = 'deny', groups = ['a']", "has `groups`, but callers have none"),
         ] {
             let error = load("", &format!("{{effect = 'report'}}, {{{rule}}}")).unwrap_err();
             assert!(error.contains(expected), "{rule}: {error}");
         }
+    }
+
+    #[test]
+    fn the_name_of_a_message_may_have_spaces_and_commas() {
+        load("", "{effect = 'deny', operations = ['start', 'message'], names = ['a, b']}").unwrap();
     }
 
     #[test]

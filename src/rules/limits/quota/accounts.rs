@@ -1,5 +1,5 @@
 //! The table of accounts. Clients choose the names, so it holds at most [`ACCOUNTS_MAX`]. When it
-//! is full, new names share one overflow account.
+//! is full, new names share an overflow account: that of their pattern, or else the general one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::account::Account;
 use super::limits::{QuotaLimits, Source};
+use beegate_model::NamePattern;
 
 /// Maximum number of accounts, not counting those that the configuration names.
 pub const ACCOUNTS_MAX: usize = 10_000;
@@ -21,6 +22,8 @@ pub struct Accounts {
     limits: QuotaLimits,
     /// Limits that override the default for specific names.
     named: BTreeMap<Box<str>, QuotaLimits>,
+    /// Those for the other names that match a pattern, in order.
+    patterns: Vec<(NamePattern, QuotaLimits)>,
     by_source: BTreeMap<Source, BTreeMap<Box<str>, Arc<Account>>>,
     count: usize,
     other: Arc<Account>,
@@ -36,6 +39,7 @@ impl Accounts {
         Self {
             limits,
             named: BTreeMap::new(),
+            patterns: Vec::new(),
             by_source: BTreeMap::new(),
             count: 0,
             other: Account::new(Source::Shared, OTHER, &limits),
@@ -44,10 +48,12 @@ impl Accounts {
         }
     }
 
-    /// Updates all accounts: the names in `named` get their own limits, and all others get
-    /// `limits`.
+    /// Updates all accounts: the names and patterns in `named` get their own limits, and all others
+    /// get `limits`.
     pub fn set_limits(&mut self, limits: QuotaLimits, named: Vec<(String, QuotaLimits)>) {
         self.limits = limits;
+        let patterns = named.iter().filter(|(name, _)| name.contains('*'));
+        self.patterns = patterns.map(|(name, limits)| (name.clone().into(), *limits)).collect();
         self.named = named.into_iter().map(|(name, limits)| (name.into(), limits)).collect();
         for account in self.by_source.values().flat_map(BTreeMap::values) {
             account.set_limits(self.limits_of(account.name()));
@@ -69,7 +75,11 @@ impl Accounts {
         if self.count >= self.max && !self.named.contains_key(name) {
             self.sweep(now);
             if self.count >= self.max {
-                return Arc::clone(&self.other);
+                let Some((pattern, _)) = self.pattern_of(name) else {
+                    return Arc::clone(&self.other);
+                };
+                // A pattern's text is in `named`, so it always gets an account.
+                return self.of(Source::Shared, &String::from(pattern.clone()), now);
             }
         }
         let account = Account::new(source, name, self.limits_of(name));
@@ -96,7 +106,12 @@ impl Accounts {
     }
 
     fn limits_of(&self, name: &str) -> &QuotaLimits {
-        self.named.get(name).unwrap_or(&self.limits)
+        let by_pattern = || self.pattern_of(name).map(|(_, limits)| limits);
+        self.named.get(name).or_else(by_pattern).unwrap_or(&self.limits)
+    }
+
+    fn pattern_of(&self, name: &str) -> Option<&(NamePattern, QuotaLimits)> {
+        self.patterns.iter().find(|(pattern, _)| pattern.matches(name))
     }
 
     /// Evicts idle accounts. It is rate limited, so that a client inventing names cannot trigger a

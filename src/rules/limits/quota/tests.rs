@@ -191,3 +191,18 @@ fn idle_accounts_are_evicted_at_most_once_a_second() {
         assert_eq!(accounts.of(Source::Token, name, Duration::from_millis(millis)).name(), account);
     }
 }
+
+#[test]
+fn each_name_has_its_own_quota_by_its_entry_or_else_the_first_pattern() {
+    let mut accounts = Accounts::new(5);
+    let named = [("a-*", 2), ("*-batch", 3), ("a-vip", 4)];
+    let named = named.map(|(name, burst)| (name.to_owned(), limits(1, burst, 0, 0)));
+    accounts.set_limits(limits(1, 1, 0, 0), named.into());
+    let mut admitted = |name| {
+        let account = accounts.of(Source::Token, name, NOW);
+        (0..9).filter(|_| account.enter(Use::Call, NOW).is_ok()).count()
+    };
+    assert_eq!(["a-app", "a-batch", "b-batch", "a-vip", "b"].map(&mut admitted), [2, 2, 3, 4, 1]);
+    // The table is full now.
+    assert_eq!(["a-late", "a-later", "late"].map(admitted), [2, 0, 1]);
+}
