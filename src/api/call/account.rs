@@ -16,7 +16,9 @@ use beegate_model::{Command, Key, Reply, Route, ValueType};
 use beegate_request_log::{self as request_log, About, Short, about, note};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
-use beegate_wire::record::{DeploymentRecord, Record as _, ResourceDeletionRecord};
+use beegate_wire::record::{
+    DeploymentRecord, MessageCorrelationRecord, Record as _, ResourceDeletionRecord,
+};
 
 /// Logs what a command is about, and returns the tenant whose quota it uses.
 pub(crate) fn command(
@@ -57,7 +59,15 @@ pub(super) fn reply(reply: &Reply) -> Result<(), DecodeError> {
             }
             Ok(())
         }
-        ValueType::Authorization => {
+        ValueType::MessageCorrelation => {
+            let record = MessageCorrelationRecord::from_bytes(&reply.value)?;
+            note(|note| {
+                note.key = Some(Key(record.message_key));
+                note.name("processInstanceKey", &record.process_instance_key.to_string());
+            });
+            Ok(())
+        }
+        ValueType::Authorization | ValueType::Message | ValueType::Signal => {
             note(|note| note.key = note.key.or(Some(reply.key)));
             Ok(())
         }

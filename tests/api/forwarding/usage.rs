@@ -83,3 +83,17 @@ async fn a_sessions_deployment_is_audited_with_every_id_in_the_response() {
     let ids = ["process_ids", "decision_ids", "form_ids", "resource_ids"].map(|it| &entry[it]);
     assert_eq!(ids, ["order,refund", "rate", "approval", "robot"]);
 }
+
+#[actix_rt::test]
+async fn a_sessions_message_is_audited_with_its_key_and_its_instance() {
+    let correlated = r#"{"tenantId":"<default>","messageKey":"7","processInstanceKey":"8"}"#;
+    let cluster = Cluster::with(move |_| Some(chunked(correlated))).await;
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let fixture = gateway(&cluster, log.path()).await;
+    let request = Request::new("POST", "/v2/messages/correlation").header("Cookie", SESSION);
+    assert_eq!(request.json(r#"{"name":"paid"}"#).send(fixture.rest).await.body, correlated);
+    let entry = || std::fs::read_to_string(log.path()).expect("the log").parse::<Value>();
+    eventually("it is audited", || entry().is_ok()).await;
+    let entry = entry().expect("an entry");
+    assert_eq!([&entry["key"], &entry["process_instance_key"]], ["7", "8"]);
+}

@@ -1,19 +1,22 @@
-//! Adds to a log entry what only the cluster's response names: a batch's key, and deployed ids.
+//! Adds to a log entry what only the cluster's response names: new keys, and deployed ids.
 
 use serde_json::Value;
 
 use beegate_request_log::{current, note};
 use beegate_rest_model::Key;
 
-/// The last segments of the routes whose response names a new batch operation, or what was deployed.
-const NAMED_BY_RESPONSE: [&str; 9] = [
+/// The last segments of the routes whose response has a new key, or what was deployed.
+const NAMED_BY_RESPONSE: [&str; 12] = [
     "batch-update",
+    "broadcast",
     "cancellation",
+    "correlation",
     "deletion",
     "deployments",
     "incident-resolution",
     "migration",
     "modification",
+    "publication",
     "resumption",
     "suspension",
 ];
@@ -33,15 +36,21 @@ pub(super) fn needs_response() -> bool {
     operation.changes && NAMED_BY_RESPONSE.contains(&last)
 }
 
-/// Logs the key of a new batch operation, or the deployed ids.
+/// Logs the key of a new batch operation, message or signal, or the deployed ids.
 pub(super) fn log(body: &[u8]) {
     // Its client reports that it is unreadable.
     let Ok(body) = serde_json::from_slice::<Value>(body) else { return };
-    let batch = body.get("batchOperationKey").or(body.pointer("/batchOperation/batchOperationKey"));
-    let batch = batch.and_then(|key| serde_json::from_value::<Key>(key.clone()).ok());
+    let key = |pointer| Key::try_from(body.pointer(pointer)?.clone()).ok();
     note(|note| {
-        if let Some(key) = batch {
-            note.name("batchOperationKey", &key.to_string());
+        if let Some(batch) = key("/batchOperationKey").or(key("/batchOperation/batchOperationKey"))
+        {
+            note.name("batchOperationKey", &batch.to_string());
+        }
+        if let Some(sent) = key("/messageKey").or(key("/signalKey")) {
+            note.key = Some(beegate_model::Key(sent.0));
+            if let Some(instance) = key("/processInstanceKey") {
+                note.name("processInstanceKey", &instance.to_string());
+            }
         }
         for (field, pointer) in DEPLOYED {
             let items = body["deployments"].as_array().into_iter().flatten();
