@@ -1,4 +1,4 @@
-//! `beegate verify` while an access rule stops another process.
+//! `beegate verify` under access rules.
 
 use super::{PATIENT, assert_nothing_is_left, target, verify};
 use crate::process::Process;
@@ -13,4 +13,16 @@ async fn a_rule_with_names_skips_only_the_calls_that_have_no_process_id() {
         .has("instances", "skip", "refuses creations by key", "")
         .has("expressions", "skip", "refuses conditionals", "");
     assert_nothing_is_left(&gateway).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_only_check_that_a_rule_refuses_is_skipped_with_that_rule() {
+    let rule =
+        |operation| format!("[[access.rules]]\neffect = 'deny'\noperations = ['{operation}']\n");
+    let rules = rule("read") + &rule("operate");
+    let gateway = Process::embedded_with(&format!("{PATIENT}{rules}"), &[]).await;
+    verify(&target(&gateway), "")
+        .exits(0)
+        .has("reads", "skip", "Access rule 1 denies the operation 'read'", "")
+        .has("leaders", "skip", "Access rule 2 denies the operation 'operate'", "");
 }

@@ -41,7 +41,7 @@ use gateway::{Gateway, grpc_failure, grpc_rejection};
 use interruption::Interruption;
 use process::Run;
 use read_only::predates;
-use report::{Finding, Report, fail, pass};
+use report::{Finding, Report, fail, pass, unless_denied};
 use scenarios::Scenarios;
 
 const READ_ONLY: [&str; 7] =
@@ -111,11 +111,14 @@ async fn verify(
     if rest {
         report.record("authentication", read_only::authentication(&gateway, &topology).await);
         report.record("identity", read_only::identity(&gateway).await);
-        report.record("reads", read_only::reads(&gateway, &topology).await);
+        report.record("reads", unless_denied(read_only::reads(&gateway, &topology).await));
     }
     let apis = leaders::apis(&topology, rest);
-    if healthy
-        && report.record("leaders", leaders::check(&gateway, &topology, apis).await)
+    if !healthy {
+        return true;
+    }
+    let leaders = unless_denied(leaders::check(&gateway, &topology, apis).await);
+    if (report.record("leaders", leaders) || report.has_skipped("leaders"))
         && arguments.runs_processes()
     {
         let renewing = async {
