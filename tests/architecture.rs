@@ -31,6 +31,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Access",
             "Authenticator",
             "Claimant",
+            "ClusterReader",
             "DocumentPermission",
             "Grant",
             "Identity",

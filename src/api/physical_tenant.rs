@@ -61,7 +61,12 @@ pub fn split(path: &str) -> (&str, &str) {
 
 /// The physical tenant at the start of any path, unless it is the default one.
 pub(crate) fn named_in(path: &str) -> Option<&str> {
-    path.strip_prefix(PATH)?.split('/').next().filter(|name| *name != DEFAULT_PHYSICAL_TENANT)
+    written_in(path).filter(|name| *name != DEFAULT_PHYSICAL_TENANT)
+}
+
+/// The physical tenant at the start of any path.
+pub(crate) fn written_in(path: &str) -> Option<&str> {
+    path.strip_prefix(PATH)?.split('/').next()
 }
 
 /// The path without a leading `/physical-tenants/{id}`, whatever follows it.

@@ -3,6 +3,7 @@
 mod access;
 mod addresses;
 mod failover;
+mod lookups;
 mod messages;
 mod outages;
 mod refused_uploads;

@@ -71,6 +71,14 @@ async fn access_rules_change_without_a_restart() {
     gateway.logged("event=access_reported rule=1 call=\"start of order\"").await;
     gateway.logged("event=access_refused rule=2 call=\"start of order\"").await;
     gateway.metrics().show(&format!("{series} 1")).await;
+
+    for process in ["order", "order", "other"] {
+        let creation = crate::process::creation(process, String::new());
+        gateway.client().await.create_process_instance(creation).await.unwrap_err();
+    }
+    let next = gateway.logged("event=access_refused").await;
+    assert!(next.contains("start of other"), "a repetition is not logged: {next}");
+    gateway.metrics().show(&format!("{series} 4")).await;
 }
 
 #[tokio::test]

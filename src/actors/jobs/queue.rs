@@ -132,7 +132,7 @@ impl DeliveryQueue {
     }
 
     /// Whether the job actor is done with the call.
-    fn is_finished(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         self.0.lock().finished
     }
 

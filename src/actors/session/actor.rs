@@ -36,7 +36,16 @@ pub(super) const KIND: &str = "session";
 /// What a client requests jobs with.
 pub(crate) enum JobRequest {
     Poll(ActivateJobs),
-    Stream { stream: StreamJobs, library_polls: bool },
+    Stream {
+        stream: StreamJobs,
+        library_polls: bool,
+    },
+    /// A poll or stream that stays open, and gets no jobs.
+    Withheld {
+        job_type: String,
+        worker: String,
+        is_stream: bool,
+    },
 }
 
 /// A new poll or job stream.
@@ -152,6 +161,13 @@ impl Session {
                 call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
                 path.jobs.stream(stream, library_polls, config.limits.pushed_jobs, queue);
                 (&published.streams, [&published.open_streams, &usage.streams])
+            }
+            JobRequest::Withheld { is_stream, .. } => {
+                call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
+                match is_stream {
+                    true => (&published.streams, [&published.open_streams, &usage.streams]),
+                    false => (&published.polls, [&published.open_polls, usage.polls.local()]),
+                }
             }
         };
         total.fetch_add(1, Relaxed);

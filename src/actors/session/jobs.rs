@@ -58,6 +58,16 @@ impl SessionHandle {
         self.open_job_call(JobRequest::Stream { stream, library_polls }, held, presence)
     }
 
+    /// Opens a poll or stream that gets no jobs. It counts against quotas, and ends with its session
+    /// or its credentials. Its worker is not listed, because that would hide that a type has none.
+    pub fn withhold_jobs(&self, job_type: &str, worker: &str, is_stream: bool) -> JobDeliveries {
+        let wanted = QuotaUse::Work(if is_stream { Use::Stream } else { Use::Poll });
+        let held = self.quota(wanted, self.job_tenants.iter().map(String::as_str));
+        let job_type = job_type.to_owned();
+        let worker = worker.to_owned();
+        self.open_job_call(JobRequest::Withheld { job_type, worker, is_stream }, held, None)
+    }
+
     /// Counts a stream that waits for new credentials against `limits.job_streams`.
     #[must_use]
     pub fn count_paused_stream(&self) -> Permit {
@@ -110,8 +120,8 @@ impl SessionHandle {
         let _held = match held {
             Ok(held) => {
                 let (JobRequest::Poll(ActivateJobs { job_type, worker, .. })
-                | JobRequest::Stream { stream: StreamJobs { job_type, worker, .. }, .. }) =
-                    &request;
+                | JobRequest::Stream { stream: StreamJobs { job_type, worker, .. }, .. }
+                | JobRequest::Withheld { job_type, worker, .. }) = &request;
                 let call = JobCall::new(queue.clone(), job_type, worker);
                 let path = Arc::clone(self.path());
                 let open = OpenJobCall { id, call, request, path, expires: self.scope.expires };
@@ -173,6 +183,11 @@ impl JobDeliveries {
     /// Returns the queued jobs to their brokers, and ends the deliveries.
     pub fn cancel(&self) {
         self.queue.cancel(None);
+    }
+
+    /// Whether it will get no more deliveries.
+    pub fn has_ended(&self) -> bool {
+        self.queue.is_cancelled() || self.queue.is_finished()
     }
 
     /// Stops showing its worker as connected.

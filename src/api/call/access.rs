@@ -10,7 +10,10 @@ use super::account;
 use super::caller::{Caller, is_blank};
 use super::kind::CallKind;
 use super::large::offload_if_large;
-use beegate_access::{Decision, Doubt, Names, Refusal, Request, RuleSet, deployed_ids};
+use super::lookups::Lookup;
+use beegate_access::{
+    Decision, Definition, Doubt, Names, Refusal, Request, RuleSet, SessionUser, deployed_ids,
+};
 use beegate_actors::gateway::{Cause, Gateway};
 use beegate_error::GatewayError;
 use beegate_model::text::shortened;
@@ -29,12 +32,13 @@ pub(crate) const NO_PROCESS_ID: Doubt = Doubt(
      processDefinitionId, or bpmnProcessId in gRPC, and no key.",
 );
 pub(crate) const NO_RESOURCE_ID: Doubt = Doubt(
-    "The rules need the resource's id, which a deletion does not have. Send it as a caller that a \
-     rule without `names` allows.",
+    "The rules need the resource's id, which is known only for a process. Send the deletion as a \
+     caller that a rule without `names` allows.",
 );
 const NO_CALLER: Doubt = Doubt(
-    "The rules need to know who calls. Send credentials with a name in an Authorization header, \
-     instead of a browser's session.",
+    "The rules need to know who calls, but neither the gateway nor the cluster's \
+     /v2/authentication/me has named this caller. Log in again, or send credentials with a name in \
+     an Authorization header.",
 );
 const NO_GROUPS: Doubt = Doubt(
     "The rules need the caller's groups, which are not known. Send a token or password whose \
@@ -53,12 +57,14 @@ pub(crate) struct Asked<'a> {
     /// The tenants that it names, without their physical tenant. If none, the caller's count.
     pub(crate) tenants: Names<'a>,
     pub(crate) bytes: Result<u64, Doubt>,
+    /// The key that it has in place of a name, if that may be a process definition's.
+    pub(crate) definition: Option<i64>,
 }
 
 impl Asked<'_> {
     /// A call that names nothing.
     pub(crate) fn plain(operation: AccessOperation, bytes: Result<u64, Doubt>) -> Self {
-        Self { operation, names: Ok(Vec::new()), tenants: Ok(Vec::new()), bytes }
+        Self { operation, names: Ok(Vec::new()), tenants: Ok(Vec::new()), bytes, definition: None }
     }
 }
 
@@ -69,6 +75,8 @@ pub(crate) struct Asker<'a> {
     pub(crate) gateway: &'a Gateway,
     /// `None` if only the cluster knows it.
     pub(crate) caller: Option<&'a Caller>,
+    /// The user of a browser's session, in place of `caller`.
+    pub(crate) session: Option<&'a SessionUser>,
     /// The physical tenant that the call goes to.
     pub(crate) physical_tenant: &'a str,
 }
@@ -83,7 +91,8 @@ pub(crate) struct Denial {
 
 impl<'a> Asker<'a> {
     pub(crate) fn new(gateway: &'a Gateway, caller: &'a Caller) -> Self {
-        Self { gateway, caller: Some(caller), physical_tenant: gateway.physical_tenant() }
+        let physical_tenant = gateway.physical_tenant();
+        Self { gateway, caller: Some(caller), session: None, physical_tenant }
     }
 
     /// Applies the rules, and records a refusal.
@@ -98,12 +107,36 @@ impl<'a> Asker<'a> {
     pub(crate) fn denial(self, asked: Asked<'_>) -> Option<Denial> {
         let rules = self.gateway.access().rules();
         let request = self.request(asked, &rules);
-        let Decision { reported_by, refusal } = rules.decide(&request, wall());
+        let Decision { reported_by, refusal, .. } = rules.decide(&request, wall());
         for rule in reported_by {
             report(self.gateway, &rules, rule, &request);
         }
         let refusal = refusal?;
         Some(Denial { rules: Arc::clone(&rules), refusal, call: described(&request) })
+    }
+
+    /// What the rules say about a call, as far as it is known. It records nothing.
+    pub(crate) fn preview(self, asked: &Asked<'_>) -> Decision {
+        let rules = self.gateway.access().rules();
+        rules.decide(&self.request(asked.clone(), &rules), wall())
+    }
+
+    /// Replaces a definition's key by its process id, if that may spare the call a refusal or a
+    /// report.
+    pub(crate) async fn name_definition(self, asked: &mut Asked<'_>, lookup: Lookup<'_>) {
+        let Some(key) = asked.definition else { return };
+        let Decision { reported_by, refusal, lacks_names, .. } = self.preview(asked);
+        if !lacks_names || (refusal.is_none() && reported_by.is_empty()) {
+            return;
+        }
+        // An API without authentication would show the definitions of every tenant.
+        let tenants = asked.tenants.clone().and_then(|named| self.tenants(named));
+        let is_in_reach = |it: &Definition| {
+            let tenant = self.written(it.tenant.as_str().into());
+            tenants.as_ref().ok().is_none_or(|tenants| tenants.contains(&tenant))
+        };
+        let found = lookup.definition(key, is_in_reach, refusal.is_some()).await;
+        asked.names = found.map(|it| vec![it.process_id.clone().into()]);
     }
 
     /// Like [`Self::denial`], for a command that was `bytes` long in its request.
@@ -114,6 +147,7 @@ impl<'a> Asker<'a> {
         self,
         command: &Command,
         bytes: usize,
+        lookup: Lookup<'_>,
     ) -> Result<Option<Denial>, GatewayError> {
         let unreadable = |error| GatewayError::Internal(format!("unreadable command: {error}"));
         if is_exempt(command).map_err(unreadable)? {
@@ -126,13 +160,19 @@ impl<'a> Asker<'a> {
             let read = move || ids_in_deployment(&record).map_err(unreadable);
             asked.names = offload_if_large(command.value.len(), read).await?;
         }
+        self.name_definition(&mut asked, lookup).await;
         Ok(self.denial(asked))
     }
 
     fn request(self, asked: Asked<'a>, rules: &RuleSet) -> Request<'a> {
-        let Asked { operation, names, tenants, bytes } = asked;
-        let name = self.caller.and_then(Caller::name);
-        let groups = self.caller.filter(|_| rules.has_groups()).and_then(Caller::groups);
+        let Asked { operation, names, tenants, bytes, definition } = asked;
+        let (name, groups) = match (self.caller, self.session) {
+            (Some(caller), _) => {
+                (caller.name(), rules.has_groups().then(|| caller.groups()).flatten())
+            }
+            (None, Some(user)) => (Some(&user.name), user.groups.as_deref()),
+            (None, None) => (None, None),
+        };
         Request {
             operation,
             caller: name.map(|name| vec![Cow::Borrowed(&**name)]).ok_or(NO_CALLER),
@@ -140,6 +180,7 @@ impl<'a> Asker<'a> {
             names,
             tenants: tenants.and_then(|named| self.tenants(named)),
             bytes,
+            has_secret_names: definition.is_some(),
         }
     }
 
@@ -148,31 +189,30 @@ impl<'a> Asker<'a> {
         if tenants.is_empty() {
             let caller =
                 self.caller.filter(|_| self.physical_tenant == &**self.gateway.physical_tenant());
-            tenants = caller.and_then(Caller::usable_tenants).ok_or(NO_TENANTS)?;
+            let of_session = || Some(self.session?.tenants.iter().map(Cow::from).collect());
+            tenants =
+                caller.and_then(Caller::usable_tenants).or_else(of_session).ok_or(NO_TENANTS)?;
         }
-        for tenant in &mut tenants {
-            if is_blank(tenant) {
-                *tenant = DEFAULT_TENANT.into();
-            }
-            if self.physical_tenant != DEFAULT_PHYSICAL_TENANT {
-                *tenant = format!("{}/{tenant}", self.physical_tenant).into();
-            }
+        Ok(tenants.into_iter().map(|tenant| self.written(tenant)).collect())
+    }
+
+    fn written<'t>(self, tenant: Cow<'t, str>) -> Cow<'t, str> {
+        let tenant = if is_blank(&tenant) { DEFAULT_TENANT.into() } else { tenant };
+        match self.physical_tenant {
+            DEFAULT_PHYSICAL_TENANT => tenant,
+            physical_tenant => format!("{physical_tenant}/{tenant}").into(),
         }
-        Ok(tenants)
     }
 }
 
 /// Whether the rules let a caller take jobs of this type and tenant now. It records nothing.
 pub(crate) fn may_work(gateway: &Gateway, caller: &Caller, job_type: &str, tenant: &str) -> bool {
-    let rules = gateway.access().rules();
     let asked = Asked {
-        operation: AccessOperation::Work,
         names: Ok(vec![job_type.into()]),
         tenants: Ok(vec![tenant.into()]),
-        bytes: Ok(0),
+        ..Asked::plain(AccessOperation::Work, Ok(0))
     };
-    let request = Asker::new(gateway, caller).request(asked, &rules);
-    rules.decide(&request, wall()).refusal.is_none()
+    Asker::new(gateway, caller).preview(&asked).refusal.is_none()
 }
 
 /// Over REST, one command changes a job's timeout, its retries and its priority.
@@ -200,6 +240,16 @@ fn of_command(command: &Command, bytes: usize) -> Result<Asked<'_>, DecodeError>
         ValueType::Deployment | ValueType::ResourceDeletion => Err(NO_RESOURCE_ID),
         _ => Ok(Vec::new()),
     };
+    let key = match value_type {
+        ValueType::ProcessInstanceCreation if asked.names.is_err() => Some("processDefinitionKey"),
+        ValueType::ResourceDeletion => Some("resourceKey"),
+        _ => None,
+    };
+    if let Some(name) = key
+        && let Some(mut key) = Reader::new(&command.value).property(name)?
+    {
+        asked.definition = Some(key.int()?).filter(|key| *key >= 0);
+    }
     if command.kind.names_tenant() || value_type == ValueType::Tenant {
         let tenant = text("tenantId")?;
         // A global cluster variable has no tenant.
@@ -229,8 +279,8 @@ impl Denial {
 
     /// Counts, logs and audits it, and returns the caller's error.
     #[cold]
-    pub(crate) fn record(self, gateway: &Gateway) -> GatewayError {
-        let Self { rules, refusal: Refusal { rule, message, .. }, call } = self;
+    pub(crate) fn record(&self, gateway: &Gateway) -> GatewayError {
+        let rule = self.refusal.rule;
         // A request may be checked more than once, as when it goes to every partition.
         let mut is_new = true;
         note(|note| {
@@ -238,17 +288,24 @@ impl Denial {
             note.blame = Blame::Counted;
         });
         if is_new {
-            rules.count(rule);
-            let detail = format_args!("{call}. {message}");
-            gateway.failures().record(
-                Cause::AccessRefused,
-                &rule.to_string(),
-                &detail,
-                gateway.now(),
-            );
+            self.rules.count(rule);
+            self.show(gateway);
+        }
+        self.error()
+    }
+
+    /// Shows it in `doctor` and in the log, without counting it.
+    pub(super) fn show(&self, gateway: &Gateway) {
+        let Self { rules, refusal: Refusal { rule, message, .. }, call } = self;
+        let detail = format_args!("{call}. {message}");
+        gateway.failures().record(Cause::AccessRefused, &rule.to_string(), &detail, gateway.now());
+        if rules.is_news(*rule, call, gateway.now()) {
             event!(Warn as Significance::Ignored, "access_refused", rule, call = escaped(call));
         }
-        GatewayError::AccessDenied(message)
+    }
+
+    pub(super) fn error(&self) -> GatewayError {
+        GatewayError::AccessDenied(self.refusal.message.clone())
     }
 }
 
@@ -263,7 +320,9 @@ fn report(gateway: &Gateway, rules: &RuleSet, rule: usize, request: &Request<'_>
         rules.count(rule);
         let call = described(request);
         gateway.failures().record(Cause::AccessReported, &rule.to_string(), &call, gateway.now());
-        event!(Warn as Significance::Ignored, "access_reported", rule, call = escaped(call));
+        if rules.is_news(rule, &call, gateway.now()) {
+            event!(Warn as Significance::Ignored, "access_reported", rule, call = escaped(call));
+        }
     }
 }
 

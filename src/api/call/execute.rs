@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use tokio_util::sync::CancellationToken;
+
 use super::access::{Asker, Denial};
 use super::account;
 use super::caller::Caller;
 use super::idempotency;
 use super::job_access::{JobAccess, JobRequest};
 use super::large::offload_if_large;
+use super::lookups::{self, Login, Lookup, Lookups};
 use super::name_limit::NameLimit;
 use beegate_actors::gateway::{
     Fingerprint, Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle,
@@ -34,6 +37,16 @@ pub(crate) struct Context<'a> {
     pub(crate) size: usize,
     /// The key in its header.
     pub(crate) idempotency_key: Option<&'a [u8]>,
+    pub(crate) lookups: &'a Lookups,
+    /// The `authorization` header, at least if there are access rules.
+    pub(crate) authorization: Option<&'a [u8]>,
+}
+
+impl Context<'_> {
+    fn lookup(&self) -> Lookup<'_> {
+        let Self { lookups, gateway, caller, authorization, .. } = *self;
+        Lookup { lookups, gateway, caller, login: Login::Header(authorization) }
+    }
 }
 
 /// Sends a command and waits for its reply.
@@ -57,11 +70,14 @@ pub(crate) async fn execute(
         key = Box::pin(idempotency::take_key(&mut command, call.idempotency_key)).await?;
     }
     call.name_limit.check(&command, call.gateway)?;
-    // Boxed, so that calls do not carry its state while there are no rules.
-    if call.gateway.access().has_rules()
-        && let Some(reply) = Box::pin(check_access(&command, key.as_deref(), call)).await?
-    {
-        return Ok(reply);
+    let mut learner = None;
+    if call.gateway.access().has_rules() {
+        // Boxed, so that calls do not carry its state while there are no rules.
+        if let Some(reply) = Box::pin(check_access(&command, key.as_deref(), call)).await? {
+            return Ok(reply);
+        }
+        // The reply to an idempotency key may be that of an earlier installation.
+        learner = call.lookup().learner(kind).filter(|_| key.is_none());
     }
     if Purpose::of(kind) == Purpose::Waiting {
         note(|note| note.waits = true);
@@ -91,7 +107,11 @@ pub(crate) async fn execute(
         session.record_error(&error);
         explained(error, kind, call.gateway)
     })?;
-    account::reply(&reply).map_err(|e| GatewayError::Internal(format!("unreadable reply: {e}")))?;
+    let unreadable = |error| GatewayError::Internal(format!("unreadable reply: {error}"));
+    account::reply(&reply).map_err(unreadable)?;
+    if let Some(scope) = learner {
+        lookups::learn(call.gateway, *scope, &reply).map_err(unreadable)?;
+    }
     Ok(reply)
 }
 
@@ -103,7 +123,7 @@ async fn check_access(
     call: &Context<'_>,
 ) -> Result<Option<Reply>, GatewayError> {
     let asker = Asker::new(call.gateway, call.caller);
-    match asker.denial_of_command(command, call.size).await? {
+    match asker.denial_of_command(command, call.size, call.lookup()).await? {
         Some(denial) => Box::pin(earlier_reply(denial, command, key, call)).await.map(Some),
         None => Ok(None),
     }
@@ -182,19 +202,21 @@ pub(crate) fn missing_broker_hint(error: &GatewayError, gateway: &Gateway) -> Op
 }
 
 /// Polls for jobs, at most until the caller loses its access. `bytes` is the size of the request.
+/// With `withhold_until`, a poll that an access rule refuses gets no jobs instead of an error.
 pub(crate) fn poll(
     mut poll: ActivateJobs,
     bytes: usize,
     caller: &Arc<Caller>,
     gateway: &Gateway,
     session: SessionHandle,
+    withhold_until: Option<&CancellationToken>,
 ) -> Result<(JobDeliveries, Box<JobAccess>), GatewayError> {
     require_tenant_check(&mut poll.requirement, &poll.tenant_ids, caller);
     let tenants = account::jobs(&poll.job_type, &poll.tenant_ids, caller);
     let ActivateJobs { job_type, tenant_ids, extra_properties, .. } = &poll;
     let request = JobRequest { job_type, tenant_ids, extra_properties, bytes };
-    let access = JobAccess::admit(&request, caller, gateway)?;
-    let deliveries = session.with_job_quotas(tenants).activate_jobs(poll);
+    let mut access = JobAccess::admit(&request, caller, gateway, withhold_until.is_some())?;
+    let deliveries = access.open_poll(poll, &session.with_job_quotas(tenants), withhold_until);
     Ok((deliveries.end_when(caller.revoked()), access))
 }
 
@@ -206,13 +228,15 @@ pub(crate) fn stream(
     caller: &Arc<Caller>,
     gateway: &Gateway,
     session: SessionHandle,
+    withhold_until: Option<&CancellationToken>,
 ) -> Result<(JobDeliveries, Box<JobAccess>), GatewayError> {
     require_tenant_check(&mut stream.requirement, &stream.tenant_ids, caller);
     let tenants = account::jobs(&stream.job_type, &stream.tenant_ids, caller);
     let StreamJobs { job_type, tenant_ids, extra_properties, .. } = &stream;
     let request = JobRequest { job_type, tenant_ids, extra_properties, bytes };
-    let access = JobAccess::admit(&request, caller, gateway)?;
-    let deliveries = session.with_job_quotas(tenants).stream_jobs_for(stream, library_polls);
+    let mut access = JobAccess::admit(&request, caller, gateway, withhold_until.is_some())?;
+    let session = session.with_job_quotas(tenants);
+    let deliveries = access.open_stream(stream, library_polls, session, withhold_until);
     Ok((deliveries.end_when(caller.revoked()), access))
 }
 

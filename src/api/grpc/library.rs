@@ -56,6 +56,13 @@ pub fn workers_poll(user_agent: Option<&[u8]>) -> bool {
     names.iter().any(|name| text(user_agent).contains(name))
 }
 
+/// Whether PERMISSION_DENIED does lasting harm. pyzeebe exits for all its job types, and the Node SDK
+/// never reopens the stream.
+pub fn never_recovers(user_agent: Option<&[u8]>) -> bool {
+    let agent = text(user_agent);
+    agent.contains("grpc-python") || agent.contains("grpc-node")
+}
+
 fn text(user_agent: Option<&[u8]>) -> &str {
     user_agent.and_then(|agent| str::from_utf8(agent).ok()).unwrap_or_default()
 }

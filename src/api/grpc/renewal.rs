@@ -93,7 +93,9 @@ impl Renewal {
         // The client has made no new call, and a refusal would end its stream for good.
         let session = self.session.for_call(scope).without_quotas();
         let bytes = self.message.len();
-        let opened = call::stream(input.stream()?, bytes, true, &caller, &self.gateway, session);
+        let until = Some(&self.shutdown);
+        let opened =
+            call::stream(input.stream()?, bytes, true, &caller, &self.gateway, session, until);
         let (mut renewed, access) = opened.map_err(|error| status(&error, compatibility))?;
         renewed.inherit_quota(expired);
         Ok(Some((renewed, access)))

@@ -8,6 +8,7 @@ use super::exchange::Exchange;
 use super::request::body::announced_length;
 use crate::call::CallKind;
 use crate::call::access::{Asked, Asker};
+use crate::call::lookups::{Login, Lookup};
 use beegate_access::{Doubt, Names};
 use beegate_error::GatewayError;
 use beegate_model::AccessOperation::Operate;
@@ -68,7 +69,8 @@ pub(super) async fn check_left_command(
         let operation = endpoint.kind().operation("", "").access.unwrap_or(Operate);
         return asker.check(unread(operation, Ok(body.len() as u64)));
     };
-    let denial = asker.denial_of_command(command, body.len()).await?;
+    let lookup = lookup(exchange, Login::Header(exchange.authorization()));
+    let denial = asker.denial_of_command(command, body.len(), lookup).await?;
     denial.map_or(Ok(()), |denial| Err(denial.record(asker.gateway)))
 }
 
@@ -78,12 +80,18 @@ pub(super) fn has_rules(exchange: &Exchange<'_>) -> bool {
 
 pub(super) fn asker<'a>(exchange: &'a Exchange<'_>) -> Asker<'a> {
     let gateway = exchange.gateway();
-    Asker { gateway, caller: exchange.known_caller(), physical_tenant: gateway.physical_tenant() }
+    let physical_tenant = gateway.physical_tenant();
+    Asker { gateway, caller: exchange.known_caller(), session: None, physical_tenant }
+}
+
+pub(super) fn lookup<'a>(exchange: &'a Exchange<'_>, login: Login<'a>) -> Lookup<'a> {
+    let caller = exchange.known_caller().unwrap_or(exchange.caller());
+    Lookup { lookups: &exchange.frontend.lookups, gateway: exchange.gateway(), caller, login }
 }
 
 /// A request of which only the operation is known.
 pub(super) fn unread(operation: AccessOperation, bytes: Result<u64, Doubt>) -> Asked<'static> {
-    Asked { operation, names: Err(NOT_READ), tenants: Err(NOT_READ), bytes }
+    Asked { names: Err(NOT_READ), tenants: Err(NOT_READ), ..Asked::plain(operation, bytes) }
 }
 
 /// The tenants in the query, as documents and Tasklist take them.

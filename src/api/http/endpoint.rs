@@ -221,9 +221,7 @@ impl Endpoint {
         let operation = self.kind().operation(self.method.as_str(), self.path);
         // These do more than their kind says.
         let access = match self.handler {
-            Handler::Action(Action::JobTypes | Action::Markdown | Action::Spellings) => {
-                AccessOperation::Read
-            }
+            Handler::Action(Action::Markdown | Action::Spellings) => AccessOperation::Read,
             Handler::Action(Action::Refuse(_))
             | Handler::Page(PageAction::Answer | PageAction::Resolve) => AccessOperation::Operate,
             _ => return operation,

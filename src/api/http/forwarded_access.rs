@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use actix_web::HttpMessage as _;
 use actix_web::http::Method;
@@ -11,25 +12,28 @@ use actix_web::http::header::CONTENT_ENCODING;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 
-use super::access::{Checked, NO_SIZE, NOT_READ, asker, has_rules, in_query, unread};
+use super::access::{Checked, NO_SIZE, NOT_READ, asker, has_rules, in_query, lookup, unread};
 use super::endpoint::MULTIPART;
 use super::exchange::Exchange;
 use super::forward::operation::{is_of_application, plainest};
-use super::forward::{MCP, RequestBody, Target};
+use super::forward::{MCP, RequestBody, Target, cookies};
 use super::mcp::calls;
 use super::request::body::announced_length;
 use super::request::media;
 use super::response::rejection::Rejection;
 use super::router::Found;
 use crate::call::access::{Asked, Asker, NO_PROCESS_ID, NO_RESOURCE_ID};
+use crate::call::lookups::{Cookie, Login};
 use crate::call::{CallKind, offload_if_large};
 use crate::physical_tenant;
-use beegate_access::{Doubt, Names};
+use beegate_access::{Decision, Doubt, Names};
+use beegate_auth::Refusal;
 use beegate_error::GatewayError;
 use beegate_model::AccessOperation::{Operate, Read, Start};
 use beegate_model::{CommandKind, DEFAULT_PHYSICAL_TENANT};
-use beegate_request_log::note;
+use beegate_request_log::{current, note};
 
 /// A longer batch of MCP is not read, because each of its messages passes all rules.
 const BATCH_MAX: usize = 100;
@@ -72,13 +76,54 @@ pub(super) async fn check_forwarded(
         return Ok(());
     }
     // Boxed, so that other requests do not carry its state.
-    for asked in Box::pin(asked_of_cluster(exchange, target, body)).await? {
-        let physical_tenant =
-            physical_tenant::named_in(&target.path).unwrap_or(DEFAULT_PHYSICAL_TENANT);
-        let asker = Asker { physical_tenant, ..asker(exchange) };
+    Box::pin(check_each(exchange, target, body)).await
+}
+
+async fn check_each(
+    exchange: &Exchange<'_>,
+    target: &Target,
+    body: &RequestBody,
+) -> Result<(), Rejection> {
+    let all = asked_of_cluster(exchange, target, body).await?;
+    let physical_tenant =
+        physical_tenant::named_in(&target.path).unwrap_or(DEFAULT_PHYSICAL_TENANT);
+    let mut asker = Asker { physical_tenant, ..asker(exchange) };
+    let header = if exchange.is_session { cookies(exchange.request) } else { Vec::new() };
+    let cookie =
+        Cookie { header: &header, physical_tenant: physical_tenant::written_in(&target.path) };
+    let mut needs_login = exchange.needs_login.clone();
+    let mut user = None;
+    let needs_user = |asked| {
+        let Decision { reported_by, refusal, lacks_caller, .. } = asker.preview(asked);
+        lacks_caller && (refusal.is_some() || !reported_by.is_empty())
+    };
+    if exchange.is_session && asker.caller.is_none() && all.iter().any(needs_user) {
+        let peer = exchange.client().peer.map(|peer| peer.ip());
+        let client = current(|call| call?.forwarded_for).or(peer);
+        match exchange.frontend.lookups.session(asker.gateway, cookie, client).await {
+            Ok(found) => {
+                note(|note| note.principal = Some(Arc::clone(&found.name)));
+                user = Some(found);
+            }
+            // After a 401, a web application ends its session. An outage must not cause that.
+            Err(refusal) => needs_login = Some(refusal).filter(|it| *it == Refusal::Rejected),
+        }
+    }
+    asker.session = user.as_deref();
+    // For any other physical tenant, the gateway would not notice a restore.
+    let may_look_up = physical_tenant == &**asker.gateway.physical_tenant()
+        && (exchange.is_session || asker.caller.is_some());
+    let login = match exchange.is_session {
+        true => Login::Session(cookie),
+        false => Login::Header(exchange.authorization()),
+    };
+    for mut asked in all {
+        if may_look_up {
+            asker.name_definition(&mut asked, lookup(exchange, login)).await;
+        }
         let Some(denial) = asker.denial(asked) else { continue };
         // Clients log in, or renew their token, only after a 401. That helps only against a doubt.
-        let login = exchange.needs_login.clone().filter(|_| denial.has_doubt());
+        let login = needs_login.filter(|_| denial.has_doubt());
         let error = denial.record(asker.gateway);
         return Err(login.map_or_else(|| error.into(), Rejection::Unauthenticated));
     }
@@ -123,6 +168,10 @@ async fn asked_of_cluster(
         return Ok(vec![Asked { tenants: Ok(vec![tenant]), ..plain }]);
     }
     let CallKind::Command(kind) = row.endpoint.kind() else { return Ok(vec![plain]) };
+    if kind == CommandKind::DeleteResource {
+        let definition = row.variables[0].and_then(|(_, key)| key_of(key));
+        return Ok(vec![Asked { names: Err(NO_RESOURCE_ID), definition, ..plain }]);
+    }
     offload_if_large(json.len(), move || Ok(Vec::from_iter(of_command(kind, &json, plain)))).await
 }
 
@@ -147,6 +196,8 @@ fn of_unknown_route(
         // Any other path only ends like a start or a deletion.
         if !is_of_application(&target.path) {
             asked.push(Asked::plain(Operate, plain.bytes));
+        } else {
+            asked[0].definition = process_in(&target.path).and_then(key_of);
         }
         return asked;
     }
@@ -162,9 +213,20 @@ fn of_unknown_route(
     [plain.clone()].into_iter().chain(others).collect()
 }
 
-/// The process in a path of Tasklist, which takes an id or a key, depending on its version.
+/// The id or key in a path of Tasklist or Operate. Which of them it is depends on their version.
+fn process_in(path: &str) -> Option<&str> {
+    let (collection, process) = path.strip_suffix("/start").unwrap_or(path).rsplit_once('/')?;
+    (!collection.ends_with("/decisions")).then_some(process)
+}
+
+/// A key that the cluster cannot read as any other number.
+fn key_of(text: &str) -> Option<i64> {
+    text.parse().ok().filter(|key: &i64| *key >= 0 && key.to_string() == text)
+}
+
+/// The process id in a path of Tasklist.
 fn started(path: &str) -> Names<'static> {
-    let process = path.strip_suffix("/start").and_then(|it| it.rsplit('/').next());
+    let process = process_in(path).filter(|_| path.ends_with("/start"));
     // No id begins with a digit.
     let is_id = |id: &&str| id.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
     let id = process.filter(is_id).filter(|id| !id.contains('%'));
@@ -176,7 +238,7 @@ fn started(path: &str) -> Names<'static> {
 #[serde(rename_all = "camelCase")]
 struct Fields {
     process_definition_id: Option<String>,
-    process_definition_key: Option<IgnoredAny>,
+    process_definition_key: Option<Value>,
     name: Option<String>,
     signal_name: Option<String>,
     tenant_id: Option<String>,
@@ -185,9 +247,7 @@ struct Fields {
 
 /// Adds what the body of a command names. `None` if it only changes a job's timeout.
 fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<Asked<'static>> {
-    use CommandKind::{
-        BroadcastSignal, CreateProcessInstance, DeleteResource, EvaluateConditional, UpdateJob,
-    };
+    use CommandKind::{BroadcastSignal, CreateProcessInstance, EvaluateConditional, UpdateJob};
     let fields = serde_json::from_slice::<Fields>(json).ok();
     if kind == UpdateJob
         && let Some(Fields { changeset: Some(changes), .. }) = &fields
@@ -195,14 +255,17 @@ fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<A
     {
         return None;
     }
-    if kind == DeleteResource {
-        return Some(Asked { names: Err(NO_RESOURCE_ID), ..plain });
-    }
     if !kind.names_tenant() {
         return Some(plain);
     }
     let Some(fields) = fields.filter(|_| kind != CommandKind::Deploy) else {
         return Some(unread(plain.operation, plain.bytes));
+    };
+    let definition = match &fields.process_definition_key {
+        _ if kind != CreateProcessInstance || fields.process_definition_id.is_some() => None,
+        Some(Value::String(key)) => key_of(key),
+        Some(Value::Number(key)) => key_of(&key.to_string()),
+        _ => None,
     };
     let name = match kind {
         CreateProcessInstance if fields.process_definition_key.is_none() => {
@@ -216,6 +279,7 @@ fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<A
     Some(Asked {
         names: name.map(|name| vec![name.into()]),
         tenants: Ok(vec![tenant.into()]),
+        definition,
         ..plain
     })
 }

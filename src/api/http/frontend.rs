@@ -23,6 +23,7 @@ use super::transport::upload::DISCARDS_MAX;
 use super::unknown_fields::UnknownFields;
 use super::v2::ENDPOINTS;
 use super::v2::disabled::DisabledApis;
+use crate::call::lookups::Lookups;
 use crate::call::{Caller, Guard, NameLimit};
 use crate::cross_origin::CrossOrigin;
 use crate::fleet::Fleet;
@@ -57,6 +58,7 @@ pub(super) struct Frontend {
     pub(super) anonymous: Arc<Caller>,
     /// `None` without authentication.
     pub(super) guard: Option<Guard>,
+    pub(super) lookups: Lookups,
     /// The policy for requests from web pages.
     pub(super) cross_origin: CrossOrigin,
     /// The proxies that are trusted to name a request's client.
@@ -157,6 +159,7 @@ impl Frontend {
             cross_origin: CrossOrigin::of(config, needs_credentials),
             anonymous: Arc::new(Caller::unauthenticated(Rest, config)),
             guard,
+            lookups: Lookups::new(config),
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             body_max: config.rest.max_body_size,
             body_timeout: config.abuse.body_timeout,

@@ -101,7 +101,7 @@ pub(crate) async fn run(
         deploy::report(client, &deployment);
     }
     let process = choose(arguments, &models, &deployment)?;
-    // Not by its key, which access rules cannot judge.
+    // Not by its key, which access rules cannot always resolve.
     let creation = CreateProcessInstanceRequest {
         bpmn_process_id: process.bpmn_process_id.clone(),
         version: process.version,

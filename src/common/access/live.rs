@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use arc_swap::{ArcSwap, Guard};
 use tokio::sync::watch;
 
+use crate::answers::{Answers, Definition, Scope, SessionUser};
 use crate::rules::RuleSet;
 use beegate_config::AccessRule;
 
@@ -16,6 +17,10 @@ pub struct LiveRules {
     /// Spares calls the load of `current` while there is no rule.
     has_rules: AtomicBool,
     changes: watch::Sender<()>,
+    /// The process definitions that callers know, by their keys.
+    pub definitions: Answers<(Scope, i64), Definition>,
+    /// The users of browsers' sessions.
+    pub sessions: Answers<Scope, SessionUser>,
 }
 
 impl LiveRules {
@@ -26,6 +31,8 @@ impl LiveRules {
             current: ArcSwap::from_pointee(RuleSet::default().replaced_by(rules)),
             has_rules: AtomicBool::new(!rules.is_empty()),
             changes: watch::Sender::new(()),
+            definitions: Answers::default(),
+            sessions: Answers::default(),
         }
     }
 

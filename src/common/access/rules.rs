@@ -6,9 +6,13 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use sha2::{Digest as _, Sha256};
 
+use crate::answers::Answers;
 use beegate_config::{AccessEffect, AccessRule};
 use beegate_model::text::shortened;
 use beegate_model::{AccessOperation, Millis, NamePattern, RuleIndex, UtcTime};
+
+/// How long the log omits the repetitions of a refused or reported call.
+const QUIET: Millis = Millis(60_000);
 
 /// Why a fact of a call is not known, and what its caller can send instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +31,8 @@ pub struct Request<'a> {
     pub names: Names<'a>,
     pub tenants: Names<'a>,
     pub bytes: Result<u64, Doubt>,
+    /// Whether `names` were looked up, so that no error may quote them.
+    pub has_secret_names: bool,
 }
 
 /// What the rules say about a call. They are numbered from 1.
@@ -36,6 +42,10 @@ pub struct Decision {
     pub reported_by: Vec<usize>,
     /// Set if it must not go on.
     pub refusal: Option<Refusal>,
+    /// Whether a rule that was applied needs the call's names, which are not known.
+    pub lacks_names: bool,
+    /// The same for its caller, or that caller's groups or tenants.
+    pub lacks_caller: bool,
 }
 
 /// The refusal of a call.
@@ -63,7 +73,10 @@ pub struct RuleSet {
     has_groups: bool,
     needs_caller: bool,
     needs_deployed_ids: bool,
+    needs_process_ids: bool,
     digest: u64,
+    /// The calls that were recently logged, each with the number of its rule.
+    logged: Answers<(usize, String), ()>,
 }
 
 impl RuleSet {
@@ -85,6 +98,8 @@ impl RuleSet {
             new.needs_caller |= new.has_groups || rule.callers.is_some() || rule.tenants.is_some();
             new.needs_deployed_ids |=
                 rule.names.is_some() && rule.concerns(AccessOperation::Deploy);
+            new.needs_process_ids |= new.needs_deployed_ids
+                || (rule.names.is_some() && rule.concerns(AccessOperation::Start));
         }
         new.work_changes.sort_unstable();
         new
@@ -103,7 +118,14 @@ impl RuleSet {
             if !self.applies(index, request.operation, now) {
                 continue;
             }
-            match (rule.effect, holds(rule, request)) {
+            let held = holds(rule, request);
+            if held.is_err() {
+                let lacks = |list: usize| rule.lists()[list].is_some() && values[list].is_none();
+                let [caller, groups, names, tenants] = std::array::from_fn(lacks);
+                decision.lacks_names |= names;
+                decision.lacks_caller |= caller || groups || tenants;
+            }
+            match (rule.effect, held) {
                 (_, Ok(false)) => {}
                 (AccessEffect::Allow, Ok(true)) => break,
                 (AccessEffect::Allow, Err(doubt)) => earlier_doubt = earlier_doubt.or(Some(doubt)),
@@ -155,7 +177,7 @@ impl RuleSet {
         request: &'a Request<'_>,
         now: Millis,
     ) -> Option<&'a str> {
-        if request.operation != AccessOperation::Deploy {
+        if request.operation != AccessOperation::Deploy || request.has_secret_names {
             return None;
         }
         let mut ids = request.names.as_deref().ok()?.iter().map(|id| &**id);
@@ -189,6 +211,17 @@ impl RuleSet {
         self.counts[rule - 1].fetch_add(1, Relaxed);
     }
 
+    /// Whether to log that a rule has refused or reported this call. Some workers repeat a refused
+    /// poll ten times a second.
+    pub fn is_news(&self, rule: usize, call: &str, now: Millis) -> bool {
+        let key = (rule, call.to_owned());
+        let is_news = self.logged.get(&key, now).is_none();
+        if is_news {
+            self.logged.insert(key, Arc::new(()), now + QUIET);
+        }
+        is_news
+    }
+
     /// Each rule with its number and its count.
     pub fn counted(&self) -> impl Iterator<Item = (usize, &AccessRule, u64)> {
         let counted = self.rules.iter().zip(&self.counts).enumerate();
@@ -217,6 +250,11 @@ impl RuleSet {
     #[must_use]
     pub fn needs_deployed_ids(&self) -> bool {
         self.needs_deployed_ids
+    }
+
+    /// Whether a rule may depend on the process that a definition's key stands for.
+    pub fn needs_process_ids(&self) -> bool {
+        self.needs_process_ids
     }
 
     /// Equal for gateways with the same rules, and 0 without any.

@@ -231,7 +231,7 @@ impl Call {
         }
         self.writer.count(entry, status.is_success(), |counts| {
             if !entry.note.has_parts {
-                counts.add_request(status);
+                counts.add_request(status, entry.note.refused_by.is_some());
             }
             counts.request_bytes += entry.note.request_bytes;
             counts.response_bytes += self.uncounted_bytes;

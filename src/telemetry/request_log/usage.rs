@@ -38,8 +38,10 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    pub fn add_request(&mut self, status: Status) {
+    /// `is_refused` is for access rules, after which some polls and streams end without an error.
+    pub fn add_request(&mut self, status: Status, is_refused: bool) {
         match status {
+            _ if is_refused => self.denied += 1,
             _ if status.is_success() => self.ok += 1,
             Status::Cancelled => self.cancelled += 1,
             // PERMISSION_DENIED and UNAUTHENTICATED.

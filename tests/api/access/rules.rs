@@ -16,15 +16,15 @@ use super::tenants::configured;
 use crate::fixture::{empty_process, process};
 use crate::setup::audited;
 
-const CREATE: &str = "POST /v2/process-instances";
+pub(super) const CREATE: &str = "POST /v2/process-instances";
 const POLL: &str = "POST /v2/jobs/activation";
-const TEAM_A: [&str; 2] = [
+pub(super) const TEAM_A: [&str; 2] = [
     "effect = 'allow', callers = ['a-*'], operations = ['deploy', 'start', 'work', 'message'], names = ['a-*']",
     "effect = 'deny', callers = ['a-*'], operations = ['deploy', 'start', 'work', 'message'], reason = 'Only a-*'",
 ];
 
 /// The users `a-app` and `b-app`, and the process `a-order` with a job `a-job`, and so for `b`.
-async fn two_teams(more: &str) -> System {
+pub(super) async fn two_teams(more: &str) -> System {
     let users = user("a-app", &[]) + &user("b-app", &[]);
     let settings =
         format!("[broker]\npartitions = 1\n[authentication]\nmode = 'basic'\n{users}{more}");
@@ -41,13 +41,13 @@ async fn two_teams(more: &str) -> System {
     system
 }
 
-async fn deploy(client: &Client<'_>, files: &[(&str, &str)]) -> Outcome {
+pub(super) async fn deploy(client: &Client<'_>, files: &[(&str, &str)]) -> Outcome {
     let parts: Vec<_> =
         files.iter().map(|(name, content)| ("resources", *name, *content)).collect();
     client.upload("/v2/deployments", &parts).await
 }
 
-async fn start(client: &Client<'_>, process: &str) -> Outcome {
+pub(super) async fn start(client: &Client<'_>, process: &str) -> Outcome {
     client.call(CREATE, json!({"processDefinitionId": process})).await
 }
 
@@ -132,7 +132,7 @@ async fn every_rpc_route_and_tool_has_the_operation_that_the_manual_lists() {
 async fn a_team_keeps_to_its_names_and_other_teams_are_not_affected() {
     let system = two_teams("").await;
     let [a, b] = ["a-app", "b-app"].map(|name| system.user(name));
-    let foreign_key = start(&b, "b-order").await.json()["processDefinitionKey"].clone();
+    assert!(start(&b, "b-order").await.is_ok());
     system.set_rules(&TEAM_A);
     for (route, template) in [
         (CREATE, r#"{"processDefinitionId": "X-order"}"#),
@@ -147,16 +147,6 @@ async fn a_team_keeps_to_its_names_and_other_teams_are_not_affected() {
         a.must(route, template.replace('X', "a")).await;
         b.must(route, template.replace('X', "a")).await;
     }
-    let by_key = json!({"processDefinitionKey": foreign_key});
-    assert_eq!(
-        a.call(CREATE, &by_key).await.json()["detail"],
-        "Access rule 2 denies the operation 'start': Only a-*. The rules need the process id, which \
-         this call does not have. Create the instance with processDefinitionId, or bpmnProcessId \
-         in gRPC, and no key."
-    );
-    b.must(CREATE, &by_key).await;
-    let deletion = format!("POST /v2/resources/{}/deletion", text(&foreign_key));
-    assert_eq!(a.call(&deletion, "").await.status, 403);
 
     let own = empty_process("a-new");
     let foreign = empty_process("b-order");
@@ -327,4 +317,14 @@ async fn refusals_and_reports_are_audited_counted_and_shown() {
         let problem = problems.as_array().expect("a list").iter().find(|it| it["kind"] == kind);
         assert!(text(&problem.expect(kind)["evidence"]).ends_with(example), "{problems}");
     }
+}
+
+#[tokio::test]
+async fn a_team_that_may_not_read_sees_the_status_of_only_its_own_jobs() {
+    let system = two_teams("").await;
+    system.set_rules(&[TEAM_A[0], "effect = 'deny'"]);
+    let asked = json!({"jobTypes": ["b-job", "a-job"]});
+    let status = system.user("a-app").must("POST /v2/job-types/status", asked).await;
+    assert_eq!(status["items"].as_array().map(Vec::len), Some(1), "{status}");
+    assert_eq!(status["items"][0]["jobType"], "a-job");
 }

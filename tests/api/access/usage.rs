@@ -66,6 +66,26 @@ async fn every_path_counts_once_and_only_the_admin_port_names_callers() {
 }
 
 #[tokio::test]
+async fn a_messages_audit_entry_has_its_key_and_its_instance_but_no_correlation_key() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let audit = format!("[audit_log]\nenabled = true\nfile = {:?}", log.path());
+    let system = super::rules::two_teams(&audit).await;
+    let start = r#"<startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent>"#;
+    let model = crate::fixture::process_with("paid", start, r#"<message id="m" name="paid"/>"#);
+    assert!(super::rules::deploy(&system.user("b-app"), &[("p.bpmn", &model)]).await.is_ok());
+    let a = system.user("a-app");
+    let message = json!({"name": "paid", "correlationKey": "loan-4711"});
+    let correlated = a.must("POST /v2/messages/correlation", &message).await;
+    let published = a.must("POST /v2/messages/publication", &message).await;
+
+    let entries = audited(log.path(), "a-app", 2).await;
+    assert_eq!(entries[0]["key"], text(&correlated["messageKey"]));
+    assert_eq!(entries[0]["process_instance_key"], text(&correlated["processInstanceKey"]));
+    assert_eq!(entries[1]["key"], text(&published["messageKey"]));
+    assert!(!json!(entries).to_string().contains("loan-4711"));
+}
+
+#[tokio::test]
 async fn audit_entries_name_the_deployed_ids_the_tool_and_the_batch() {
     let log = tempfile::NamedTempFile::new().expect("a file");
     let audit = format!("[audit_log]\nenabled = true\nfile = {:?}", log.path());

@@ -174,7 +174,7 @@ async fn each_message_of_mcp_has_the_operation_of_its_tool() {
 }
 
 #[actix_rt::test]
-async fn credentials_that_the_cluster_checks_are_identified_and_a_session_is_not() {
+async fn credentials_that_the_cluster_checks_are_identified_and_a_session_without_a_user_is_not() {
     let fenced = Fenced::by(&["effect = 'deny', callers = ['team-*']"]).await;
     for line in ["POST /operate/api/batch", "POST /v1/tasks/search"] {
         assert_eq!(fenced.verdict(of_demo(line)).await, "passes", "{line}");

@@ -10,7 +10,7 @@ async fn a_rule_with_names_skips_only_the_calls_that_have_no_process_id() {
     verify(&format!("{} --run-process", target(&gateway)), "")
         .exits(0)
         .has("jobs", "pass", "over REST", "")
-        .has("instances", "skip", "refuses creations by key", "")
+        .has("instances", "pass", "", "")
         .has("expressions", "skip", "refuses conditionals", "");
     assert_nothing_is_left(&gateway).await;
 }

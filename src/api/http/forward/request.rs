@@ -117,10 +117,9 @@ pub(super) fn headers(
             built.try_append(http::HeaderName::try_from(name)?, value.as_bytes().try_into()?)?;
         }
     }
-    // HTTP/2 may split cookies over several fields; HTTP/1.1 allows only one (RFC 9113, 8.2.3).
-    let cookies: Vec<_> = given.get_all(COOKIE).map(HeaderValue::as_bytes).collect();
+    let cookies = cookies(request);
     if !cookies.is_empty() {
-        built.insert(http::header::COOKIE, cookies.join(&b"; "[..]).try_into()?);
+        built.insert(http::header::COOKIE, cookies.try_into()?);
     }
     built.insert(FORWARDED_PROTO, http::HeaderValue::from_static(public.scheme()));
     if let Some(authority) = &public.authority {
@@ -136,6 +135,12 @@ pub(super) fn headers(
         built.insert(FORWARDED_FOR, client.to_string().try_into()?);
     }
     Ok(built)
+}
+
+/// The `cookie` header that the cluster gets. HTTP/2 may split it over several fields, but HTTP/1.1
+/// allows only one (RFC 9113, 8.2.3).
+pub(in crate::http) fn cookies(request: &HttpRequest) -> Vec<u8> {
+    Vec::from_iter(request.headers().get_all(COOKIE).map(HeaderValue::as_bytes)).join(&b"; "[..])
 }
 
 /// A request body that is ready to be sent.

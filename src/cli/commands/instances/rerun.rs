@@ -45,7 +45,7 @@ pub(crate) async fn run(
         tags: plan.tags,
         ..CreateProcessInstanceRequest::default()
     };
-    // Not by its key, which access rules cannot judge.
+    // Not by its key, which access rules cannot always resolve.
     creation.bpmn_process_id = instance.process_definition_id;
     // Brokers learn of a new version before the searches do.
     creation.version = if client.searches_lag().await { -1 } else { plan.version };

@@ -26,6 +26,7 @@ fn request() -> Request<'static> {
         names: names("a-order"),
         tenants: names("<default>"),
         bytes: Ok(1024),
+        has_secret_names: false,
     }
 }
 
@@ -37,12 +38,12 @@ fn refused_by(rules: &RuleSet, request: &Request<'_>) -> Option<usize> {
 fn the_first_allow_or_deny_decides_and_a_report_does_not() {
     let rules = set("{effect = 'report'}, {effect = 'allow', callers = ['ann']}, \
                      {effect = 'report'}, {effect = 'deny', operations = ['deploy']}");
-    let allowed = Decision { reported_by: vec![1], refusal: None };
+    let allowed = Decision { reported_by: vec![1], ..Decision::default() };
     assert_eq!(rules.decide(&request(), Millis(0)), allowed);
     let bob = Request { caller: names("bob"), ..request() };
     let message = "Access rule 4 denies the operation 'deploy'".to_owned();
     let refusal = Some(Refusal { rule: 4, message, has_doubt: false });
-    let denied = Decision { reported_by: vec![1, 3], refusal };
+    let denied = Decision { reported_by: vec![1, 3], refusal, ..Decision::default() };
     assert_eq!(rules.decide(&bob, Millis(0)), denied);
     assert_eq!(refused_by(&rules, &Request { operation: AccessOperation::Read, ..bob }), None);
 }
@@ -161,4 +162,27 @@ fn a_reload_keeps_the_counts_of_unchanged_rules() {
     assert_ne!(new.digest(), old.digest());
     assert_eq!(old.digest(), set("{effect = 'report'}, {effect = 'deny'}").digest());
     assert_eq!(set("").digest(), 0);
+}
+
+#[test]
+fn only_a_rule_that_may_match_lacks_a_fact() {
+    let unknown = Request { names: names("?"), groups: names("?"), ..request() };
+    for (rules, expected) in [
+        ("{effect = 'deny', names = ['a']}", (true, false)),
+        ("{effect = 'deny', groups = ['a']}", (false, true)),
+        ("{effect = 'allow', names = ['a']}, {effect = 'deny', groups = ['a']}", (true, true)),
+        ("{effect = 'deny', callers = ['bob'], names = ['a'], groups = ['a']}", (false, false)),
+        ("{effect = 'deny'}, {effect = 'deny', names = ['a']}", (false, false)),
+    ] {
+        let decision = set(rules).decide(&unknown, Millis(0));
+        assert_eq!((decision.lacks_names, decision.lacks_caller), expected, "{rules}");
+    }
+}
+
+#[test]
+fn a_repeated_call_is_logged_once_a_minute() {
+    let rules = set("{effect = 'deny'}, {effect = 'deny'}");
+    let calls = [(1, "a", 0), (1, "a", 59_999), (1, "b", 1), (2, "a", 1), (1, "a", 60_000)];
+    let logged = calls.map(|(rule, call, now)| rules.is_news(rule, call, Millis(now)));
+    assert_eq!(logged, [true, false, true, true, true]);
 }

@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
@@ -63,16 +64,18 @@ pub(super) struct Api {
 impl Api {
     pub(super) fn new(config: &Config) -> Result<Self, TlsError> {
         let rest = &config.rest;
-        let timeout = config.authentication.timeout;
+        Self::at(&rest.reads_from, &rest.reads_ca_file, config.authentication.timeout)
+    }
+
+    pub(super) fn at(
+        addresses: &[String],
+        ca_file: &str,
+        timeout: Duration,
+    ) -> Result<Self, TlsError> {
         let base = |address: &String| address.trim_end_matches('/').to_owned();
         Ok(Self {
-            client: Client::new(
-                "rest.reads_ca_file",
-                &rest.reads_ca_file,
-                timeout,
-                Egress::Direct,
-            )?,
-            addresses: rest.reads_from.iter().map(base).collect(),
+            client: Client::new("rest.reads_ca_file", ca_file, timeout, Egress::Direct)?,
+            addresses: addresses.iter().map(base).collect(),
             has_wrong_path: OnceLock::new(),
             preferred: AtomicUsize::new(0),
         })
@@ -145,7 +148,7 @@ impl Api {
     }
 
     /// Tries each address in turn until one of them makes a decision.
-    async fn with_failover<T, F>(
+    pub(super) async fn with_failover<T, F>(
         &self,
         path: &str,
         request: impl Fn(String) -> F,
@@ -175,6 +178,6 @@ impl Api {
     }
 }
 
-fn scoped(physical_tenant: Option<&str>, path: &str) -> String {
+pub(super) fn scoped(physical_tenant: Option<&str>, path: &str) -> String {
     physical_tenant.map_or_else(|| path.to_owned(), |id| format!("/physical-tenants/{id}{path}"))
 }

@@ -2,7 +2,7 @@
 //!
 //! `api` makes the requests, `verifier` caches and shares their results, `probe` finds out whether
 //! the cluster is secured at all, `settings` how it treats tenants and groups, and `lease` lets
-//! long-lived calls notice when access ends.
+//! long-lived calls notice when access ends. `reader` asks for what access rules need, in any mode.
 //!
 //! A call's `authorization` header goes to `GET /v2/authentication/me`, below the path of the
 //! call's physical tenant. An acceptance is remembered for `cluster_cache`, but not beyond a
@@ -11,11 +11,13 @@
 mod api;
 mod lease;
 mod probe;
+mod reader;
 mod settings;
 mod verifier;
 
 pub use api::DocumentPermission;
 pub use lease::Lease;
 pub use probe::Protection;
+pub use reader::ClusterReader;
 pub use settings::TenantChecks;
 pub(super) use verifier::Cluster;

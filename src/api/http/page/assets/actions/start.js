@@ -54,7 +54,7 @@ export async function startDialog(definition, { given = undefined, at = undefine
     : jsonField('Variables, as JSON', indented(given?.json ?? sessionStorage.getItem(storageKey) ?? '{}'));
   const remark = make('p', { class: 'muted' }, given?.remark ?? (schema ? '' : await hint(definition)));
   const request = {
-    // Not by its key, which access rules cannot judge.
+    // Not by its key, which access rules cannot always resolve.
     processDefinitionId: id,
     processDefinitionVersion: version,
     startInstructions: at && [{ elementId: at.id }],
