@@ -1,16 +1,25 @@
-//! The access rules and how many calls each has refused: `/access`, and their metric.
+//! The access rules and how many calls each has refused: in the fleet at `/access`, and at this
+//! gateway in their metric.
 
+use std::sync::Arc;
+
+use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
+use super::listing::{is_for_fleet, member};
+use super::responses::{bad_request, json};
 use beegate_actors::gateway::Gateway;
 use beegate_config::{AccessEffect, AccessRule};
 use beegate_metrics::{Exposition, Kind};
+use beegate_rest_model::admin::Member;
 
 #[derive(Serialize)]
-pub(super) struct Rules {
+struct Rules {
     /// Equal for gateways with the same rules.
     digest: String,
     rules: Vec<Listed>,
+    /// The gateways that were asked. One with an error is missing from the sums.
+    gateways: Vec<Member>,
 }
 
 #[derive(Serialize)]
@@ -22,17 +31,23 @@ struct Listed {
     refusals: u64,
 }
 
-pub(super) fn all(gateway: &Gateway) -> Rules {
-    let rules = gateway.access().rules();
-    let listed = |(number, rule, refusals): (usize, &AccessRule, u64)| Listed {
+pub(super) async fn all(request: &HttpRequest, gateway: &Gateway) -> HttpResponse {
+    let whole_fleet = match is_for_fleet(request) {
+        Ok(whole_fleet) => whole_fleet,
+        Err(error) => return bad_request(request, &error),
+    };
+    let rules = Arc::clone(&gateway.access().rules());
+    let (others, asked) = gateway.workers().refusals_of_others(whole_fleet, rules.digest()).await;
+    let listed = |(number, rule, own): (usize, &AccessRule, u64)| Listed {
         number,
         rule: rule.clone(),
-        refusals,
+        refusals: own + others.iter().filter_map(|counts| counts.get(number - 1)).sum::<u64>(),
     };
-    Rules {
+    json(&Rules {
         digest: format!("{:016x}", rules.digest()),
         rules: rules.counted().map(listed).collect(),
-    }
+        gateways: asked.into_iter().map(member).collect(),
+    })
 }
 
 pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {

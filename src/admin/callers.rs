@@ -1,10 +1,12 @@
-//! The usage by caller, as `/callers` and as metrics.
+//! The usage by caller: that of the fleet at `/callers`, and that of this gateway as metrics.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actix_web::HttpResponse;
+use actix_web::{HttpRequest, HttpResponse};
 
-use super::responses::json;
+use super::listing::{is_for_fleet, member};
+use super::responses::{bad_request, json};
 use beegate_actors::gateway::Gateway;
 use beegate_metrics::{Exposition, Kind, text};
 use beegate_rest_model::callers::{Callers, Usage};
@@ -22,8 +24,19 @@ pub(super) async fn drop_idle(gateway: &Gateway) {
     }
 }
 
-pub(super) fn list(gateway: &Gateway) -> HttpResponse {
-    json(&Callers { callers: gateway.request_log().usage() })
+pub(super) async fn list(request: &HttpRequest, gateway: &Gateway) -> HttpResponse {
+    let whole_fleet = match is_for_fleet(request) {
+        Ok(whole_fleet) => whole_fleet,
+        Err(error) => return bad_request(request, &error),
+    };
+    let (others, asked) = gateway.workers().usage_of_others(whole_fleet).await;
+    let mut sums = BTreeMap::<_, Usage>::new();
+    for row in gateway.request_log().usage().into_iter().chain(others.into_iter().flatten()) {
+        let key = (row.caller.clone(), row.tenant.clone(), row.operation.clone());
+        sums.entry(key).and_modify(|sum| sum.add(&row)).or_insert(row);
+    }
+    let gateways = asked.into_iter().map(member).collect();
+    json(&Callers { callers: sums.into_values().collect(), gateways })
 }
 
 /// The admin port's `/metrics`. It has no others, so that scraping both ports counts nothing twice.

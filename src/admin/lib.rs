@@ -268,8 +268,8 @@ impl Admin {
             Endpoint::ChangeJobRule => {
                 job_types::change(request, payload, gateway, backlog, variable).await
             }
-            Endpoint::AccessRules => json(&access_rules::all(gateway)),
-            Endpoint::Callers => callers::list(gateway),
+            Endpoint::AccessRules => access_rules::all(request, gateway).await,
+            Endpoint::Callers => callers::list(request, gateway).await,
             Endpoint::CallerMetrics => callers::metrics(gateway),
             Endpoint::Quotas => json(&gateway.quotas()),
             Endpoint::Cluster => cluster::respond(gateway),

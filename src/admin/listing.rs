@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use actix_web::HttpRequest;
+use actix_web::error::QueryPayloadError;
+use actix_web::web::Query;
+use serde::Deserialize;
+
 use super::backlog::{Backlog, Count, State, state_of};
 use beegate_actors::gateway::{
     EffectFields, Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
@@ -11,6 +16,25 @@ use beegate_model::{DEFAULT_PHYSICAL_TENANT, PHYSICAL_TENANT};
 use beegate_request_log::iso_time;
 use beegate_rest_model::admin::{JobType, Member, Reply, RuleReport};
 use beegate_runtime::clock::wall;
+
+/// Which gateways a request is about.
+#[derive(Default, Deserialize, PartialEq)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Scope {
+    #[default]
+    Fleet,
+    Local,
+}
+
+/// Whether a request that has only the parameter `scope` asks for the whole fleet.
+pub(super) fn is_for_fleet(request: &HttpRequest) -> Result<bool, QueryPayloadError> {
+    #[derive(Deserialize)]
+    struct Scoped {
+        #[serde(default)]
+        scope: Scope,
+    }
+    Query::<Scoped>::from_query(request.query_string()).map(|query| query.scope == Scope::Fleet)
+}
 
 pub(super) struct Listing {
     pub(super) report: Report,
@@ -158,7 +182,9 @@ pub(super) fn rule_report(rule: &Rule) -> RuleReport {
     }
 }
 
-fn member(MemberOutcome { member_id, own, error, admin_url, .. }: MemberOutcome) -> Member {
+pub(super) fn member(
+    MemberOutcome { member_id, own, error, admin_url, .. }: MemberOutcome,
+) -> Member {
     Member { member_id, own, reply: Reply::Report { responded: error.is_none(), admin_url }, error }
 }
 

@@ -43,13 +43,13 @@ pub(super) static ROUTES: &[Route] = &[
     any(Rest("/job-types/{type}/…"), Endpoint::ChangeJobRule)
         .listed("POST pause or resume; PUT or DELETE limit: see docs/reference/admin.md"),
     get(Exact("/callers"), Endpoint::Callers)
-        .listed("requests and bytes by caller, tenant and operation, since the start"),
+        .listed("the fleet's requests and bytes by caller, tenant and operation: ?scope=local"),
     get(Exact("/metrics"), Endpoint::CallerMetrics)
-        .listed("the same for Prometheus; the monitoring port has all other metrics"),
+        .listed("this gateway's, for Prometheus; the monitoring port has all other metrics"),
     get(Exact("/quotas"), Endpoint::Quotas)
         .listed("quota usage of clients and tenants, most refused first"),
     get(Exact("/access"), Endpoint::AccessRules)
-        .listed("the access rules, and how many calls each has refused"),
+        .listed("the access rules, and how many calls each has refused in the fleet: ?scope=local"),
     get(Exact("/cluster"), Endpoint::Cluster)
         .listed("members, partitions and leaders, each with the age and source of the fact"),
     get(Exact("/cluster/gateways"), Endpoint::Discovery)

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::audit;
 use super::backlog::Backlog;
-use super::listing::{Listing, confirmations, job_types_of, name_of, suggestion};
+use super::listing::{Listing, Scope, confirmations, job_types_of, name_of, suggestion};
 use super::problems::Diagnosis;
 use super::responses::{bad_request, json as json_response, problem, wrong_method};
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
@@ -17,14 +17,6 @@ use beegate_rest_model::admin::{Disconnection, JobType, State, Workers};
 
 /// How disconnecting a worker appears in the request and audit logs.
 const DISCONNECT: Operation = Operation::of_operator("DELETE", "/workers/{name}");
-
-#[derive(Default, Deserialize, PartialEq)]
-#[serde(rename_all = "snake_case")]
-enum Scope {
-    #[default]
-    Fleet,
-    Local,
-}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,4 +1,4 @@
-// The access rules with their refusals, and the usage by caller.
+// The access rules with their refusals, and the usage by caller, in the whole fleet.
 
 import { $, free, num, rows, state, text } from './dom.js';
 import { NONE, bytes, count } from './format.js';
@@ -10,6 +10,14 @@ const CONDITIONS = ['operations', 'callers', 'groups', 'names', 'tenants', 'larg
 
 const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
 const date = (moment) => new Date(moment).toLocaleString();
+
+/** Says which gateways the sums lack. */
+function coverage(gateways) {
+  const missing = gateways.filter((one) => !one.responded);
+  if (gateways.length <= 1) return '';
+  const causes = missing.map((one) => ` Without ${one.member_id}: ${one.error}.`);
+  return `From ${gateways.length - missing.length} of ${gateways.length} gateways.${causes.join('')}`;
+}
 
 function period({ from, until }, now) {
   if (until && Date.parse(until) <= now) return state('idle', `ended ${date(until)}`);
@@ -35,6 +43,7 @@ function ruleRow(rule, now) {
 }
 
 let usage = [];
+let usageCoverage = '';
 const calls = (one) => one.ok + one.denied + one.rejected + one.failed + one.cancelled;
 
 function usageRow(one) {
@@ -57,7 +66,8 @@ function drawUsage() {
   const wanted = $('callers-filter').value.trim().toLowerCase();
   const matches = (one) => [one.caller, one.tenant, one.operation].some((name) => name.toLowerCase().includes(wanted));
   const matching = usage.filter((one) => matches(one) && (one.denied > 0 || !$('callers-denied').checked));
-  text($('callers-note'), matching.length > ROWS_MAX ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '');
+  const cut = matching.length > ROWS_MAX ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '';
+  text($('callers-note'), `${usageCoverage} ${cut}`.trim());
   rows(
     $('caller-rows'),
     matching.slice(0, ROWS_MAX).map(usageRow),
@@ -66,11 +76,14 @@ function drawUsage() {
 }
 
 onAddress(drawUsage);
-show(['/access', '/gateway'], 1, ({ rules }, { now }) => {
+show(['/access', '/gateway'], 1, ({ rules, gateways }, { now }) => {
+  text($('access-note'), coverage(gateways));
+  $('access-note').hidden = gateways.length <= 1;
   const wanted = rules.map((rule) => ruleRow(rule, now));
   rows($('access-rows'), wanted, 'there is no rule in access.rules');
 });
-show(['/callers'], 2, ({ callers }) => {
+show(['/callers'], 2, ({ callers, gateways }) => {
+  usageCoverage = coverage(gateways);
   usage = callers.toSorted((a, b) => calls(b) - calls(a));
   drawUsage();
 });

@@ -167,7 +167,7 @@ pub enum Task {
     /// Lists the job types and workers of a gateway's fleet.
     #[command(alias = "worker")]
     Workers(workers::WorkersArguments),
-    /// Lists who has called a gateway, with their requests and bytes.
+    /// Lists who has called the fleet, with their requests and bytes.
     Callers(callers::CallersArguments),
     /// Pauses, throttles and protects job types for all workers.
     #[command(alias = "job-type")]

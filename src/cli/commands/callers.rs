@@ -1,4 +1,4 @@
-//! `beegate callers`: who has used a gateway since its start.
+//! `beegate callers`: who has used the gateways of a fleet since their starts.
 
 use std::process::ExitCode;
 
@@ -7,6 +7,7 @@ use http::Method;
 
 use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
+use crate::output::workers::warn_about;
 use crate::output::{print_result, table};
 use beegate_rest_model::callers::{Callers, Usage};
 use beegate_rest_model::{Object, object};
@@ -22,8 +23,9 @@ pub struct CallersArguments {
 pub(crate) async fn run(_: (), client: &AdminClient) -> Result<ExitCode, CallError> {
     let body = client.request::<Callers>(Method::GET, "/callers", None).await?;
     let table = table(body.callers.iter().map(row));
-    let text = table.strip_prefix('\n').unwrap_or("This gateway has not finished a call yet.");
+    let text = table.strip_prefix('\n').unwrap_or("No call has finished yet.");
     print_result(client.json, &body, text);
+    warn_about(&body.gateways, "is missing from these counts");
     Ok(ExitCode::SUCCESS)
 }
 

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod breaker;
+mod callers;
 mod commands;
 mod delivery;
 pub mod fleet;
