@@ -40,6 +40,7 @@ mod problems;
 mod process;
 mod requests;
 mod responses;
+mod role;
 mod routes;
 mod sessions;
 mod tap;
@@ -72,6 +73,7 @@ use beegate_api::server::operator_port;
 use beegate_config::{Config, SlowLog};
 use beegate_runtime::subsystem::Subsystem;
 use responses::{json, problem, reads};
+use role::Role;
 use routes::{Endpoint, ROUTES, Route};
 
 /// Binds the admin endpoints to `admin.host` and `admin.port`.
@@ -182,11 +184,18 @@ enum Resource<'a> {
 async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
     let resource = admin.find(&request);
     let is_page = matches!(resource, Resource::PageFile(_));
-    let refusal = admin.access.load().refusal(&request, is_page);
+    let rules = admin.access.load_full();
+    let role = rules.role(&request).unwrap_or(Role::Reader);
+    let refusal = rules.refusal(&request, is_page);
+    // Live streams notice a reload when these rules are dropped.
+    drop(rules);
     let mut response = match refusal {
         Some(refusal) => refusal,
-        None => admin.respond(resource, &request, payload).await,
+        None => admin.respond(resource, &request, payload, role).await,
     };
+    if role == Role::Reader {
+        response = role::without_messages(response).await;
+    }
     access::secure(&mut response);
     response
 }
@@ -214,6 +223,7 @@ impl Admin {
         resource: Resource<'_>,
         request: &HttpRequest,
         payload: web::Payload,
+        role: Role,
     ) -> HttpResponse {
         let takes_any_method =
             matches!(resource, Resource::Route(route, _) if route.takes_any_method);
@@ -224,10 +234,13 @@ impl Admin {
             Resource::PageFile(file) => assets::respond(file, request),
             Resource::Observation(observation) => match &observation.body {
                 Body::State(state) => json(&state()),
-                Body::Lines(open) => tap::live(open(), tap::JSON_LINES, self.revoked(request)),
+                Body::Lines(_) if role == Role::Reader => role::forbidden(request, "see payloads"),
+                Body::Lines(open) => {
+                    tap::live(open(), tap::JSON_LINES, self.revoked(request, role))
+                }
             },
             Resource::Route(route, variable) => {
-                self.serve(route.endpoint, &variable, request, payload).await
+                self.serve(route.endpoint, &variable, request, payload, role).await
             }
             Resource::Unknown => {
                 let detail = "GET / lists the endpoints".to_owned();
@@ -242,6 +255,7 @@ impl Admin {
         variable: &str,
         request: &HttpRequest,
         payload: web::Payload,
+        role: Role,
     ) -> HttpResponse {
         let gateway = &self.gateway;
         let backlog = &self.diagnosis.backlog;
@@ -254,7 +268,7 @@ impl Admin {
                 audit::actuator(request, gateway, serving).await
             }
             Endpoint::UnknownActuator => Miss::NotFound.response(request),
-            Endpoint::Gateway => json(&self.overview.snapshot(gateway)),
+            Endpoint::Gateway => json(&self.overview.snapshot(gateway, role)),
             Endpoint::Problems => workers::problems(request, &self.diagnosis).await,
             Endpoint::Events => json(&gateway.recent_events()),
             Endpoint::History => json(&self.diagnosis.history.snapshot(gateway.clock())),
@@ -278,8 +292,10 @@ impl Admin {
             Endpoint::Drain => self.drain(request),
             Endpoint::Loggers => loggers::list(request),
             Endpoint::Logger => loggers::read_or_change(request, payload, variable).await,
-            Endpoint::Tap => tap::tap(request, gateway, self.tap_payloads, self.revoked(request)),
-            Endpoint::SlowRequests => requests::slow(gateway, &self.slow_log),
+            Endpoint::Tap => {
+                tap::tap(request, gateway, role, self.tap_payloads, self.revoked(request, role))
+            }
+            Endpoint::SlowRequests => requests::slow(gateway, &self.slow_log, role),
         }
     }
 
@@ -306,8 +322,8 @@ impl Admin {
     }
 
     /// Resolves when a live stream must end, because its reader has lost access.
-    fn revoked(&self, request: &HttpRequest) -> impl Future + use<> {
-        access::revoked(Arc::clone(&self.access), request.clone())
+    fn revoked(&self, request: &HttpRequest, role: Role) -> impl Future + use<> {
+        access::revoked(Arc::clone(&self.access), request.clone(), role)
     }
 }
 

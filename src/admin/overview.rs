@@ -5,6 +5,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use super::process;
+use super::role::Role;
 use beegate_actors::gateway::{Gateway, TopologyStatus};
 use beegate_api::gateway_version;
 use beegate_config::Config;
@@ -46,7 +47,7 @@ impl Overview {
     }
 
     /// The response body.
-    pub(super) fn snapshot(&self, gateway: &Gateway) -> Value {
+    pub(super) fn snapshot(&self, gateway: &Gateway, role: Role) -> Value {
         let topology = gateway.statuses::<TopologyStatus>().pop();
         let member = topology.and_then(|actor| actor.observed.own_id);
         let view = gateway.view();
@@ -67,6 +68,7 @@ impl Overview {
             "dev": self.is_dev,
             "dev_cluster": gateway.config().broker.dev_cluster,
             "tap_payloads": gateway.config().admin.tap_payloads,
+            "read_only": role == Role::Reader,
             "cluster": self.cluster,
             "processes_page": self.processes_page,
             "member": member,

@@ -2,12 +2,13 @@
 
 use actix_web::HttpResponse;
 
+use super::role::Role;
 use beegate_actors::gateway::Gateway;
 use beegate_config::SlowLog;
 use beegate_request_log::Entry;
 
 /// The slow calls, as `docs/reference/admin.md` describes them.
-pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
+pub(super) fn slow(gateway: &Gateway, settings: &SlowLog, role: Role) -> HttpResponse {
     let (count, slowest, recent) = {
         let mut slow = gateway.request_log().slow();
         let recent: Vec<Entry> = slow.recent().cloned().collect();
@@ -23,7 +24,10 @@ pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
             if index > 0 {
                 body.push(',');
             }
-            entry.admin_json(&mut body);
+            match role {
+                Role::Operator => entry.admin_json(&mut body),
+                Role::Reader => entry.json(&mut body),
+            }
         }
         body.push(']');
     }

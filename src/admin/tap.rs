@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt as _};
 
 use super::responses::problem;
+use super::role::{Role, forbidden};
 use beegate_actors::gateway::Gateway;
 use beegate_model::event;
 use beegate_request_log::{Event, Filter};
@@ -48,6 +49,7 @@ pub(super) fn live(
 pub(super) fn tap(
     request: &HttpRequest,
     gateway: &Gateway,
+    role: Role,
     allow_payloads: bool,
     revoked: impl Future + 'static,
 ) -> HttpResponse {
@@ -59,9 +61,12 @@ pub(super) fn tap(
     };
     let pairs = query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let filter = match Filter::parse(pairs) {
-        Ok(filter) => filter,
+        Ok(filter) => Filter { messages: role == Role::Operator, ..filter },
         Err(detail) => return bad(detail),
     };
+    if filter.payloads && role == Role::Reader {
+        return forbidden(request, "see payloads");
+    }
     if filter.payloads && !allow_payloads {
         let detail = "payloads require admin.tap_payloads = true".to_owned();
         return problem(path, StatusCode::FORBIDDEN, "Forbidden", detail);

@@ -2,7 +2,7 @@
 
 import { isBusy, runAction, wireActions } from './action.js';
 import { $, make } from './dom.js';
-import { refreshNow } from './gateway.js';
+import { refreshNow, show } from './gateway.js';
 
 /** @import { Outcome } from './action.js' */
 
@@ -11,6 +11,10 @@ const SUCCESS_MS = 20_000;
 
 /** @type {Map<Element, Outcome>} */
 const shown = new Map();
+
+let readOnly = false;
+/** Whether the operator has entered `admin.read_token`, which can change nothing. */
+export const isReadOnly = () => readOnly;
 
 /** @param {(outcome: Outcome) => boolean} isOver */
 function remove(isOver) {
@@ -82,7 +86,17 @@ export function rowButton(label, { confirmation, subject, perform }) {
   const onClick = ({ currentTarget: button }) => {
     if (!isBusy(button) && confirm(confirmation)) act(button, subject, perform);
   };
-  return [label, onClick];
+  return [label, onClick, readOnly];
 }
 
 wireActions({ report, refresh: refreshNow });
+show(['/gateway'], 1, (gateway) => {
+  $('read-only').hidden = !gateway.read_only;
+  if (readOnly === gateway.read_only) return;
+  readOnly = gateway.read_only;
+  for (const id of ['rule-apply', 'level-set']) $(id).disabled = readOnly;
+  // Tables that were drawn before have their buttons in the other state.
+  for (const control of document.querySelectorAll('td.buttons button, #levels td select')) {
+    control.toggleAttribute('disabled', readOnly);
+  }
+});

@@ -16,11 +16,12 @@ pub struct Admin {
     pub port: u16,
     pub tap_payloads: bool,
     pub token: String,
+    pub read_token: String,
     pub tls: ServerTls,
 }
 
 impl Admin {
-    /// Minimum length of the token, in characters.
+    /// Minimum length of a token, in characters.
     pub(crate) const TOKEN_MIN: usize = 16;
 
     /// Whether the admin port is reachable only from this machine.

@@ -43,6 +43,7 @@ mod tests {
         "access_log.file",
         "access_log.format",
         "admin.host",
+        "admin.read_token",
         "admin.tls.certificate_chain_file",
         "admin.tls.client_ca_file",
         "admin.tls.private_key_file",

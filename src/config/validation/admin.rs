@@ -7,19 +7,32 @@ use crate::sections::tls::ClientCertificates;
 impl Config {
     pub(super) fn validate_admin(&self, errors: &mut Vec<String>) {
         let admin = &self.admin;
-        let length = admin.token.chars().count();
-        if length > 0 && length < Admin::TOKEN_MIN {
-            errors.push(format!(
-                "`admin.token` has {length} characters; it needs at least {}",
-                Admin::TOKEN_MIN
-            ));
-        }
-        if !admin.token.bytes().all(|byte| byte.is_ascii_graphic()) {
-            errors.push("`admin.token` must consist of visible ASCII characters".to_owned());
+        for (key, token) in [("token", &admin.token), ("read_token", &admin.read_token)] {
+            let length = token.chars().count();
+            if length > 0 && length < Admin::TOKEN_MIN {
+                errors.push(format!(
+                    "`admin.{key}` has {length} characters; it needs at least {}",
+                    Admin::TOKEN_MIN
+                ));
+            }
+            if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+                errors.push(format!("`admin.{key}` must consist of visible ASCII characters"));
+            }
         }
         let certificates =
             admin.tls.enabled && admin.tls.client_certificates == ClientCertificates::Required;
-        if admin.enabled && length == 0 && !certificates && !admin.is_local() {
+        let is_open = admin.token.is_empty() && !certificates;
+        if !admin.read_token.is_empty() && is_open {
+            errors.push(
+                "`admin.read_token` restricts nobody while a request without it may do everything: \
+                 set `admin.token`, or `admin.tls` with client_certificates = \"required\""
+                    .to_owned(),
+            );
+        }
+        if !admin.read_token.is_empty() && admin.read_token == admin.token {
+            errors.push("`admin.read_token` must differ from `admin.token`".to_owned());
+        }
+        if admin.enabled && is_open && !admin.is_local() {
             errors.push(format!(
                 "`admin.host` is `{}`, which exposes the admin port, and with it control of the cluster, to the network: set `admin.token`, or `admin.tls` with client_certificates = \
                  \"required\", or `admin.host` to 127.0.0.1",
@@ -32,6 +45,25 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_read_token_needs_other_credentials_for_changes() {
+        let errors = |token: &str, read_token: &str, has_certificates| {
+            let mut config = Config::defaults();
+            (config.admin.token, config.admin.read_token) = (token.into(), read_token.into());
+            config.admin.tls.enabled = has_certificates;
+            config.admin.tls.client_certificates = ClientCertificates::Required;
+            let mut errors = Vec::new();
+            config.validate_admin(&mut errors);
+            errors.join(" ")
+        };
+        let full = "0123456789abcdef";
+        let read = "fedcba9876543210";
+        assert_eq!([errors(full, read, false), errors("", read, true)], ["", ""]);
+        assert!(errors("", read, false).starts_with("`admin.read_token` restricts nobody"));
+        assert!(errors(full, full, false).contains("must differ"));
+        assert!(errors(full, "short", false).starts_with("`admin.read_token` has 5 characters"));
+    }
 
     #[test]
     fn a_token_is_required_beyond_loopback() {

@@ -35,6 +35,8 @@ pub struct Filter {
     pub sample: f64,
     /// Whether to include payloads.
     pub payloads: bool,
+    /// Whether to include the error messages that were kept, which may quote variables.
+    pub messages: bool,
 }
 
 /// A filter on the outcome of a call.
@@ -58,6 +60,7 @@ impl Default for Filter {
             min: Duration::ZERO,
             sample: 1.0,
             payloads: false,
+            messages: true,
         }
     }
 }
@@ -219,7 +222,11 @@ impl Tap {
             return;
         };
         let mut json = String::with_capacity(512);
-        entry.admin_json(&mut json);
+        if self.filter.messages {
+            entry.admin_json(&mut json);
+        } else {
+            entry.json(&mut json);
+        }
         json.pop();
         json.push_str(",\"payload\":");
         match &entry.note.payload {

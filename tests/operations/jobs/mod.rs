@@ -8,6 +8,7 @@ mod delivery;
 pub mod fleet;
 mod listing;
 mod problems;
+mod read_token;
 mod rules;
 mod support;
 mod teams;

@@ -65,6 +65,14 @@ spec:
             - name: BEEGATE_MONITORING_CALLER_METRICS
               value: "true"
             {{- end }}
+            {{- with .Values.serviceMonitor.adminSecret }}
+            - name: BEEGATE_ADMIN_HOST
+              value: 0.0.0.0
+            - name: BEEGATE_ADMIN_TOKEN
+              valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: token}}
+            - name: BEEGATE_ADMIN_READ_TOKEN
+              valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: readToken}}
+            {{- end }}
             # Brokers probe this member and push jobs to it, so it advertises the pod's address.
             - name: BEEGATE_CLUSTER_ADVERTISED_HOST
               valueFrom: {fieldRef: {fieldPath: status.podIP}}

@@ -17,7 +17,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "beegate.verifySelector" $ | nindent 14 }}
       {{- end }}
-    - ports: [{port: 9600}]
+    - ports: [{port: 9600}{{ if .Values.serviceMonitor.adminSecret }}, {port: 9601}{{ end }}]
       {{- with .Values.networkPolicy.monitoring }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -13,4 +13,12 @@ spec:
     - port: http
       path: /actuator/prometheus
       interval: {{ .Values.serviceMonitor.interval }}
+    {{- /* With callerMetrics, the monitoring port has the same series. */}}
+    {{- if and .Values.serviceMonitor.adminSecret (not .Values.callerMetrics) }}
+    - port: http-admin
+      path: /metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+      authorization:
+        credentials: {name: {{ .Values.serviceMonitor.adminSecret | quote }}, key: readToken}
+    {{- end }}
 {{- end }}
