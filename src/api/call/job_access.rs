@@ -71,7 +71,7 @@ enum Waiting {
     /// A poll that was refused from its start. It ends after this time, or with the refusal.
     Poll(Duration),
     /// A stream, with what is needed to open it again.
-    Stream { stream: StreamJobs, library_polls: bool, session: SessionHandle },
+    Stream { stream: Box<StreamJobs>, library_polls: bool, session: SessionHandle },
 }
 
 impl JobAccess {
@@ -141,7 +141,8 @@ impl JobAccess {
         };
         let deliveries = self.stream(&stream, library_polls, &session);
         // Its client makes no new call when it is opened again, so it keeps the quota that it has.
-        let call = Waiting::Stream { stream, library_polls, session: session.without_quotas() };
+        let session = session.without_quotas();
+        let call = Waiting::Stream { stream: Box::new(stream), library_polls, session };
         self.patience = Some(Box::new(Patience { shutdown, call }));
         deliveries
     }
