@@ -7,7 +7,7 @@ use clap::Args;
 use crate::client::{Client, GatewayOptions};
 use crate::commands::{run, variables};
 use crate::error::CallError;
-use crate::output::{print, printable, warn};
+use crate::output::{print, printable};
 use beegate_operations::plans;
 use beegate_proto::gateway::CreateProcessInstanceRequest;
 use beegate_rest_model::Key;
@@ -32,12 +32,18 @@ pub(crate) async fn run(
     client: &Client,
 ) -> Result<ExitCode, CallError> {
     let given = variables::object(&arguments.variables)?;
+    let given_names = Vec::from_iter(given.0.keys().cloned());
     let instance = client.find_instance(arguments.key).await?.known;
     let plan = plans::rerun(client, &instance, given).await?;
-    if plan.is_current {
-        warn("a cluster does not record the first values, so the current variables are used");
-    }
     let names = Vec::from_iter(variables::object(&plan.variables)?.0.into_keys());
+    let others = Vec::from_iter(names.iter().filter(|name| !given_names.contains(name)).cloned());
+    if plan.is_current && !others.is_empty() {
+        return Err(CallError::Failed(format!(
+            "a cluster does not record the first value of {}; pass each with --variables JSON, and \
+             null for one that was set later",
+            others.join(", ")
+        )));
+    }
     let mut creation = CreateProcessInstanceRequest {
         variables: plan.variables,
         tenant_id: instance.tenant_id,

@@ -44,10 +44,14 @@ def follows_and_reruns(cluster: Cluster) -> None:
     key = json.loads(cluster.run("""run price.bpmn --variables '{"n": 1}' --json"""))["processInstanceKey"]
     cluster.write("price.bpmn", price("n + 2"))
     cluster.run("deploy price.bpmn")
-    cluster.run(f"instances rerun {key}", "process price, version 2", '"price":3', "the current variables are used")
+    cluster.run(f"instances rerun {key}", "does not record the first value of n, price", code=2)
+    cluster.run(f"""instances rerun {key} --variables '{{"n": 1}}'""", "the first value of price;", code=2)
+    first = '{"n": 1, "price": null}'
+    cluster.run(f"instances rerun {key} --variables '{first}'", "process price, version 2", '"price":3')
     long = cluster.start("price", n=1, items=list(range(3000)))
     cluster.relay.catch_up()
-    cluster.run(f"instances rerun {long}", ",2999]")
+    plan = request(f"{cluster.gateway.rest}/page/instances/{long}/rerun-plan")
+    check(",2999]" in plan["variables"], "the page's rerun has the whole of a long value")
     cluster.run(f"instances test-case {key}", "only the embedded broker", code=2)
     cluster.run("""start price --wait --variables '{"n": 5}'""", '"price":7')
     cluster.write("price.bpmn", price("assert(null, false)"))

@@ -25,7 +25,7 @@ COMMANDS = {
     "incidents": (3, 0),
     "incidents --group": (3, 0),
     "run price.bpmn": (9, 0),
-    "instances rerun {ended}": (13, 0),
+    """instances rerun {ended} --variables '{{"n": 1, "price": null}}'""": (13, 0),
     "instances migrate {claim} --process-version 1": (7, 0),
     "instances move {claim} --from step --to step": (3, 0),
     "tasks complete {task}": (2, 0),
