@@ -79,6 +79,22 @@ fn a_worker_that_ends_or_hangs_is_named() {
 }
 
 #[test]
+fn an_incident_ends_the_wait_unless_another_instance_can_move() {
+    let folder = project();
+    let worker =
+        PRELUDE.to_owned() + r#"while poll; do post "$key/failure" '{"retries": 0}'; done"#;
+    let with = |timeout| {
+        run(&mut test_in(folder.path(), &["--worker", &worker, "--worker-timeout", timeout]))
+    };
+    let (code, out, _) = with("60s");
+    assert_eq!(code, 1);
+    assert_has(&out, &["step 2", "every active instance has an incident, and no job is open"]);
+    folder.write("q.bpmn", &service("q"));
+    folder.write("a.json", &case("real", &[create("q"), create("p"), has_result(1)]));
+    assert_has(&with("3s").1, &["--worker-timeout 3s has passed"]);
+}
+
+#[test]
 fn a_denial_fails_if_a_worker_ends_without_doing_its_job() {
     let folder = project();
     let healthy = assertion("PROCESS_INSTANCE", json!({"hasActiveIncidents": false}));

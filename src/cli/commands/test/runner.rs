@@ -4,7 +4,7 @@
 //! stands still, and jumps to the next timer if a step is not satisfied yet. Nobody knows when real
 //! workers are done, so beside them such a step is repeated while the clock runs.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::actions::Driver;
 use super::broker::Broker;
@@ -16,6 +16,8 @@ use beegate_runtime::clock::whole_millis;
 
 /// How far the clock may jump for one step, in milliseconds: the library's default timeout.
 const PATIENCE: i64 = 10_000;
+/// How long workers get to resolve an incident that blocks a step.
+const INCIDENT_WAIT: Duration = Duration::from_secs(1);
 /// How often mocks and behaviors may act in turn after one step.
 const ROUNDS_MAX: usize = 1000;
 
@@ -70,6 +72,7 @@ impl<'a> Runner<'a> {
     async fn step(&mut self, index: usize, step: &'a Instruction) -> Result<(), Failure> {
         let started = Instant::now();
         let start_time = self.driver.now();
+        let mut blocked_since = None;
         loop {
             // Read first, so that the step sees all that a worker did before it ended.
             let obstacle = self.workers.as_mut().map(|it| it.obstacle(started)).transpose()?;
@@ -90,7 +93,17 @@ impl<'a> Runner<'a> {
                 outcome?;
                 return self.finish(step).await;
             };
-            let time = match (obstacle.flatten(), self.next_due) {
+            let mut obstacle = obstacle.flatten();
+            if let Some(workers) = &self.workers {
+                let due_in = self.next_due.map(|due| due.saturating_sub(start_time));
+                if !workers.are_blocked(self.broker, due_in).await? {
+                    blocked_since = None;
+                } else if blocked_since.get_or_insert_with(Instant::now).elapsed() > INCIDENT_WAIT {
+                    let reason = "every active instance has an incident, and no job is open";
+                    obstacle.get_or_insert_with(|| reason.to_owned());
+                }
+            }
+            let time = match (obstacle, self.next_due) {
                 (Some(reason), _) => {
                     return Err(Failure::mismatch(expected, format!("{actual}; {reason}")));
                 }

@@ -17,8 +17,9 @@ use crate::error::CallError;
 use crate::output::warn;
 use beegate_operations::Rest as _;
 use beegate_rest_model::Key;
-use beegate_rest_model::items::Job;
+use beegate_rest_model::items::{Instance, Job};
 use beegate_rest_model::workers::Report;
+use beegate_runtime::clock::whole_millis;
 use beegate_runtime::os::Shell;
 
 pub(super) const POLL: Duration = Duration::from_millis(20);
@@ -161,6 +162,23 @@ impl Workers {
         let is_late = since.elapsed() > timeout;
         let late = is_late.then(|| format!("--worker-timeout {timeout:?} has passed"));
         Ok(self.ending()?.or(late))
+    }
+
+    /// Whether incidents block all active instances, and neither a job nor a timer can move one before
+    /// the timeout. `due_in` is the time from the start of the wait to the next timer.
+    pub(super) async fn are_blocked(
+        &self,
+        broker: &Broker,
+        due_in: Option<i64>,
+    ) -> Result<bool, CallError> {
+        if due_in.is_some_and(|millis| millis <= whole_millis(self.timeout)) {
+            return Ok(false);
+        }
+        let active: Vec<Instance> = broker.client.all(json!({"state": "ACTIVE"})).await?;
+        if active.is_empty() || active.iter().any(|it| it.has_incident != Some(true)) {
+            return Ok(false);
+        }
+        Ok(broker.client.first::<Job>(select::open_jobs()).await?.is_none())
     }
 
     /// Names a worker that has ended.
