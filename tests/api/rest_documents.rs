@@ -65,7 +65,8 @@ async fn documents_are_stored_read_and_deleted() {
         let read = get(to, "/v2/documents/a%2Fb").await;
         assert_eq!((read.status, read.body.len()), (200, content.len()));
         assert_eq!(read.body, content);
-        assert_eq!(read.header("content-type"), Some("application/octet-stream"));
+        assert_eq!(read.header("content-type"), Some("text/x"));
+        assert_eq!(read.header("content-security-policy"), Some("sandbox; default-src 'none'"));
         assert_eq!(read.header("content-length"), Some("200000"));
         assert_eq!(read.header("x-content-type-options"), Some("nosniff"));
         let disposition = read.header("content-disposition");
@@ -103,7 +104,20 @@ async fn a_download_may_ask_for_the_type_of_its_document() {
     for accepted in ["text/plain", "text/*"] {
         let read = Request::new("GET", "/v2/documents/a").header("Accept", accepted).send(to).await;
         assert_eq!((read.status, read.body.as_str()), (200, "x"), "{accepted}");
-        assert_eq!(read.header("content-type"), Some("application/octet-stream"));
+        assert_eq!(read.header("content-type"), Some("text/plain"));
+    }
+}
+
+#[tokio::test]
+async fn a_document_with_an_invalid_type_is_served_as_bytes() {
+    let fixture = Fixture::without_brokers(config());
+    for (id, stored) in ["pdf", "text/html\r\nSet-Cookie: a=b", "text/ä"].into_iter().enumerate() {
+        let about = json!({"contentType": stored}).to_string();
+        let parts = [metadata("metadata", &about), file("file", "a", "x")];
+        upload(&format!("/v2/documents?documentId={id}"), &parts).send(fixture.rest).await;
+        let read = get(fixture.rest, &format!("/v2/documents/{id}")).await;
+        let served = (read.status, read.header("content-type"));
+        assert_eq!(served, (200, Some("application/octet-stream")), "{stored}");
     }
 }
 
@@ -308,7 +322,9 @@ async fn keys_are_strings_on_request() {
         (400, Some("application/problem+json"))
     );
     let me = get(to, "/v2/authentication/me").await;
-    assert_eq!((me.status, &me.json()["username"]), (200, &json!("anonymous")));
+    let user = me.json();
+    assert_eq!((me.status, &user["isAnonymous"]), (200, &json!(true)));
+    assert_eq!(user["authorizedComponents"], json!(["*"]));
     let document = get(to, "/v2/openapi.json").await;
     assert_eq!((document.status, &document.json()["openapi"]), (200, &json!("3.0.3")));
 }

@@ -82,6 +82,7 @@ async fn a_password_authenticates_on_both_frontends() {
     assert_eq!((anonymous.status, &anonymous.json()["detail"]), (401, &json!("Access Denied")));
     let me = fixture.get_as("/v2/authentication/me", &demo).await.json();
     assert_eq!(me["username"], "demo");
+    assert_eq!(me["isAnonymous"], false);
 
     // Users and mappings are replaced at run time.
     assert_eq!(fixture.tenants_of(&demo).await, ["t1", "t2"]);

@@ -156,11 +156,11 @@ def documents() -> None:
     """Stored documents can be read back, unlike with the JVM gateway 8.6.0."""
     content = ROOT / "tests" / "interop" / "resources" / "parallel.bpmn"
     status, _, stored = curl("-X", "POST", f"{REST}/v2/documents", "-F", f"file=@{content}",
-                             "-F", 'metadata={"customProperties":{"a":1}};type=application/json')
+                             "-F", 'metadata={"customProperties":{"a":1},"contentType":"text/xml"};type=application/json')
     check(status == 201 and stored["metadata"]["customProperties"] == {"a": 1}, "a document")
     path = f"{REST}/v2/documents/{stored['documentId']}"
     status, kind, read = curl(path)
-    check(status == 200 and kind == "application/octet-stream", "its content is served")
+    check(status == 200 and kind == "text/xml", "its content is served with its type")
     check(read == content.read_text(), "and matches the upload")
     check(curl("-X", "DELETE", path)[0] == 204 and curl(path)[0] == 404, "until it is deleted")
     status, _, batch = curl("-X", "POST", f"{REST}/v2/documents/batch",

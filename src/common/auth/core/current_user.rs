@@ -53,7 +53,7 @@ struct Tenant {
 }
 
 impl CurrentUser {
-    /// Whether the API is open. Camunda says so from 8.10.10 on, and beegate by the user's name.
+    /// Whether the API is open. Camunda says so from 8.10.10 on, and beegate 0.2.0 only by the name.
     pub fn is_anonymous(&self) -> bool {
         self.is_anonymous.unwrap_or(self.username.as_deref() == Some("anonymous"))
     }
