@@ -1,6 +1,6 @@
 //! Requests that start a batch operation, or delete one instance from the history.
 //!
-//! The fields of a filter narrow the batch, except those that Camunda overrides for the operation.
+//! A filter only narrows the items to which the operation applies.
 
 use rusqlite::Connection;
 use rusqlite::types::Value;
@@ -124,12 +124,9 @@ fn plan(
     let mut request = parse(&call.request.body)?;
     let change = take_change(&mut request).map_err(str::to_owned)?;
     check_no_other_change(&request).map_err(str::to_owned)?;
-    let mut filter = request.filter.ok_or_else(|| "No filter provided.".to_owned())?;
-    // Overridden fields must be valid too.
-    filter::condition(change.table(), &filter)?;
-    check_filter(&change, &filter)?;
-    filter.retain(|name, _| !is_overridden(&change, name));
+    let filter = request.filter.ok_or_else(|| "No filter provided.".to_owned())?;
     let matching = filter::condition(change.table(), &filter)?;
+    check_filter(&change, &filter)?;
     let matching = value_index::narrow(database, change.table(), &filter, matching)?;
     select(database, call, &change, &matching, request.operation_reference)
 }
@@ -170,21 +167,13 @@ fn check_no_other_change(request: &BatchRequest) -> Result<(), &'static str> {
     }
 }
 
-/// An operation that applies to only one state selects that state, whatever the filter says.
-fn is_overridden(change: &Change, field: &str) -> bool {
-    match field {
-        "state" => matches!(change.instance_states(), Some([_])),
-        "parentProcessInstanceKey" => matches!(change, Change::Suspend | Change::Resume),
-        _ => false,
-    }
-}
-
 fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Invalid> {
     // An empty filter is more likely an error than a request to change everything.
     if is_blank_filter(filter) {
         return Err("At least one of filter criteria is required.".to_owned());
     }
-    if *change != Change::Cancel {
+    // Camunda refuses an impossible state only for these. The others then select nothing.
+    if !matches!(change, Change::Cancel | Change::Suspend | Change::Resume) {
         return Ok(());
     }
     if let (Some(eligible), Some(state)) = (change.instance_states(), filter.get("state")) {
@@ -198,22 +187,7 @@ fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Inval
             }
         }
     }
-    // Camunda 8.10 drops this field, and would cancel every root instance that the others match.
-    if filter.get("parentProcessInstanceKey").is_some_and(asks_for_value) {
-        return Err("filter.parentProcessInstanceKey: only root instances can be cancelled; \
-                    cancel the parent instead"
-            .to_owned());
-    }
     Ok(())
-}
-
-/// Whether a property has a condition other than `$exists: false`.
-fn asks_for_value(property: &Json) -> bool {
-    let Json::Object(operators) = property else { return !is_blank(property) };
-    operators.iter().any(|(name, operand)| match name.as_str() {
-        "$exists" => *operand == true,
-        _ => !is_blank(operand),
-    })
 }
 
 /// Whether a filter lets every item through. One blank alternative of `$or` makes all of it blank.

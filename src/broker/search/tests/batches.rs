@@ -197,20 +197,8 @@ async fn a_batch_operation_takes_the_eligible_instances_that_a_search_finds() {
     for filter in filters_of(&tables::PROCESS_INSTANCES).chain(others) {
         let matching = values(&fixture, "process-instances", &filter, "processInstanceKey").await;
         for (path, mut body, eligible) in operations() {
-            if path.ends_with("cancellation")
-                && filter["parentProcessInstanceKey"]["$exists"] == true
-            {
-                continue;
-            }
             let mut expected: Vec<_> = eligible.iter().map(|index| keys[*index].clone()).collect();
-            let ignored: &[&str] = match path.trim_start_matches("process-instances/") {
-                "cancellation" | "deletion" => &[],
-                "suspension" | "resumption" => &["state", "parentProcessInstanceKey"],
-                _ => &["state"],
-            };
-            if ignored.iter().all(|field| filter.get(field).is_none()) {
-                expected.retain(|key| matching.contains(key));
-            }
+            expected.retain(|key| matching.contains(key));
             body["filter"] = filter.clone();
             let items = selected(&fixture, path, body, "processInstanceKey").await;
             assert_eq!(items, expected, "{path} {filter}");
@@ -253,7 +241,7 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
         ] {
             assert_eq!(refused(path, body.clone(), blank).await, NO_CRITERIA);
         }
-        if !path.ends_with("cancellation") {
+        if !["cancellation", "suspension", "resumption"].iter().any(|it| path.ends_with(it)) {
             continue;
         }
         for state in
@@ -264,8 +252,6 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
         }
     }
     let cancel = "process-instances/cancellation";
-    let detail = refused(cancel, json!({}), json!({"parentProcessInstanceKey": keys[0]})).await;
-    assert!(detail.contains("only root instances"), "{detail}");
     assert!(fixture.items("batch-operations/search", json!({})).await.is_empty());
     let suspended = json!({"filter": {"state": "SUSPENDED"}});
     assert_eq!(selected(&fixture, cancel, suspended, "itemKey").await, [keys[1].clone()]);
