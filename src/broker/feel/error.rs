@@ -44,10 +44,3 @@ pub enum FeelError {
     #[error("{0}")]
     Assertion(String),
 }
-
-impl FeelError {
-    /// Camunda has such years, so null would be a wrong result.
-    pub(crate) fn year_out_of_range() -> FeelError {
-        FeelError::Unsupported { what: "a year before -9999 or after 9999".to_owned() }
-    }
-}

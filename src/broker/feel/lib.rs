@@ -27,6 +27,7 @@ pub use model::budget::Budget;
 pub use model::format::Quoted;
 pub use model::function::{Callable, Function};
 pub use model::measured::Measured;
+pub use model::moment::Moment;
 pub use model::number::Number;
 pub use model::outcome::{Evaluation, Warning, WarningKind};
 pub use model::scope::Scope;

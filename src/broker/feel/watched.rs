@@ -64,6 +64,10 @@ impl Scope for Watched<'_> {
     fn release(&self) -> Release {
         self.scope.release()
     }
+
+    fn is_decision(&self) -> bool {
+        self.scope.is_decision()
+    }
 }
 
 /// A part of `value` whose JSON has the same first `left` characters. It subtracts from `left` at

@@ -72,7 +72,7 @@ pub(crate) fn flow(flow: &Flow) -> String {
     format!("  to {target}, {verdict}: {why}\n{}", reads(&flow.reads, "    "))
 }
 
-/// The lines that say why the scripts and mappings of an element gave null.
+/// The lines that say why the scripts and mappings of an element gave null, or missed an object.
 pub(crate) fn nulls(node: &Node) -> Vec<String> {
     let mut lines = Vec::new();
     for NullResult { target, expression, result, reads: read } in &node.nulls {

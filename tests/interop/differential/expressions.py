@@ -77,6 +77,8 @@ every i in xs satisfies i < _; {f: function(a) _, r: f(_)}.r; string(_); count(_
 """
 
 SYNTAX = r"""
+list contains([{a: 1}], {a: 1}); {a: 1} in [{a: 1}]; list contains(get entries({a: 1}), get entries({a: 1})[1]);
+date("9999-12-31") + duration("P2M"); date and time(date and time("9999-12-31T23:59:59Z"), "Asia/Tokyo");
 1e3; 1.; .5; 1 .5; --1; - -1; ---1; +1; 2 ** -1; -2 ** 2; 2 ** 0.5; 1/3; string(1/3); string(2.50 * 2);
 string(10 ** 30); [1..5]; [1..5].start; ]1..5[; n in ]1..5[; n in 1..5; n in [1..5] and yes; n in xs and yes;
 n in [5] or false; s in ["text"] and n = 5; n in (5) and yes; n in 5 or false; n in > 1 and yes; n in (= 5); n in != 4;

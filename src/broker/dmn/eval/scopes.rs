@@ -69,6 +69,10 @@ impl Scope for LocalScope<'_> {
     fn release(&self) -> Release {
         self.outer.release()
     }
+
+    fn is_decision(&self) -> bool {
+        true
+    }
 }
 
 /// Adds a local variable, and charges for it.

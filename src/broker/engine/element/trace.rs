@@ -5,7 +5,7 @@ use super::expression;
 use crate::execution::transaction::Transaction;
 use crate::records::change::Change;
 use crate::records::explanation::{Read, Trace};
-use beegate_feel::{Expression, Value, Warning, Watched};
+use beegate_feel::{Expression, Value, Warning, WarningKind, Watched};
 use beegate_model::{Behaviour, Key};
 
 /// Evaluates a condition in a scope. Returns whether it is true, and the trace.
@@ -36,7 +36,8 @@ pub fn condition(
     }
 }
 
-/// Evaluates a script or the source of a mapping, and explains a null that FEEL warns about.
+/// Evaluates a script or the source of a mapping, and explains a null or a missed object that FEEL
+/// warns about.
 pub fn assigned(
     tx: &Transaction<'_>,
     scope: Key,
@@ -45,7 +46,8 @@ pub fn assigned(
     target: impl FnOnce() -> String,
 ) -> Result<Value, Failure> {
     let evaluated = expression::evaluate_after(tx, scope, pending, source)?;
-    if !evaluated.warnings.is_empty() && has_null(&evaluated.value) {
+    let is_missed = evaluated.warnings.iter().any(|it| it.kind == WarningKind::ObjectNotFound);
+    if is_missed || (!evaluated.warnings.is_empty() && has_null(&evaluated.value)) {
         tx.explain(|state| {
             // Only this second evaluation is watched, so that other results cost nothing more.
             let visible = expression::visible_after(tx, scope, pending);

@@ -6,6 +6,7 @@ use jiff::tz::Offset;
 use super::{Builtin, Outcome, builtin, text};
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
+use crate::model::moment::Moment;
 use crate::model::number::Number;
 use crate::model::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
 use crate::model::value::Value;
@@ -14,7 +15,7 @@ use beegate_model::{Behaviour, UtcTime};
 
 pub(super) const TABLE: &[Builtin] = &[
     builtin("now", &[&[]], |this, _| Ok(now(this).map(|at| Value::DateTime(at, Some(Zone::GMT))))),
-    builtin("today", &[&[]], |this, _| Ok(now(this).map(|at| Value::Date(at.date())))),
+    builtin("today", &[&[]], |this, _| Ok(now(this).map(|at| Value::Date(at.midnight())))),
     builtin("date", &[&["from"], &["year", "month", "day"]], date),
     builtin(
         "time",
@@ -49,7 +50,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("day of week", &[&["date"]], |_, args| {
         use civil::Weekday::{Friday, Monday, Saturday, Sunday, Thursday, Tuesday, Wednesday};
         Ok(args.first().and_then(day).map(|date| {
-            Value::string(match date.weekday() {
+            Value::string(match date.near().weekday() {
                 Monday => "Monday",
                 Tuesday => "Tuesday",
                 Wednesday => "Wednesday",
@@ -61,10 +62,13 @@ pub(super) const TABLE: &[Builtin] = &[
         }))
     }),
     builtin("day of year", &[&["date"]], |_, args| {
-        Ok(args.first().and_then(day).map(|date| i64::from(date.day_of_year()).into()))
+        Ok(args.first().and_then(day).map(|date| i64::from(date.near().day_of_year()).into()))
     }),
     builtin("week of year", &[&["date"]], |_, args| {
-        Ok(args.first().and_then(day).map(|date| i64::from(date.iso_week_date().week()).into()))
+        Ok(args
+            .first()
+            .and_then(day)
+            .map(|date| i64::from(date.near().iso_week_date().week()).into()))
     }),
     builtin("month of year", &[&["date"]], |_, args| {
         const NAMES: [&str; 12] = [
@@ -81,7 +85,7 @@ pub(super) const TABLE: &[Builtin] = &[
             "November",
             "December",
         ];
-        let month = args.first().and_then(day).map(|date| date.month().unsigned_abs());
+        let month = args.first().and_then(day).map(|date| date.near().month().unsigned_abs());
         Ok(month
             .and_then(|month| NAMES.get(usize::from(month) - 1))
             .map(|name| Value::string(name)))
@@ -91,24 +95,23 @@ pub(super) const TABLE: &[Builtin] = &[
     }),
 ];
 
-fn now(this: &Evaluator<'_>) -> Option<civil::DateTime> {
-    Some(UtcTime::from_millis(this.now)?.0)
+fn now(this: &Evaluator<'_>) -> Option<Moment> {
+    Some(UtcTime::from_millis(this.now)?.0.into())
 }
 
-fn day(value: &Value) -> Option<civil::Date> {
+fn day(value: &Value) -> Option<Moment> {
     match value {
         Value::Date(date) => Some(*date),
-        Value::DateTime(at, _) => Some(at.date()),
+        Value::DateTime(at, _) => Some(at.midnight()),
         _ => None,
     }
 }
 
-fn months_between(from: civil::Date, to: civil::Date) -> i64 {
-    let count = |date: civil::Date| i64::from(date.year()) * 12 + i64::from(date.month()) - 1;
-    let months = count(to) - count(from);
+fn months_between(from: Moment, to: Moment) -> i64 {
+    let months = to.months() - from.months();
     match months {
-        1.. if to.day() < from.day() => months - 1,
-        ..=-1 if to.day() > from.day() => months + 1,
+        1.. if to.near().day() < from.near().day() => months - 1,
+        ..=-1 if to.near().day() > from.near().day() => months + 1,
         months => months,
     }
 }
@@ -121,12 +124,9 @@ fn date(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(match args {
         [Value::String(text)] => Some(Value::from(parse_date(text).map(Value::Date))),
         [value] => day(value).map(Value::Date),
-        [year, _, _] if small::<i32>(year).is_some_and(|year| year.unsigned_abs() > 9999) => {
-            return Err(FeelError::year_out_of_range());
-        }
         [year, month, day] => match (small(year), small(month), small(day)) {
             (Some(year), Some(month), Some(day)) => {
-                civil::Date::new(year, month, day).ok().map(Value::Date)
+                Moment::of_date(year, month, day).map(Value::Date)
             }
             _ => None,
         },
@@ -139,7 +139,7 @@ fn time(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
         [Value::String(text)] => {
             Some(Value::from(parse_time(text).map(|(time, zone)| Value::Time(time, zone))))
         }
-        [Value::DateTime(at, zone)] => Some(Value::Time(at.time(), zone.clone())),
+        [Value::DateTime(at, zone)] => Some(Value::Time(at.near().time(), zone.clone())),
         [Value::Date(_)] => Some(Value::Time(civil::Time::midnight(), Some(Zone::UTC))),
         [hour, minute, second] => clock(hour, minute, second).map(|time| Value::Time(time, None)),
         [hour, minute, second, Value::Null] => {
@@ -173,7 +173,7 @@ fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
             Some(Value::from(parse_date_time(text).map(|(at, zone)| Value::DateTime(at, zone))))
         }
         [date, Value::Time(time, zone)] => day(date).and_then(|date| {
-            let at = date.to_datetime(*time);
+            let at = date.with_time(*time);
             let Some(zone) = zone else { return Some(Value::DateTime(at, None)) };
             let (at, zone) = zone.at(at)?;
             Some(Value::DateTime(at, Some(zone)))
@@ -185,10 +185,6 @@ fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
             };
             let unknown = || FeelError::Failed(format!("Unknown time-zone ID: {name}"));
             let (at, zone) = there.ok_or_else(unknown)?;
-            // The conversion stops at the ends of the range.
-            if at == civil::DateTime::MAX || at == civil::DateTime::MIN {
-                return Err(FeelError::year_out_of_range());
-            }
             Some(Value::DateTime(at, Some(zone)))
         }
         _ => None,

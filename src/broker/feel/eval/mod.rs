@@ -3,4 +3,5 @@
 pub(crate) mod evaluator;
 pub(crate) mod invocation;
 mod iteration;
+mod membership;
 mod operators;

@@ -1,9 +1,10 @@
 //! Operators on values. Each returns `None` if it is not defined for its operands.
 
+use jiff::SignedDuration;
 use jiff::civil;
-use jiff::{SignedDuration, Span};
 
 use crate::model::ast::BinaryOp;
+use crate::model::moment::Moment;
 use crate::model::number::Number;
 use crate::model::value::{RangeValue, Value};
 use crate::model::zone::Zone;
@@ -94,13 +95,10 @@ pub(crate) fn moves_date(op: BinaryOp, left: &Value, right: &Value) -> bool {
 fn shift(point: &Value, duration: SignedDuration) -> Option<Value> {
     match point {
         // A date counts as midnight, and the time of the sum is dropped.
-        Value::Date(date) => {
-            let sum = date.to_datetime(civil::Time::midnight()).checked_add(duration).ok()?;
-            Some(Value::Date(sum.date()))
-        }
-        Value::DateTime(at, None) => Some(Value::DateTime(at.checked_add(duration).ok()?, None)),
+        Value::Date(date) => Some(Value::Date(date.checked_add(duration)?.midnight())),
+        Value::DateTime(at, None) => Some(Value::DateTime(at.checked_add(duration)?, None)),
         Value::DateTime(at, Some(zone)) => {
-            let (at, zone) = zone.convert(at.checked_add(duration).ok()?, zone.clone());
+            let (at, zone) = zone.convert(at.checked_add(duration)?, zone.clone())?;
             Some(Value::DateTime(at, Some(zone)))
         }
         Value::Time(time, zone) => Some(Value::Time(time.wrapping_add(duration), zone.clone())),
@@ -109,11 +107,10 @@ fn shift(point: &Value, duration: SignedDuration) -> Option<Value> {
 }
 
 fn shift_months(point: &Value, months: i64) -> Option<Value> {
-    let span = Span::new().try_months(months).ok()?;
     match point {
-        Value::Date(date) => Some(Value::Date(date.checked_add(span).ok()?)),
+        Value::Date(date) => Some(Value::Date(date.checked_add_months(months)?)),
         Value::DateTime(at, zone) => {
-            let at = at.checked_add(span).ok()?;
+            let at = at.checked_add_months(months)?;
             let Some(zone) = zone else { return Some(Value::DateTime(at, None)) };
             let (at, zone) = zone.at(at)?;
             Some(Value::DateTime(at, Some(zone)))
@@ -199,9 +196,8 @@ pub(crate) fn property(value: &Value, name: &str) -> Option<Value> {
     match value {
         Value::Date(date) => date_property(*date, name),
         Value::Time(time, zone) => time_property(*time, zone.as_ref(), name),
-        Value::DateTime(at, zone) => {
-            date_property(at.date(), name).or_else(|| time_property(at.time(), zone.as_ref(), name))
-        }
+        Value::DateTime(at, zone) => date_property(*at, name)
+            .or_else(|| time_property(at.near().time(), zone.as_ref(), name)),
         Value::Duration(duration) => {
             let seconds = duration.as_secs();
             Some(Value::from(match name {
@@ -228,9 +224,10 @@ pub(crate) fn property(value: &Value, name: &str) -> Option<Value> {
     }
 }
 
-fn date_property(date: civil::Date, name: &str) -> Option<Value> {
+fn date_property(moment: Moment, name: &str) -> Option<Value> {
+    let date = moment.near();
     let number = match name {
-        "year" => i64::from(date.year()),
+        "year" => moment.year(),
         "month" => i64::from(date.month()),
         "day" => i64::from(date.day()),
         "weekday" => i64::from(date.weekday().to_monday_one_offset()),

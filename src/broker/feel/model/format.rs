@@ -6,6 +6,7 @@ use std::fmt;
 use jiff::SignedDuration;
 use jiff::civil;
 
+use super::moment::Moment;
 use super::value::Value;
 use super::zone::Zone;
 
@@ -54,10 +55,10 @@ impl Value {
     pub(crate) fn iso_text(&self) -> Option<String> {
         let mut out = String::new();
         match self {
-            Value::Date(date) => write_date(&mut out, *date),
+            Value::Date(date) => write_date(&mut out, *date, "+"),
             Value::Time(time, zone) => write_iso(&mut out, None, *time, zone.as_ref()),
             Value::DateTime(at, zone) => {
-                write_iso(&mut out, Some(at.date()), at.time(), zone.as_ref())
+                write_iso(&mut out, Some(*at), at.near().time(), zone.as_ref())
             }
             Value::Duration(duration) => write_hours(&mut out, *duration),
             Value::Months(months) => write_period(&mut out, *months),
@@ -68,9 +69,20 @@ impl Value {
     }
 }
 
-fn write_date(out: &mut impl fmt::Write, date: civil::Date) -> fmt::Result {
-    let sign = if date.year() < 0 { "-" } else { "" };
-    write!(out, "{sign}{:04}-{:02}-{:02}", date.year().abs(), date.month(), date.day())
+/// `plus` precedes a year after 9999.
+fn write_date(out: &mut impl fmt::Write, date: Moment, plus: &str) -> fmt::Result {
+    let sign = match date.year() {
+        ..0 => "-",
+        10_000.. => plus,
+        _ => "",
+    };
+    write!(
+        out,
+        "{sign}{:04}-{:02}-{:02}",
+        date.year().abs(),
+        date.near().month(),
+        date.near().day()
+    )
 }
 
 fn write_time(out: &mut impl fmt::Write, time: civil::Time) -> fmt::Result {
@@ -89,12 +101,12 @@ fn write_fraction(out: &mut impl fmt::Write, nanos: u32) -> fmt::Result {
 /// `2024-01-01T10:00:00+01:00[Europe/Berlin]`.
 fn write_iso(
     out: &mut impl fmt::Write,
-    date: Option<civil::Date>,
+    date: Option<Moment>,
     time: civil::Time,
     zone: Option<&Zone>,
 ) -> fmt::Result {
     if let Some(date) = date {
-        write_date(out, date)?;
+        write_date(out, date, "+")?;
         out.write_char('T')?;
     }
     write_time(out, time)?;
@@ -245,15 +257,15 @@ impl fmt::Display for Literal<'_> {
                 write!(f, "{}..{}", Literal(&range.low), Literal(&range.high))?;
                 f.write_str(if range.high_closed { "]" } else { ")" })
             }
-            Value::Date(date) => write_date(f, *date),
+            Value::Date(date) => write_date(f, *date, "+"),
             Value::Time(time, zone) => {
                 write_time(f, *time)?;
                 write_zone(f, zone.as_ref())
             }
             Value::DateTime(at, zone) => {
-                write_date(f, at.date())?;
+                write_date(f, *at, "")?;
                 f.write_str("T")?;
-                write_time(f, at.time())?;
+                write_time(f, at.near().time())?;
                 write_zone(f, zone.as_ref())
             }
             Value::Duration(duration) => write_days(f, *duration),

@@ -18,6 +18,17 @@ const SHARED_STRING_MIN: usize = 64;
 pub struct Measured<T> {
     parts: T,
     extent: OnceLock<Extent>,
+    pub(crate) origin: Origin,
+}
+
+/// What made a context, which decides whether `list contains` finds it.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Origin {
+    /// A function, a decision table or a boxed expression.
+    #[default]
+    Built,
+    Literal,
+    Variable,
 }
 
 /// The serialized size of a value, with shared parts counted each time, and its depth.
@@ -69,9 +80,15 @@ impl Value {
     }
 }
 
+impl<T> Measured<T> {
+    pub(crate) fn new(parts: T, origin: Origin) -> Self {
+        Self { parts, extent: OnceLock::new(), origin }
+    }
+}
+
 impl<T> From<T> for Measured<T> {
     fn from(parts: T) -> Self {
-        Self { parts, extent: OnceLock::new() }
+        Self::new(parts, Origin::Built)
     }
 }
 

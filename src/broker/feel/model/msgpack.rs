@@ -3,8 +3,11 @@
 //! Variables are JSON values encoded as MsgPack. Numbers without a fraction are written as
 //! integers, and others as doubles. Temporal values become strings in the JVM's format.
 
+use std::sync::Arc;
+
 use beegate_wire::msgpack::{Kind, Reader, Writer};
 
+use super::measured::{Measured, Origin};
 use super::number::Number;
 use super::value::{Context, Value};
 use crate::error::FeelError;
@@ -18,7 +21,7 @@ impl Value {
     /// # Errors
     /// If the bytes are not MsgPack, or are nested more than 200 levels deep.
     pub fn from_msgpack(reader: &mut Reader<'_>) -> Result<Value, FeelError> {
-        read(reader, 0)
+        read(reader, Origin::Variable, 0)
     }
 
     /// Writes the value.
@@ -55,7 +58,11 @@ impl Value {
     }
 }
 
-fn read(reader: &mut Reader<'_>, depth: usize) -> Result<Value, FeelError> {
+pub(crate) fn read(
+    reader: &mut Reader<'_>,
+    origin: Origin,
+    depth: usize,
+) -> Result<Value, FeelError> {
     if depth > MAX_DEPTH {
         return Err(FeelError::Variable(format!("nested more than {MAX_DEPTH} levels deep")));
     }
@@ -78,7 +85,7 @@ fn read(reader: &mut Reader<'_>, depth: usize) -> Result<Value, FeelError> {
             let len = reader.array().map_err(bad)?;
             let mut items = Vec::new();
             for _ in 0..len {
-                items.push(read(reader, depth + 1)?);
+                items.push(read(reader, origin, depth + 1)?);
             }
             Value::list(items)
         }
@@ -87,9 +94,9 @@ fn read(reader: &mut Reader<'_>, depth: usize) -> Result<Value, FeelError> {
             let mut entries = Context::new();
             for _ in 0..len {
                 let key = reader.str().map_err(bad)?.to_owned();
-                entries.insert(key, read(reader, depth + 1)?);
+                entries.insert(key, read(reader, origin, depth + 1)?);
             }
-            Value::context(entries)
+            Value::Context(Arc::new(Measured::new(entries, origin)))
         }
         // JSON has neither type, so expressions see them as null.
         Kind::Bin | Kind::Ext => {

@@ -42,6 +42,8 @@ pub enum WarningKind {
     NoFunctionFound,
     /// A function does not accept its arguments.
     FunctionInvocationFailure,
+    /// A list has an equal object that Camunda does not find. This kind is our own, and gives false.
+    ObjectNotFound,
 }
 
 impl fmt::Display for Warning {
@@ -55,6 +57,7 @@ impl fmt::Display for Warning {
             WarningKind::NotComparable => "NOT_COMPARABLE",
             WarningKind::NoFunctionFound => "NO_FUNCTION_FOUND",
             WarningKind::FunctionInvocationFailure => "FUNCTION_INVOCATION_FAILURE",
+            WarningKind::ObjectNotFound => "OBJECT_NOT_FOUND",
         };
         write!(f, "[{kind}] {}", self.message)
     }

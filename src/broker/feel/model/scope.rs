@@ -29,6 +29,11 @@ pub trait Scope {
     fn release(&self) -> Release {
         Release::default()
     }
+
+    /// Whether the expression is part of a decision, to which Camunda passes variables as maps.
+    fn is_decision(&self) -> bool {
+        false
+    }
 }
 
 impl Scope for Context {

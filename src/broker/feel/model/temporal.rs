@@ -3,6 +3,7 @@
 use jiff::SignedDuration;
 use jiff::civil;
 
+use super::moment::Moment;
 use super::value::Value;
 use super::zone::{Zone, parse_offset};
 
@@ -29,13 +30,13 @@ fn two(text: &str) -> Option<(i8, &str)> {
 }
 
 /// `2024-02-29`.
-pub(crate) fn parse_date(text: &str) -> Option<civil::Date> {
+pub(crate) fn parse_date(text: &str) -> Option<Moment> {
     let (sign, text) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),
         None => (1, text),
     };
     let (year, rest) = digits(text);
-    if year.len() != 4 {
+    if year.len() < 4 || (year.len() > 4 && year.starts_with('0')) {
         return None;
     }
     let (month, rest) = two(rest.strip_prefix('-')?)?;
@@ -43,7 +44,7 @@ pub(crate) fn parse_date(text: &str) -> Option<civil::Date> {
     if !rest.is_empty() {
         return None;
     }
-    civil::Date::new(sign * year.parse::<i16>().ok()?, month, day).ok()
+    Moment::of_date(sign * year.parse::<i64>().ok()?, month, day)
 }
 
 /// Parses `10:30:00.5` and returns the rest. Seconds are optional.
@@ -87,12 +88,12 @@ fn fraction(text: &str) -> Option<(u32, &str)> {
 
 /// Parses a date, `T`, a time and an optional zone: `+02:00`, `@Europe/Berlin` or
 /// `+02:00[Europe/Berlin]`. A date alone means midnight.
-pub(crate) fn parse_date_time(text: &str) -> Option<(civil::DateTime, Option<Zone>)> {
+pub(crate) fn parse_date_time(text: &str) -> Option<(Moment, Option<Zone>)> {
     let Some((date, time)) = text.split_once('T') else {
-        return Some((parse_date(text)?.to_datetime(civil::Time::midnight()), None));
+        return Some((parse_date(text)?, None));
     };
     let (time, rest) = parse_clock(time)?;
-    let at = parse_date(date)?.to_datetime(time);
+    let at = parse_date(date)?.with_time(time);
     if rest.is_empty() {
         return Some((at, None));
     }

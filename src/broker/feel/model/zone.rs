@@ -9,6 +9,8 @@ use jiff::civil;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
 
+use super::moment::Moment;
+
 /// What can precede the offset in the name of a fixed zone, as in `GMT+02:00`.
 const PREFIXES: [&str; 3] = ["GMT", "UTC", "UT"];
 
@@ -50,19 +52,19 @@ impl Zone {
     }
 
     /// Resolves `name` for a local date and time. A time in a daylight saving gap moves forward.
-    pub(crate) fn named(name: &str, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
+    pub(crate) fn named(name: &str, at: Moment) -> Option<(Moment, Zone)> {
         if let Some(zone) = Zone::of_offset(name) {
             return Some((at, zone));
         }
         Zone::in_region(region(name)?, at)
     }
 
-    fn in_region(region: TimeZone, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
-        let (resolved, offset) = match region.to_ambiguous_timestamp(at).offset() {
+    fn in_region(region: TimeZone, at: Moment) -> Option<(Moment, Zone)> {
+        let (resolved, offset) = match region.to_ambiguous_timestamp(at.near()).offset() {
             AmbiguousOffset::Unambiguous { offset } => (at, offset),
             AmbiguousOffset::Fold { before, .. } => (at, before),
             AmbiguousOffset::Gap { before, after } => {
-                (at.checked_add(after.duration_since(before)).ok()?, after)
+                (at.checked_add(after.duration_since(before))?, after)
             }
         };
         Some((resolved, Zone { offset, region: Some(region), prefix: None }))
@@ -112,22 +114,23 @@ impl Zone {
     }
 
     /// The same instant in the zone called `name`.
-    pub(crate) fn moved(&self, at: civil::DateTime, name: &str) -> Option<(civil::DateTime, Zone)> {
+    pub(crate) fn moved(&self, at: Moment, name: &str) -> Option<(Moment, Zone)> {
         let of_region = || Some(Zone { region: Some(region(name)?), ..Zone::UTC });
-        Some(self.convert(at, Zone::of_offset(name).or_else(of_region)?))
+        self.convert(at, Zone::of_offset(name).or_else(of_region)?)
     }
 
-    /// The same instant in another zone, or the last moment of 9999 if it is later there.
-    pub(crate) fn convert(&self, at: civil::DateTime, mut to: Zone) -> (civil::DateTime, Zone) {
+    /// The same instant in another zone.
+    pub(crate) fn convert(&self, at: Moment, mut to: Zone) -> Option<(Moment, Zone)> {
         if let Some(region) = &to.region {
             // Timestamps end on 9999-12-30, and no region changes its offset on the day after.
-            to.offset = region.to_offset(self.offset.to_timestamp(at).unwrap_or(Timestamp::MAX));
+            let instant = self.offset.to_timestamp(at.near()).unwrap_or(Timestamp::MAX);
+            to.offset = region.to_offset(instant);
         }
-        (at.saturating_add(to.offset.duration_since(self.offset)), to)
+        Some((at.checked_add(to.offset.duration_since(self.offset))?, to))
     }
 
     /// Resolves this zone for another local date and time.
-    pub(crate) fn at(&self, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
+    pub(crate) fn at(&self, at: Moment) -> Option<(Moment, Zone)> {
         match &self.region {
             Some(region) => Zone::in_region(region.clone(), at),
             None => Some((at, self.clone())),
@@ -135,12 +138,8 @@ impl Zone {
     }
 
     /// Compares two zoned date-times by instant, then by local time and zone id, as the JVM does.
-    pub(crate) fn order(&self, a: civil::DateTime, other: &Zone, b: civil::DateTime) -> Ordering {
-        let instant = |zone: &Zone, at: civil::DateTime| {
-            at.duration_since(civil::DateTime::ZERO)
-                - SignedDuration::from_secs(i64::from(zone.offset.seconds()))
-        };
-        let instants = instant(self, a).cmp(&instant(other, b));
+    pub(crate) fn order(&self, a: Moment, other: &Zone, b: Moment) -> Ordering {
+        let instants = a.duration_since(b).cmp(&self.offset.duration_since(other.offset));
         instants.then(a.cmp(&b)).then_with(|| self.id().cmp(&other.id()))
     }
 

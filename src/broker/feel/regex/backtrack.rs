@@ -1,15 +1,14 @@
 //! Searches with `fancy-regex`, charged to the budget.
 //!
 //! The library does not report how much a search backtracked. So a search is tried with a growing
-//! limit, and every attempt is charged its full limit. Once a search for the [`Outline`] is cheaper
-//! than the next attempt, it goes first.
+//! limit, and every attempt is charged its full limit. Once a pattern's attempts have cost more
+//! than compiling its [`Outline`] usually does, that goes first.
 
-use std::cell::OnceCell;
-use std::ops::Range;
+use std::cell::{Cell, OnceCell, RefCell};
 
 use fancy_regex::{Error, Regex, RegexBuilder, RuntimeError};
 
-use super::outline::Outline;
+use super::outline::{Match, Outline};
 use super::translate::Translated;
 use crate::error::FeelError;
 use crate::model::budget::Budget;
@@ -17,7 +16,7 @@ use crate::model::budget::Budget;
 /// The backtracks of the first attempt. Each further one has four times as many.
 const FIRST_LIMIT: usize = 16;
 const ATTEMPTS: usize = 11;
-/// The steps of an attempt from which it is worth compiling the outline.
+/// The steps of all attempts from which it is worth compiling the outline.
 const OUTLINE_FROM_STEPS: usize = 16_384;
 /// Maximum size of a compiled part of a pattern, in bytes.
 const MAX_COMPILED: usize = 1024 * 1024;
@@ -31,32 +30,28 @@ const CHARACTERS_PER_STEP: usize = 64;
 const COMPARED_BYTES_PER_STEP: usize = 16_384;
 const FOLDED_BYTES_PER_STEP: usize = 1_024;
 
-/// The bytes of a match and of its groups.
-pub(crate) struct Match {
-    pub span: Range<usize>,
-    /// Group 1 comes first. A group that took no part is empty.
-    pub groups: Vec<Range<usize>>,
-}
-
-/// A search met more repetitions in a row than the library's stack holds.
-struct TooLong;
-
-impl From<TooLong> for FeelError {
-    fn from(_: TooLong) -> FeelError {
-        FeelError::Unsupported { what: "a match with this many repetitions".to_owned() }
-    }
+/// What a search must tell.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Wanted {
+    /// The first match, with its groups.
+    First,
+    /// Only whether there is a match.
+    Any,
 }
 
 /// A translated pattern, which is compiled for each attempt on first use.
 pub(crate) struct Backtracker {
     pub(super) translated: Translated,
     compiled: [OnceCell<Regex>; ATTEMPTS],
-    outline: OnceCell<Option<Outline>>,
+    outline: OnceCell<Option<RefCell<Outline>>>,
+    /// The steps of the attempts so far, in all searches.
+    spent: Cell<usize>,
 }
 
 impl Backtracker {
     pub(super) fn new(translated: Translated) -> Backtracker {
-        Backtracker { translated, compiled: Default::default(), outline: OnceCell::new() }
+        let (compiled, outline, spent) = Default::default();
+        Backtracker { translated, compiled, outline, spent }
     }
 
     fn regex(&self, attempt: usize, budget: &mut Budget) -> Result<&Regex, FeelError> {
@@ -78,13 +73,14 @@ impl Backtracker {
         Ok(self.compiled[attempt].get_or_init(|| regex))
     }
 
-    fn outline(&self, budget: &mut Budget) -> Result<Option<&Outline>, FeelError> {
+    fn outline(&self, budget: &mut Budget) -> Result<Option<&RefCell<Outline>>, FeelError> {
         if let Some(outline) = self.outline.get() {
             return Ok(outline.as_ref());
         }
         budget.steps(compile_steps(&self.translated.outline))?;
-        let outline = Outline::new(&self.translated.outline, budget)?;
-        Ok(self.outline.get_or_init(|| outline).as_ref())
+        let outline =
+            Outline::new(&self.translated.outline, self.translated.groups as usize, budget)?;
+        Ok(self.outline.get_or_init(|| outline.map(RefCell::new)).as_ref())
     }
 
     /// The steps that the work between two backtracks can take.
@@ -94,44 +90,29 @@ impl Backtracker {
         1 + length / CHARACTERS_PER_STEP + references * text.len() / compared
     }
 
-    /// Whether the text has a match. One that is too long for the library needs an exact outline.
-    pub(super) fn is_match(&self, text: &str, budget: &mut Budget) -> Result<bool, FeelError> {
-        if let Ok(found) = self.search(text, 0, budget)? {
-            return Ok(found.is_some());
-        }
-        if self.translated.is_outline_wider || text.ends_with("\r\n") {
-            return Err(TooLong.into());
-        }
-        let outline = self.outline(budget)?.ok_or(TooLong)?;
-        Ok(outline.first_start(text, 0, budget)?.is_some())
-    }
-
-    /// Returns the first match at or after `from`.
+    /// Returns a match at or after `from`.
     pub(super) fn find(
         &self,
         text: &str,
-        from: usize,
+        mut from: usize,
+        wanted: Wanted,
         budget: &mut Budget,
     ) -> Result<Option<Match>, FeelError> {
-        Ok(self.search(text, from, budget)??)
-    }
-
-    fn search(
-        &self,
-        text: &str,
-        mut from: usize,
-        budget: &mut Budget,
-    ) -> Result<Result<Option<Match>, TooLong>, FeelError> {
         let mut is_narrowed = false;
         for attempt in 0..ATTEMPTS {
             let steps = limit(attempt).saturating_mul(self.steps_per_backtrack(text));
+            self.spent.update(|spent| spent.saturating_add(steps));
             if !is_narrowed
-                && steps >= OUTLINE_FROM_STEPS
+                && self.spent.get() >= OUTLINE_FROM_STEPS
                 && let Some(outline) = self.outline(budget)?
-                && outline.steps(text.len() - from) <= steps
             {
-                let Some(start) = outline.first_start(text, from, budget)? else {
-                    return Ok(Ok(None));
+                let mut outline = outline.borrow_mut();
+                let is_exact = !self.translated.is_outline_wider;
+                if is_exact && (wanted == Wanted::Any || !outline.repeats_nothing) {
+                    return outline.find(text, from, budget);
+                }
+                let Some(start) = outline.earliest_start(text, from, budget)? else {
+                    return Ok(None);
                 };
                 from = start;
                 is_narrowed = true;
@@ -139,14 +120,17 @@ impl Backtracker {
             budget.steps(steps)?;
             let found = match self.regex(attempt, budget)?.captures_from_pos(text, from) {
                 Ok(found) => found,
-                Err(Error::RuntimeError(RuntimeError::StackOverflow)) => return Ok(Err(TooLong)),
+                Err(Error::RuntimeError(RuntimeError::StackOverflow)) => {
+                    let what = "a match with this many repetitions".to_owned();
+                    return Err(FeelError::Unsupported { what });
+                }
                 // Otherwise, a search fails only by reaching the limit.
                 Err(_) => continue,
             };
-            return Ok(Ok(found.map(|groups| {
+            return Ok(found.map(|groups| {
                 let mut spans = groups.iter().map(|group| group.map_or(0..0, |it| it.range()));
                 Match { span: spans.next().unwrap_or_default(), groups: spans.collect() }
-            })));
+            }));
         }
         let what = "a search that backtracks this much".to_owned();
         Err(FeelError::Unsupported { what })

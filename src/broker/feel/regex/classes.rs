@@ -1,8 +1,6 @@
 //! The translation of characters and classes. Case is folded here, because the library folds all
 //! of Unicode, and Java only ASCII unless it has the flag `u`.
 
-use regex_automata::util::syntax;
-
 use super::source::{Flags, Problem, Result, Source, unsupported};
 use crate::model::budget::Budget;
 
@@ -69,7 +67,7 @@ fn range(first: char, last: char, flags: Flags, budget: &mut Budget) -> Result<S
     }
     if flags.ignores_case && flags.unicode_case {
         budget.steps(1 + (last as usize - first as usize) / FOLDED_PER_STEP)?;
-        let folded = syntax::parse(&format!("(?i)[{out}]")).map_err(|_| Problem::Invalid)?;
+        let folded = regex_syntax::parse(&format!("(?i)[{out}]")).map_err(|_| Problem::Invalid)?;
         // A single character without other cases is not printed as a class.
         out = Some(folded.to_string()).filter(|it| it.starts_with('[')).unwrap_or(out);
         if CASES_OF_I.contains(|c| (first..=last).contains(&c)) {
@@ -117,7 +115,7 @@ fn property(name: &str, flags: Flags) -> Result<String> {
             Some(("Lower" | "Upper", _)) if flags.ignores_case => Some("A-Za-z".to_owned()),
             Some((_, content)) => Some((*content).to_owned()),
             None if name.starts_with("In") || name.starts_with("java") => None,
-            None if matches!(name, "Cs" | "LD" | "L1" | "all") => None,
+            None if matches!(name, "LD" | "L1" | "all") => None,
             None if flags.unicode_classes => category(name, flags),
             None => Some(category(name, flags).ok_or(Problem::Invalid)?),
         },
@@ -126,6 +124,10 @@ fn property(name: &str, flags: Flags) -> Result<String> {
 }
 
 fn category(name: &str, flags: Flags) -> Option<String> {
+    // Java reads a pair of surrogates as one character, and a variable has no single ones.
+    if name == "Cs" {
+        return Some(r"[^\s\S]".to_owned());
+    }
     let name = if flags.ignores_case && matches!(name, "Ll" | "Lt" | "Lu") { "LC" } else { name };
     CATEGORIES.split(' ').any(|known| known == name).then(|| format!(r"\p{{gc={name}}}"))
 }
@@ -138,7 +140,7 @@ fn binary(name: &str, flags: Flags) -> Option<String> {
 
 fn script(name: &str) -> Option<String> {
     let is_name = name.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
-    Some(format!(r"\p{{sc={name}}}")).filter(|class| is_name && syntax::parse(class).is_ok())
+    Some(format!(r"\p{{sc={name}}}")).filter(|class| is_name && regex_syntax::parse(class).is_ok())
 }
 
 /// Translates a class after its `[`.

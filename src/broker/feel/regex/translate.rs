@@ -5,8 +5,8 @@
 
 use std::collections::HashMap;
 
-use super::classes;
 use super::source::{Flags, Problem, Result, Source, unquoted, unsupported};
+use super::{anchors, classes};
 use crate::model::budget::Budget;
 
 /// Maximum length of a pattern, in bytes. Compiling costs far more than the length suggests.
@@ -18,12 +18,9 @@ const STEPS_PER_BYTE: usize = 8;
 const TICK: &str = "(?:(?!)|)";
 
 // Java has five line terminators, for which `T` stands. Its `$` also matches before a final one.
-const TERMINATORS: &str = "\n\r\u{85}\u{2028}\u{2029}";
 const LINE_START: &str = r"(?<![^T])(?!\z|(?<=\r)\n)";
 const LINE_END: &str = r"(?![^T])(?!(?<=\r)\n)";
 const LAST_LINE_END: &str = r"(?=(?:\r\n|[T])?\z)(?!(?<=\r)\n)";
-/// The outline of a `$` after which nothing has to match.
-const FINAL_LINE_END: &str = r"(?:(?:\r\n|[T])?\z)";
 /// The outline of what only looks at the text.
 const NOTHING: &str = "(?:)";
 
@@ -33,8 +30,10 @@ pub(super) struct Translated {
     pub pattern: String,
     /// A pattern that needs no backtracking, and matches at least wherever that one does.
     pub outline: String,
-    /// Whether the outline also matches elsewhere, other than between a final `\r` and `\n`.
+    /// Whether the outline also matches elsewhere.
     pub is_outline_wider: bool,
+    /// The number of capturing groups.
+    pub groups: u32,
     /// The numbers of the named groups.
     pub names: HashMap<String, usize>,
     /// How many characters it can test between two backtracks, without its back-references.
@@ -67,11 +66,6 @@ impl Piece {
     fn plain(pattern: String) -> Piece {
         Piece { outline: pattern.clone(), pattern }
     }
-
-    /// A piece that looks around, and consumes nothing.
-    fn look(pattern: String) -> Piece {
-        Piece { pattern, outline: NOTHING.to_owned() }
-    }
 }
 
 /// What a quantifier would repeat.
@@ -85,8 +79,6 @@ struct Translator<'a> {
     source: Source<'a>,
     out: Translated,
     open: Vec<Group>,
-    /// The number of capturing groups so far.
-    groups: u32,
     needs_marks: bool,
 }
 
@@ -107,7 +99,7 @@ pub(super) fn translate(
     }
     // The first tick also keeps the library from handing the pattern to an engine without limits.
     let out = Translated { pattern: format!("{TICK}(?:"), ..Translated::default() };
-    let mut this = Translator { source, out, open: Vec::new(), groups: 0, needs_marks };
+    let mut this = Translator { source, out, open: Vec::new(), needs_marks };
     let mut atom = None;
     while this.source.peek().is_some() {
         atom = this.token(atom, budget)?;
@@ -145,10 +137,10 @@ impl Translator<'_> {
             }
             '.' if flags.dot_matches_all => Piece::plain("(?s:.)".to_owned()),
             '.' => Piece::plain(self.with_terminators("[^T]")),
-            '^' if flags.multiline => Piece::look(self.with_terminators(LINE_START)),
+            '^' if flags.multiline => self.line_anchor(LINE_START, anchors::LINE_START),
             '^' => Piece::plain(r"\A".to_owned()),
-            '$' if flags.multiline => Piece::look(self.with_terminators(LINE_END)),
-            '$' => self.last_line_end(),
+            '$' if flags.multiline => self.line_anchor(LINE_END, anchors::LINE_END),
+            '$' => self.line_anchor(LAST_LINE_END, anchors::LAST_LINE_END),
             '[' => Piece::plain(classes::class(&mut self.source, budget)?),
             '\\' => self.escape(budget)?,
             c => Piece::plain(classes::literal(c, flags, budget)?),
@@ -160,14 +152,9 @@ impl Translator<'_> {
         Ok(Some(Atom { start, is_group: false }))
     }
 
-    /// Translates `$` or `\Z`. Its outline consumes the terminator, so it must end the pattern.
-    fn last_line_end(&self) -> Piece {
-        let after_groups = self.source.rest.strip_prefix(&")".repeat(self.open.len()));
-        let is_final = after_groups.is_some_and(|rest| rest.is_empty() || rest.starts_with('|'));
-        Piece {
-            pattern: self.with_terminators(LAST_LINE_END),
-            outline: self.with_terminators(if is_final { FINAL_LINE_END } else { NOTHING }),
-        }
+    fn line_anchor(&self, template: &str, outline: &str) -> Piece {
+        let outline = if self.source.flags.unix_lines { NOTHING } else { outline };
+        Piece { pattern: self.with_terminators(template), outline: outline.to_owned() }
     }
 
     fn with_terminators(&self, template: &str) -> String {
@@ -175,7 +162,7 @@ impl Translator<'_> {
             // A carriage return is then an ordinary character.
             return template.replace(r"\r", r"[^\s\S]").replace('T', "\n");
         }
-        template.replace('T', TERMINATORS)
+        template.replace('T', &String::from_iter(anchors::TERMINATORS))
     }
 
     fn is_in_look_behind(&self) -> bool {
@@ -212,7 +199,7 @@ impl Translator<'_> {
         let lazy = if is_lazy { "?" } else { "" };
         let repeated = format!("(?:{tick}{body}){{{min},{max}}}{lazy}");
         self.out.pattern += &if is_possessive { format!("(?>{repeated})") } else { repeated };
-        self.out.outline += &format!("{{{min},{max}}}");
+        self.out.outline += &format!("{{{min},{max}}}{lazy}");
         Ok(())
     }
 
@@ -256,7 +243,7 @@ impl Translator<'_> {
             "(?<!"
         } else {
             let name = self.name()?;
-            if self.out.names.insert(name, self.groups as usize + 1).is_some() {
+            if self.out.names.insert(name, self.out.groups as usize + 1).is_some() {
                 return Err(Problem::Invalid);
             }
             self.capture()?
@@ -269,12 +256,12 @@ impl Translator<'_> {
             is_look_behind: opening.starts_with("(?<"),
         });
         self.out.pattern.push_str(opening);
-        self.out.outline.push_str("(?:");
+        self.out.outline.push_str(if opening == "(" { "(" } else { "(?:" });
         Ok(())
     }
 
     fn capture(&mut self) -> Result<&'static str> {
-        self.groups += 1;
+        self.out.groups += 1;
         self.out.length += 1;
         Ok("(")
     }
@@ -307,11 +294,17 @@ impl Translator<'_> {
         }
         match letter {
             'A' | 'z' => Ok(Piece::plain(format!(r"\{letter}"))),
-            'Z' => Ok(self.last_line_end()),
+            'Z' => Ok(self.line_anchor(LAST_LINE_END, anchors::LAST_LINE_END)),
             'R' => Ok(Piece::plain("(?:\r\n|[\n-\r\u{85}\u{2028}\u{2029}])".to_owned())),
             'b' if self.source.rest.starts_with("{g") => unsupported(r"\b{g}"),
-            'b' => Ok(Piece::look(self.word_boundary())),
-            'B' => Ok(Piece::look(format!("(?!{})", self.word_boundary()))),
+            'b' | 'B' if self.source.flags.unicode_classes => {
+                Ok(Piece::plain(format!(r"\{letter}")))
+            }
+            'b' => Ok(Piece { pattern: self.word_boundary(), outline: anchors::BOUNDARY.into() }),
+            'B' => {
+                let pattern = format!("(?!{})", self.word_boundary());
+                Ok(Piece { pattern, outline: anchors::NO_BOUNDARY.into() })
+            }
             'G' | 'X' => unsupported(&format!(r"\{letter}")),
             'k' if self.source.skip('<') => {
                 let name = self.name()?;
@@ -321,7 +314,7 @@ impl Translator<'_> {
             '1'..='9' => {
                 let mut number = u32::from(letter) - u32::from('0');
                 // Further digits belong to the number as long as such a group exists.
-                while let Some(longer) = self.source.digit(number, 10, self.groups) {
+                while let Some(longer) = self.source.digit(number, 10, self.out.groups) {
                     number = longer;
                 }
                 self.reference(number as usize)
@@ -335,9 +328,6 @@ impl Translator<'_> {
 
     /// Java's words consist of `\w`, and of the combining marks after any letter or digit.
     fn word_boundary(&self) -> String {
-        if self.source.flags.unicode_classes {
-            return r"\b".to_owned();
-        }
         let mut after_word = "(?<=[0-9A-Za-z_])".to_owned();
         let mut before_word = "(?=[0-9A-Za-z_])".to_owned();
         if self.needs_marks {

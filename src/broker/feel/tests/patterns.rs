@@ -4,16 +4,28 @@ use std::assert_matches;
 
 use serde_json::{Value as Json, json};
 
-use super::run;
 use crate::{Budget, Context, Expression, FeelError, Value};
 use beegate_model::Millis;
 
-/// The result of `replace`, which shows each match and the groups that the replacement names.
+/// The result of `replace`, which shows each match and the groups that the replacement names. A
+/// pattern backtracks at first, and later uses its outline, so the call is repeated.
 fn replaced([input, pattern, replacement, flags]: [&str; 4]) -> Result<Json, FeelError> {
-    let names = ["input", "pattern", "replacement", "flags"].map(str::to_owned);
-    let values = [input, pattern, replacement, flags].map(Value::string);
-    let variables = Context::from_iter(names.into_iter().zip(values));
-    Ok(json!(run("replace(input, pattern, replacement, flags)", &variables)?.as_str()))
+    let repeated = r#"[replace(input, pattern, replacement, flags),
+        (for i in 1..1100 return matches("", pattern, flags))[1],
+        replace(input, pattern, replacement, flags)]"#;
+    let texts =
+        [("input", input), ("pattern", pattern), ("replacement", replacement), ("flags", flags)];
+    let Value::List(results) = evaluated(repeated, &texts)? else { panic!("no list") };
+    assert_eq!(results[0], results[2], "{pattern}");
+    Ok(json!(results[0].as_str()))
+}
+
+/// Evaluates an expression with the broker's default budget.
+fn evaluated(text: &str, texts: &[(&str, &str)]) -> Result<Value, FeelError> {
+    let variables =
+        Context::from_iter(texts.iter().map(|&(name, text)| (name.into(), text.into())));
+    let mut budget = Budget::new(20_000_000);
+    Ok(Expression::parse_feel(text)?.evaluate_within(&variables, Millis(0), &mut budget)?.value)
 }
 
 /// Each row has the arguments, and the result of `Matcher.replaceAll` on Java 25, or null if Java
@@ -95,23 +107,36 @@ fn a_pattern_without_a_translation_fails_instead_of_giving_null() {
     }
 }
 
-/// Java repeats a class in a loop, so it checks a file of any size.
 #[test]
-fn a_large_file_is_checked_for_base64() {
-    let matches = |text: &str, pattern: &str| {
-        let variables = Context::from_iter([
-            ("text".to_owned(), Value::string(text)),
-            ("pattern".to_owned(), Value::string(pattern)),
-        ]);
-        let expression = Expression::parse("=matches(text, pattern)")?;
-        // The broker's default.
-        let mut budget = Budget::new(20_000_000);
-        expression.evaluate_within(&variables, Millis(0), &mut budget).map(|it| it.value)
+fn many_texts_are_searched_in_linear_time() {
+    let note = "lorem ipsum dolor sit amet ".repeat(5);
+    let count = r#"count((for i in 1..10000 return note)[matches(item, ".*urgent.*")])"#;
+    assert_eq!(evaluated(count, &[("note", &note)]), Ok(Value::from(0_i64)));
+}
+
+/// Java repeats a class in a loop, so it handles a text of any size.
+#[test]
+fn ordinary_patterns_work_on_a_text_of_4_mb() {
+    let file = "QUJD".repeat(1_000_000);
+    let url = format!("data:application/pdf;base64,{file}\n");
+    let lines = "Order 12 is paid ✔\u{fe0f}\r\n".repeat(160_000);
+    let replace = |text: &str, pattern: &str, with: &str| {
+        let texts = [("text", text), ("pattern", pattern), ("with", with)];
+        evaluated("replace(text, pattern, with)", &texts)
     };
-    let file = "QUJD".repeat(300_000);
-    let base64 = "^[A-Za-z0-9+/]+={0,2}$";
-    assert_eq!(matches(&file, base64), Ok(Value::Bool(true)));
-    assert_eq!(matches(&format!("{file}!"), base64), Ok(Value::Bool(false)));
+    for (text, pattern, with, expected) in [
+        (&url, "^data:.*;base64,", "", format!("{file}\n")),
+        (&url, "^data:(.*?);.*,(.*)$", "$1", "application/pdf\n".to_owned()),
+        (&file, "^[A-Za-z0-9+/]+={0,2}$", "valid", "valid".to_owned()),
+        (&file, ".{80}", "-", "-".repeat(50_000)),
+        (&lines, r"\b[a-z]+\b|\s", "", "Order12✔\u{fe0f}".repeat(160_000)),
+        (&lines, r"(?m)^\w+ (\d+).*$", "$1", "12\r\n".repeat(160_000)),
+        (&lines, "(?i).*(urgent|asap).*", "", lines.clone()),
+    ] {
+        let is_right = replace(text, pattern, with).map(|found| found.as_str() == Some(&expected));
+        assert_eq!(is_right, Ok(true), "{pattern}");
+    }
     // Its outline would match, but Java does not.
-    assert!(matches(&file, "^[A-Z]+$(?<!D)").is_err());
+    assert_matches!(replace(&file, "^[A-Z]+$(?<!D)", ""), Err(FeelError::Unsupported { .. }));
+    assert_matches!(replace(&file, "Q.*x|U", ""), Err(FeelError::Exhausted { .. }));
 }

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use jiff::civil;
 use jiff::tz::Offset;
 use jiff::{SignedDuration, Span};
 
 use beegate_model::{JavaTime, Millis, UtcTime};
 
+use crate::model::moment::Moment;
 use crate::model::temporal;
 use crate::model::value::Value;
 use crate::model::zone::Zone;
@@ -138,31 +138,29 @@ impl Cycle {
     #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
         let start_zone = self.zone.clone().unwrap_or(Zone::UTC);
-        let (mut at, mut zone) = Zone::UTC.convert(UtcTime::from_millis(last)?.0, start_zone);
-        if at == jiff::civil::DateTime::MAX {
-            return None;
+        let last = UtcTime::from_millis(last)?.0.into();
+        let (mut at, mut zone) = Zone::UTC.convert(last, start_zone)?;
+        let days = SignedDuration::from_hours(self.days * 24);
+        // Resolving a local time again would move it, in the hour that occurs twice.
+        if self.interval.months != 0 {
+            (at, zone) = zone.at(at.checked_add_months(self.interval.months)?)?;
         }
-        let months = Span::new().try_months(self.interval.months).ok()?;
-        let days = Span::new().try_days(self.days).ok()?;
-        let time = self.interval.exact.checked_sub(SignedDuration::from_hours(self.days * 24))?;
-        for span in [months, days] {
-            // Resolving a local time again would move it, in the hour that occurs twice.
-            if !span.is_zero() {
-                (at, zone) = zone.at(at.checked_add(span).ok()?)?;
-            }
+        if !days.is_zero() {
+            (at, zone) = zone.at(at.checked_add(days)?)?;
         }
-        let next = UtcTime::new(at, zone.offset()).0.checked_add(time).ok()?;
+        let time = self.interval.exact.checked_sub(days)?;
+        let next = UtcTime::new(at.to_civil()?, zone.offset()).0.checked_add(time).ok()?;
         Some(UtcTime(next).millis())
     }
 }
 
 /// Reads a time as Java does, or else in one of FEEL's forms, which stored models may have.
-fn read(text: &str) -> Option<(civil::DateTime, Option<Zone>)> {
+fn read(text: &str) -> Option<(Moment, Option<Zone>)> {
     let Some(time) = JavaTime::parse(text) else { return temporal::parse_date_time(text) };
     let fixed = Zone::fixed(time.offset);
     let (at, zone) = match time.zone {
-        Some(name) => fixed.moved(time.local, name)?,
-        None => (time.local, fixed),
+        Some(name) => fixed.moved(time.local.into(), name)?,
+        None => (time.local.into(), fixed),
     };
     Some((at, Some(zone)))
 }
@@ -172,12 +170,13 @@ fn parse_date(text: &str) -> Result<Millis, IntervalError> {
     Ok(instant(at, zone.as_ref()))
 }
 
-/// A local time is interpreted as UTC, the broker's time zone.
-fn instant(at: civil::DateTime, zone: Option<&Zone>) -> Millis {
-    UtcTime::new(at, zone.map_or(Offset::UTC, Zone::offset)).millis()
+/// A local time is interpreted as UTC, the broker's time zone. Its clock ends with 9999.
+fn instant(at: Moment, zone: Option<&Zone>) -> Millis {
+    UtcTime::new(at.clamped(), zone.map_or(Offset::UTC, Zone::offset)).millis()
 }
 
-/// Formats a date and time, or a string that contains one, in ISO 8601 with an offset.
+/// Formats a date and time, or a string that contains one, in ISO 8601 with an offset. Searches
+/// cannot hold a year after 9999, so it gives `None`.
 #[must_use]
 pub fn iso_date_time(value: &Value) -> Option<String> {
     let (at, zone) = match value {
@@ -185,6 +184,7 @@ pub fn iso_date_time(value: &Value) -> Option<String> {
         Value::DateTime(at, zone) => (*at, zone.clone()),
         _ => return None,
     };
+    at.to_civil()?;
     Value::DateTime(at, Some(zone.unwrap_or_else(|| Zone::fixed(Offset::UTC)))).iso_text()
 }
 

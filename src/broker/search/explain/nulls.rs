@@ -1,4 +1,4 @@
-//! The scripts and mappings that gave null.
+//! The scripts and mappings that gave null, or missed an object in a list.
 
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, params};
