@@ -72,6 +72,8 @@ behaviours! {
     DecisionNotFound: V8_8;
     /// a REST command with an unknown or newer field gets 400
     UnknownFieldsRejected: V8_8;
+    /// DMN checks the types `date and time`, `days and time duration` and `years and months duration`
+    FeelTypeNames: V8_8;
 
     /// conditional events
     ConditionalEvents: V8_9;
@@ -87,6 +89,8 @@ behaviours! {
     LimitedNames: V8_9;
     /// the record `PROCESS_INSTANCE_CREATION CREATED` has no variables
     CreationOmitsVariables: V8_9;
+    /// deleting a draining process again gets 200 instead of 409
+    RepeatedDeletion: V8_9;
 
     /// `beforeAll` and `cancel` listeners
     BeforeAllAndCancel: V8_10;
@@ -120,6 +124,10 @@ behaviours! {
     UpdatedJobStates: V8_10;
     /// the record `JOB COMPLETED` has no variables
     CompletionOmitsVariables: V8_10;
+    /// a call activity that propagates nothing keeps the child's variables as local ones
+    LocalChildVariables: V8_10;
+    /// a decision that several others require is evaluated and listed once
+    SharedRequirements: V8_10;
 }
 
 #[cfg(test)]

@@ -79,6 +79,11 @@ async fn deleted(
     let cleared = [(FLAG, property_bytes(&false))];
     request.value = with_properties(&request.value, &cleared).map_err(unreadable)?;
     let resource = ResourceDeletionRecord::from_bytes(&request.value).map_err(unreadable)?;
+    let key = Key(resource.resource_key);
+    let was_draining = match &context.search {
+        Some(search) => search.is_draining(key).await.map_err(|error| error.to_string())?,
+        None => false,
+    };
     let payload = context.execute(partition, &request).await.map_err(|error| error.to_string())?;
     let Reply::Response(response) = CommandReply::decode(&payload).map_err(unreadable)? else {
         return Ok(payload);
@@ -90,8 +95,21 @@ async fn deleted(
     }
     let Some(search) = &context.search else { return Ok(payload) };
     let kept = |reason| format!("The resource was deleted, but not its history, because {reason}");
-    let key = Key(resource.resource_key);
     // Only an accepted deletion shows that the caller is permitted.
+    if response.record_type == RecordType::Event && was_draining {
+        let rejection = Response::Rejection {
+            rejection: RejectionType::InvalidState,
+            reason: format!(
+                "Expected to delete process definition with key `{key}` and its history, but it is \
+                 already being deleted. Repeat this once its last instance has ended."
+            ),
+            value: request.value,
+            key: Key::NONE,
+            value_type: ValueType::ResourceDeletion,
+            intent: resource_deletion::DELETE,
+        };
+        return Ok(reply::response(partition, rejection));
+    }
     if response.record_type == RecordType::Event && search.is_draining(key).await.map_err(kept)? {
         return search.delete_later(key).await.map(|()| payload).map_err(kept);
     }

@@ -1,9 +1,10 @@
 //! Evaluation of a decision: first its requirements, then its logic.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use beegate_feel::{Budget, Context, Evaluation, Expression, FeelError, Scope, Value, Watched};
-use beegate_model::Millis;
+use beegate_model::{Behaviour, Millis};
 
 use super::knowledge;
 use super::scopes::{CachedScope, LocalScope, bind};
@@ -11,8 +12,8 @@ use super::types;
 use crate::model::{Decision, DecisionRequirements, Knowledge, Logic};
 use crate::outcome::{Evaluated, Failure, Outcome, Trace};
 
-/// Maximum number of decisions per evaluation. A decision is evaluated once for each decision that
-/// requires it, so the count can double with every level of a graph.
+/// Maximum number of decisions per evaluation. Before 8.10, a decision is evaluated once for each
+/// that requires it, so the count can double with every level of a graph.
 const MAX_EVALUATED: usize = 1_000;
 
 /// Maximum number of warnings of one decision.
@@ -23,6 +24,8 @@ pub(super) struct Run<'a> {
     pub now: Millis,
     pub budget: &'a mut Budget,
     pub evaluated: Vec<Evaluated>,
+    /// The results of required decisions, by id.
+    results: HashMap<String, Value>,
     /// The warnings of the decision that is being evaluated.
     warnings: Vec<String>,
     /// The budget of work that only serves traces, which must not make a decision fail.
@@ -65,7 +68,8 @@ impl DecisionRequirements {
 
 impl<'a> Run<'a> {
     pub fn new(now: Millis, budget: &'a mut Budget) -> Self {
-        Run { now, budget, evaluated: Vec::new(), warnings: Vec::new(), spare: Budget::default() }
+        let (evaluated, results, warnings, spare) = Default::default();
+        Run { now, budget, evaluated, results, warnings, spare }
     }
 
     /// Keeps the warnings of an evaluation, and returns its value.
@@ -100,13 +104,20 @@ impl<'a> Run<'a> {
         let mut locals = Context::new();
         for target in &decision.required {
             self.budget.step().map_err(failed)?;
-            let value = self.decision(target, scope)?;
+            self.budget.read(target.id.len()).map_err(failed)?;
+            let value = match self.results.get(&target.id) {
+                Some(value) => value.clone(),
+                None => self.decision(target, scope)?,
+            };
+            if Behaviour::SharedRequirements.applies(scope.release()) {
+                self.results.insert(target.id.clone(), value.clone());
+            }
             bind(&mut locals, &target.result_name, value, self.budget).map_err(failed)?;
         }
         knowledge::add_functions(&mut locals, &decision.knowledge, self.budget).map_err(failed)?;
         let names = LocalScope { locals: &locals, outer: scope };
         self.recorded(&decision.id, &decision.name, &decision.logic, &names)
-            .and_then(|value| types::check(value, decision.result_type.as_deref()))
+            .and_then(|value| types::check(value, decision.result_type.as_deref(), scope))
             .map_err(|message| failure(decision, message))
     }
 
@@ -266,7 +277,7 @@ impl<'a> Run<'a> {
             else {
                 return Err(format!("no parameter found with name '{}'", parameter.name));
             };
-            types::check(value, parameter.type_name.as_deref())?;
+            types::check(value, parameter.type_name.as_deref(), names)?;
         }
         self.recorded(&knowledge.id, &knowledge.name, &knowledge.body, names)
     }

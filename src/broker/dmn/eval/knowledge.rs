@@ -40,11 +40,12 @@ pub(super) fn defined(definition: &Arc<Definition>) -> Value {
 fn bind_arguments(
     parameters: &[Parameter],
     arguments: Vec<Value>,
+    scope: &dyn Scope,
     budget: &mut Budget,
 ) -> Result<Context, FeelError> {
     let mut locals = Context::new();
     for (parameter, value) in parameters.iter().zip(arguments) {
-        let value = types::check(value, parameter.type_name.as_deref());
+        let value = types::check(value, parameter.type_name.as_deref(), scope);
         bind(&mut locals, &parameter.name, value.map_err(FeelError::Failed)?, budget)?;
     }
     Ok(locals)
@@ -63,7 +64,7 @@ impl Callable for KnowledgeFunction {
         budget: &mut Budget,
     ) -> Result<Value, FeelError> {
         let Knowledge { parameters, body, required, .. } = &*self.0;
-        let mut locals = bind_arguments(parameters, arguments, budget)?;
+        let mut locals = bind_arguments(parameters, arguments, scope, budget)?;
         add_functions(&mut locals, required, budget)?;
         let names = LocalScope { locals: &locals, outer: scope };
         Run::new(now, budget).logic(body, &names).map_err(FeelError::Failed)
@@ -82,7 +83,7 @@ impl Callable for DefinedFunction {
         now: Millis,
         budget: &mut Budget,
     ) -> Result<Value, FeelError> {
-        let locals = bind_arguments(&self.0.parameters, arguments, budget)?;
+        let locals = bind_arguments(&self.0.parameters, arguments, scope, budget)?;
         let mut run = Run::new(now, budget);
         run.logic(&self.0.body, &LocalScope { locals: &locals, outer: scope })
             .map_err(FeelError::Failed)

@@ -1,10 +1,15 @@
 //! Checks values against the types that a model declares.
 
-use beegate_feel::Value;
+use beegate_feel::{Scope, Value};
+use beegate_model::Behaviour;
 
 /// Returns the value if it has the declared type. Null matches every type, and custom types are not
 /// checked.
-pub(super) fn check(value: Value, type_name: Option<&str>) -> Result<Value, String> {
+pub(super) fn check(
+    value: Value,
+    type_name: Option<&str>,
+    scope: &dyn Scope,
+) -> Result<Value, String> {
     let Some(declared) = type_name.map(|name| name.trim_start_matches("feel:")) else {
         return Ok(value);
     };
@@ -15,9 +20,12 @@ pub(super) fn check(value: Value, type_name: Option<&str>) -> Result<Value, Stri
         "boolean" => matches!(value, Value::Bool(_)),
         "time" => matches!(value, Value::Time(..)),
         "date" => matches!(value, Value::Date(_)),
-        "dateTime" => matches!(value, Value::DateTime(..)),
-        "dayTimeDuration" => matches!(value, Value::Duration(_)),
-        "yearMonthDuration" => matches!(value, Value::Months(_)),
+        _ if declared.contains(" and ") && !Behaviour::FeelTypeNames.applies(scope.release()) => {
+            true
+        }
+        "dateTime" | "date and time" => matches!(value, Value::DateTime(..)),
+        "dayTimeDuration" | "days and time duration" => matches!(value, Value::Duration(_)),
+        "yearMonthDuration" | "years and months duration" => matches!(value, Value::Months(_)),
         _ => true,
     };
     if fits {

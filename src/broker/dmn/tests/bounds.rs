@@ -66,7 +66,9 @@ fn boxed_expressions_cannot_build_a_value_beyond_the_limits() {
 fn a_record_cannot_repeat_a_large_value_without_bound() {
     let large = "{x: string join(for i in 1..10000 return \"0123456789\")}";
     let collecting = parse(&table("hitPolicy=\"COLLECT\"", ONE, &[&["-", "x"][..]; 500]));
-    let repeating = [decision("n", &[], &literal("x")), decision("d", &["n"; 500], &literal("1"))];
+    let ids = Vec::from_iter((0..500).map(|number| format!("n{number}")));
+    let mut repeating = Vec::from_iter(ids.iter().map(|id| decision(id, &[], &literal("x"))));
+    repeating.push(decision("d", &Vec::from_iter(ids.iter().map(String::as_str)), &literal("1")));
     for graph in [collecting, parse(&repeating.concat())] {
         let outcome = run(&graph, large);
         assert!(outcome.result.is_err_and(|failure| failure.message.ends_with("items and bytes")));

@@ -64,9 +64,7 @@ pub fn check(tx: &Transaction<'_>, kind: Kind, command: &CommandInput) -> Checke
         Kind::ModifyProcessInstance => {
             it.element(it.key_in("processInstanceKey")?, process("MODIFY_PROCESS_INSTANCE"))
         }
-        Kind::MigrateProcessInstance => {
-            it.element(it.key_in("processInstanceKey")?, UPDATE_INSTANCE)
-        }
+        Kind::MigrateProcessInstance => it.migration(),
         Kind::AssignBusinessId => it.element(it.key, UPDATE_INSTANCE),
         Kind::SetVariables => it.element(it.key_in("scopeKey")?, UPDATE_INSTANCE),
         Kind::ActivateAdHocActivities => {
@@ -256,6 +254,22 @@ impl<'a> Check<'a> {
         self.process(&instance.definition, permission)
     }
 
+    /// Both processes need the permission. The command itself rejects an unknown target.
+    fn migration(&self) -> Checked {
+        let key = self.key_in("processInstanceKey")?;
+        let source = &self.tx.state.elements.get(key).ok_or(Denial::NotFound)?.definition;
+        self.process(source, UPDATE_INSTANCE)?;
+        let target = self.definition(self.key_in("targetProcessDefinitionKey")?);
+        let target = target.filter(|target| target.tenant == source.tenant);
+        target.map_or(Ok(()), |target| self.process(target, UPDATE_INSTANCE))
+    }
+
+    /// A deployed or draining definition of any tenant.
+    fn definition(&self, key: Key) -> Option<&Definition> {
+        let draining = || self.tx.state.draining().find(|definition| definition.key == key);
+        self.tx.state.definitions.of_any_tenant(key).or_else(draining).map(AsRef::as_ref)
+    }
+
     /// The timer of a start event belongs to the definition.
     fn timer(&self) -> Checked {
         let owner = self.tx.state.timers.get(self.key).ok_or(Denial::NotFound)?.owner;
@@ -270,9 +284,7 @@ impl<'a> Check<'a> {
         if let Some(other) = self.tx.state.resources.get(key) {
             return self.existing(&other.tenant, permission(Some(other.kind)), &other.id);
         }
-        let draining = || self.tx.state.draining().find(|definition| definition.key == key);
-        let definition = self.tx.state.definitions.of_any_tenant(key).or_else(draining);
-        self.process(definition.ok_or(Denial::NotFound)?, permission(None))
+        self.process(self.definition(key).ok_or(Denial::NotFound)?, permission(None))
     }
 
     fn creation(&self) -> Checked {

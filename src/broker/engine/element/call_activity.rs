@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::context::{Context, Failure};
-use super::{expression, lifecycle, linked, process};
+use super::{expression, linked, process};
 use crate::execution::transaction::Transaction;
-use crate::state::{Definition, Entries, IncidentKind, Phase};
+use crate::state::{Definition, IncidentKind};
 use crate::variables::scope;
-use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex, ElementKind};
+use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex};
 use beegate_feel::Value;
-use beegate_model::{Behaviour, Key};
+use beegate_model::Behaviour;
 
 /// Resolves the called process.
 pub fn called(
@@ -139,18 +139,4 @@ pub fn start(
     };
     let depth = depth(tx, context) + 1;
     process::start_called(tx, definition, variables, context.key, depth, business_id);
-}
-
-/// Completes a call activity with the variables of the called process.
-pub fn returned(tx: &mut Transaction<'_>, key: Key, variables: Entries) {
-    let instance = tx.state.elements.get(key).filter(|call| call.phase == Phase::Active);
-    let Some(instance) = instance else { return };
-    let element = instance.definition.process.element(instance.element);
-    let wanted = match &element.kind {
-        ElementKind::CallActivity(call) => {
-            call.propagate_all_child_variables || !element.io_mapping.outputs.is_empty()
-        }
-        _ => false,
-    };
-    lifecycle::complete(tx, key, if wanted { variables } else { Entries::new() });
 }

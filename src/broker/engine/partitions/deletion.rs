@@ -17,7 +17,7 @@ use beegate_model::intent::resource_deletion;
 use beegate_model::{Behaviour, Key, PartitionId, RejectionType, ValueType};
 
 /// Deletes a definition at once, or after all partitions have reported that they do not run it.
-/// For one that is already deleted, their reports decide on the rejection.
+/// For one that is already deleted, their reports tell whether it still drains.
 pub fn begin(tx: &mut Transaction<'_>, definition: Key, request: RequestId, value: Bytes) {
     let key = tx.new_key();
     let partitions: BTreeSet<_> = (1..=tx.config.partitions).map(PartitionId).collect();
@@ -50,6 +50,7 @@ pub fn on_report(tx: &mut Transaction<'_>, from: PartitionId, key: Key, running:
     let is_deployed = tx.state.definitions.of_any_tenant(definition).is_some();
     let reason = match (is_deployed, running) {
         (true, false) => return finish(tx, deletion),
+        (false, true) if tx.config.has(Behaviour::RepeatedDeletion) => return accept(tx, deletion),
         (true, true) => format!(
             "Expected to delete resource with key `{definition}` but there are still running \
              instances"
@@ -77,9 +78,12 @@ pub fn not_found(resource: Key) -> String {
 }
 
 fn finish(tx: &mut Transaction<'_>, deletion: Deletion) {
-    let Deletion { key, definition, request, value, .. } = deletion;
-    start_event::delete_definition(tx, definition);
-    tx.distribute(&RemoteCommand::DeleteDefinition(definition));
+    start_event::delete_definition(tx, deletion.definition);
+    tx.distribute(&RemoteCommand::DeleteDefinition(deletion.definition));
+    accept(tx, deletion);
+}
+
+fn accept(tx: &mut Transaction<'_>, Deletion { key, request, value, .. }: Deletion) {
     let response = Response::Event {
         key,
         value_type: ValueType::ResourceDeletion,

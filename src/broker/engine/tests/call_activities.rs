@@ -8,7 +8,7 @@ use super::models::{
     task,
 };
 use crate::EngineConfig;
-use beegate_model::{CommandKind, Key, RejectionType};
+use beegate_model::{CommandKind, Key, RejectionType, Release};
 use beegate_wire::record::{DeploymentRecord, IncidentRecord, ProcessInstanceRecord};
 
 fn caller(called: &str, more: &str) -> String {
@@ -172,4 +172,26 @@ fn a_recursive_process_reaches_the_depth_limit() {
     let cancel = ProcessInstanceRecord::default();
     cluster.call(1, CommandKind::CancelProcessInstance, parent, &cancel);
     cluster.check_empty();
+}
+
+#[test]
+fn a_child_that_propagates_nothing_leaves_local_variables_from_8_10_on() {
+    let called = r#"<zeebe:calledElement processId="child" propagateAllChildVariables="false"/>
+        <zeebe:executionListeners><zeebe:executionListener eventType="end" type="after"/>
+        </zeebe:executionListeners>"#;
+    for (release, seen) in
+        [(Release::V8_9, json!({"a": 1})), (Release::V8_10, json!({"a": 2, "c": 3}))]
+    {
+        let mut cluster = Cluster::configured(1, |config| config.release = release);
+        cluster.deploy(&child("work"));
+        cluster.deploy_as("parent.bpmn", &caller(called, ""));
+        let request = cluster.start(1, "parent", json!({"a": 1}));
+        let (job, _) = cluster.take(1, "work");
+        cluster.complete(job, json!({"a": 2, "c": 3}));
+        let (listener, record) = cluster.take(1, "after");
+        assert_eq!(to_json(&record.variables), seen, "{release}");
+        cluster.check_replay();
+        cluster.complete(listener, json!({}));
+        assert_eq!(cluster.result(request), json!({"a": 1}), "{release}");
+    }
 }

@@ -82,7 +82,8 @@ fn a_deleted_process_drains_on_every_partition() {
     assert_matches!(cluster.delete(deleted), Response::Event { .. });
     assert_eq!(reports(&mut cluster), 1);
     cluster.check_restart();
-    assert_eq!(rejected(&cluster.delete(deleted)).0, RejectionType::InvalidState);
+    assert_matches!(cluster.delete(deleted), Response::Event { .. });
+    assert_eq!(reports(&mut cluster), 0);
 
     let latest = cluster.create(2, "p", json!({}));
     let latest = cluster.engines[1].state.elements.get(latest).expect("an instance");
