@@ -53,7 +53,6 @@ pub const SUPPORTED_KEYS: &str = "supported are RSA with 2048 to 8192 bits, ECDS
                                   curve P-256, P-384 or P-521, and Ed25519, as PKCS#8, PKCS#1 or SEC1";
 
 const CERTIFICATES: [&str; 3] = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];
-const PRIVATE_KEYS: [&str; 3] = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
 const LIST: &str = "X509 CRL";
 /// How the labels of other blocks end that tools write into the same file.
 const COMPANIONS: [&str; 4] = [LIST, " KEY", " PARAMETERS", " REQUEST"];
@@ -142,7 +141,7 @@ pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
         if block.tag() == "ENCRYPTED PRIVATE KEY" || block.headers().get("DEK-Info").is_some() {
             return Err(PemError::Encrypted);
         }
-        if PRIVATE_KEYS.contains(&block.tag()) {
+        if block.tag().ends_with("PRIVATE KEY") {
             return PrivateKeyDer::try_from(block.into_contents())
                 .map_err(|_| PemError::UnknownKey);
         }

@@ -94,8 +94,8 @@ fn a_key_is_recognised_by_its_content() {
     let (rest, _algorithm) = Any::from_der(rest).unwrap();
     let (_, sec1) = Any::from_der(rest).unwrap();
     for der in [&pkcs8[..], sec1.data] {
-        for label in ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"] {
-            let key = pem::Pem::new(label, der).to_string();
+        for kind in ["", "RSA ", "EC ", "ECDSA ", "ED25519 ", "ANY "] {
+            let key = pem::Pem::new(format!("{kind}PRIVATE KEY"), der).to_string();
             Folder::new(&Issued { chain: issued.chain.clone(), key }).load();
         }
     }
