@@ -67,6 +67,8 @@ pub struct Node {
     pub cut_from: Vec<usize>,
     /// Its membership events, if somebody takes them.
     pub events: Option<Vec<Event>>,
+    /// How far its clock is ahead.
+    pub skew: Millis,
     generation: u32,
     /// Its entry in the timers.
     due: Millis,
@@ -123,6 +125,7 @@ impl World {
             side: 0,
             cut_from: Vec::new(),
             events: None,
+            skew: Millis(0),
             generation: 0,
             due: Millis(0),
             properties: Properties::new(),
@@ -190,7 +193,7 @@ impl World {
             version: Some(Version::new(8, 6, 0)),
             properties: node.properties.clone(),
         };
-        let swim = Swim::new(self.config.clone(), identity, contact_points, seed, now);
+        let swim = Swim::new(self.config.clone(), identity, contact_points, seed, now + node.skew);
         node.swim = Some(swim);
         self.record(format!("{} start {n}", now.0));
         self.handle(n, Input::Tick);
@@ -298,12 +301,13 @@ impl World {
     }
 
     fn handle(&mut self, n: usize, input: Input) {
-        let now = self.now;
+        let skew = self.nodes[n].skew;
+        let now = self.now + skew;
         let Some(swim) = &mut self.nodes[n].swim else { return };
         let time_only = input == Input::Tick;
         swim.handle(now, input);
         let outputs: Vec<_> = std::iter::from_fn(|| swim.poll_output()).collect();
-        let due = swim.poll_timeout();
+        let due = swim.poll_timeout() - skew;
         self.timers.remove(&(std::mem::replace(&mut self.nodes[n].due, due), n));
         self.timers.insert((due, n));
         for output in outputs {
