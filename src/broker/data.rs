@@ -10,11 +10,12 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rand::Rng as _;
 use rusqlite::Connection;
 
 use crate::metadata::Collection;
@@ -24,11 +25,13 @@ use crate::partition::store::{Store, StoreError, failed};
 use crate::time::{ClockChange, Time};
 use beegate_config as config;
 use beegate_model::{PartitionId, event};
-use beegate_runtime::os;
+use beegate_runtime::{os, random};
 
 /// The name of the search database.
 pub const SEARCH: &str = "search.db";
 const INCOMPLETE: &str = "incomplete";
+/// The file with the random id of this data. Directories of 0.2.0 have none.
+const ID: &str = "cluster-id";
 /// The file that is locked while the directory is inspected or created.
 const LOCK: &str = "directory.lock";
 /// How long to wait for another broker that is creating the directory.
@@ -71,6 +74,22 @@ fn data_files(path: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     Ok(files)
+}
+
+/// The id of a cluster with this data. It changes when the data is gone, so that gateways forget
+/// what they remember of it.
+pub(crate) fn cluster_id(name: &str, data: Option<&DataDirectory>) -> Result<String, StoreError> {
+    let Some(data) = data else { return Ok(format!("{name}-{}", new_id())) };
+    let path = data.path.join(ID);
+    match fs::read(&path) {
+        Ok(id) => Ok(format!("{name}-{}", String::from_utf8_lossy(&id).trim())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(name.to_owned()),
+        Err(source) => Err(StoreError::Io { path, source }),
+    }
+}
+
+fn new_id() -> String {
+    format!("{:08x}", random::rng().next_u32())
 }
 
 /// An open data directory.
@@ -122,6 +141,12 @@ impl DataDirectory {
     fn create(&self, config: &config::Broker) -> Result<(), StoreError> {
         self.set_marker(&self.path.join(INCOMPLETE), true)?;
         self.remove_files().map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
+        let path = self.path.join(ID);
+        let written = File::create(&path).and_then(|mut file| {
+            writeln!(file, "{}", new_id())?;
+            file.sync_all()
+        });
+        written.map_err(|source| StoreError::Io { path, source })?;
         let leadership = Leadership::new(config);
         for partition in (1..=config.partitions).map(PartitionId) {
             if let Some(file) = leadership.store(partition) {
@@ -196,7 +221,7 @@ impl DataDirectory {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with("partition-") && name.ends_with(".crashes") {
+            if name == ID || (name.starts_with("partition-") && name.ends_with(".crashes")) {
                 fs::remove_file(entry.path())?;
             }
         }

@@ -14,7 +14,7 @@ use super::cluster::{Failover, Node, configuration, member, siblings};
 use super::commands::management::{Kind, Management};
 use super::commands::{CommandApi, Context, batches, history};
 use super::controls::{self, Controls};
-use super::data::{DataDirectory, SEARCH};
+use super::data::{DataDirectory, SEARCH, cluster_id};
 use super::error::BrokerError;
 use super::export::{CurrentMode, Exporters, Subscribers};
 use super::jobs::Jobs;
@@ -22,8 +22,8 @@ use super::limits::Limits;
 use super::outputs::{ClusterOutput, Sinks};
 use super::partition::entry::Fields;
 use super::partition::{
-    Engines, Environment, Inbox, LeaderState, Leadership, Partition, PartitionTask, Partitions,
-    Processor,
+    Engines, Environment, Inbox, LeadError, LeaderState, Leadership, Partition, PartitionTask,
+    Partitions, Processor,
 };
 use super::recovery::{Recovery, recover};
 use super::search::rebuild;
@@ -229,7 +229,7 @@ impl<P: Processor> Server<P> {
             leadership: Leadership::new(config),
             partitions: Partitions::new(partitions),
             command_address: sockets.command_address.clone(),
-            cluster_id: configuration::cluster_id(&cluster.name, config),
+            cluster_id: cluster_id(&cluster.name, data.as_deref()).map_err(LeadError::from)?,
             version: config.camunda_version.announced(),
             membership: candidate.membership(),
             messenger,

@@ -9,7 +9,6 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use prost::Message as _;
-use rand::Rng as _;
 
 use super::node::Node;
 use crate::partition::{Leader, Leadership, Partition};
@@ -17,7 +16,6 @@ use crate::partition::{Leader, Leadership, Partition};
 use crate::reply::unknown_sender;
 use beegate_model::{PartitionId, event};
 use beegate_net::{Handlers, Message, Responder};
-use beegate_runtime::random;
 use beegate_wire::configuration::{
     self, ChangeStatus, ClusterTopology, CompletedChange, Error, ExportersConfig, GOSSIP_SUBJECT,
     MemberState, PartitionConfig, PartitionState, RequestErrorCode, Response, SYNC_SUBJECT, State,
@@ -45,15 +43,6 @@ const CHANGES: [&str; 13] = [
     subject::EXPORTER_DISABLE,
     subject::EXPORTER_ENABLE,
 ];
-
-/// The id of the cluster. A broker without a data directory is a new cluster at each start.
-#[must_use]
-pub fn cluster_id(name: &str, config: &beegate_config::Broker) -> String {
-    match config.data.is_empty() && config.cluster_size == 1 {
-        true => format!("{name}-{:08x}", random::rng().next_u32()),
-        false => name.to_owned(),
-    }
-}
 
 /// The current configuration of this broker's cluster.
 #[must_use]

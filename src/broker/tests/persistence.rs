@@ -67,6 +67,25 @@ async fn a_killed_broker_recovers_its_state() {
 }
 
 #[tokio::test]
+async fn the_cluster_id_lasts_as_long_as_the_data() {
+    let dir = tempfile::tempdir().unwrap();
+    let id_at_start = || {
+        let broker = broker_in(dir.path()).unwrap();
+        let id = broker.components.context.node.cluster_id.clone();
+        broker.stop();
+        id
+    };
+    let first = id_at_start();
+    assert_eq!(id_at_start(), first);
+    // As 0.2.0 has left it.
+    fs::remove_file(dir.path().join("cluster-id")).unwrap();
+    assert_eq!([id_at_start(), id_at_start()], ["zeebe-cluster"; 2]);
+    fs::remove_dir_all(&dir).unwrap();
+    let second = id_at_start();
+    assert!(second != first && second.starts_with("zeebe-cluster-"), "{second}");
+}
+
+#[tokio::test]
 async fn a_suspension_survives_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let first = broker_in(dir.path()).unwrap();
