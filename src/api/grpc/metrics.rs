@@ -34,14 +34,25 @@ pub fn metrics(serves_reflection: bool) -> GrpcMetrics {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use beegate_metrics::{Exposition, Source as _};
 
     #[test]
     fn metrics_cover_the_rpcs_of_all_services() {
-        let streams = |path| metrics(false).begin(path).map(|call| call.streams());
-        assert_eq!(streams("/gateway_protocol.Gateway/ActivateJobs"), Some(true));
-        assert_eq!(streams("/gateway_protocol.Gateway/Topology"), Some(false));
-        assert_eq!(streams("/grpc.health.v1.Health/Watch"), Some(true));
-        assert_eq!(streams("/beegate.fleet.v1.Fleet/Gateways"), Some(false));
-        assert_eq!(streams("/gateway_protocol.Gateway/X"), None);
+        let method_type = |path| {
+            let metrics = metrics(false);
+            metrics.begin(path)?;
+            let mut out = Exposition::default();
+            metrics.expose(&mut out);
+            Some(out.finish().split_once("methodType=\"")?.1.split_once('"')?.0.to_owned())
+        };
+        for (path, expected) in [
+            ("/gateway_protocol.Gateway/ActivateJobs", Some("SERVER_STREAMING")),
+            ("/gateway_protocol.Gateway/Topology", Some("UNARY")),
+            ("/grpc.health.v1.Health/Watch", Some("SERVER_STREAMING")),
+            ("/beegate.fleet.v1.Fleet/Gateways", Some("UNARY")),
+            ("/gateway_protocol.Gateway/X", None),
+        ] {
+            assert_eq!(method_type(path).as_deref(), expected, "{path}");
+        }
     }
 }

@@ -4,25 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
-use super::histogram::{Bounds, Distribution, Histogram};
+use super::histogram::{Distribution, Histogram};
 use super::per_thread::{Local, PerThread};
 use super::text::{Exposition, Kind, Source};
 
-/// Latency bucket bounds, as labels and in microseconds.
-const BOUNDS: Bounds = &[
-    ("0.001", 1_000),
-    ("0.005", 5_000),
-    ("0.01", 10_000),
-    ("0.05", 50_000),
-    ("0.075", 75_000),
-    ("0.1", 100_000),
-    ("0.25", 250_000),
-    ("0.5", 500_000),
-    ("1.0", 1_000_000),
-    ("2.0", 2_000_000),
-    ("5.0", 5_000_000),
-    ("10.0", 10_000_000),
-];
+const RECEIVED: &str = "grpc_server_requests_received_messages_total";
+const SENT: &str = "grpc_server_responses_sent_messages_total";
+const DURATION: &str = "grpc_server_processing_duration_seconds";
 
 /// Status code names, indexed by code.
 pub const CODES: [&str; 17] = [
@@ -44,6 +32,8 @@ pub const CODES: [&str; 17] = [
     "DATA_LOSS",
     "UNAUTHENTICATED",
 ];
+const CANCELLED: u8 = 1;
+const UNKNOWN: usize = 2;
 
 /// Their series begin at 0, with the first call of an rpc. Prometheus takes the first value of a
 /// series for no increase, so it would miss the first failures after every restart.
@@ -98,54 +88,39 @@ struct Row {
     counts: PerThread<Counts>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Counts {
-    streams: bool,
     started: AtomicU64,
     sent: AtomicU64,
-    handled: [AtomicU64; CODES.len()],
-    latency: Histogram,
+    /// By status code.
+    durations: [Histogram; CODES.len()],
 }
 
-impl Counts {
-    fn new(rpc: &Rpc) -> Self {
-        Self {
-            streams: rpc.streams != Streams::None,
-            started: AtomicU64::new(0),
-            sent: AtomicU64::new(0),
-            handled: Default::default(),
-            latency: Histogram::new(BOUNDS),
-        }
-    }
-}
-
-/// A call in progress. If it is dropped before it ends, the client cancelled it; like the JVM
-/// gateway, we do not count that as handled.
+/// A call in progress. If it is dropped before it ends, the client has cancelled it.
 #[derive(Debug)]
 pub struct RunningCall {
     counts: Local<Counts>,
     started_at: Instant,
+    code: u8,
 }
 
 impl RunningCall {
-    /// Records the call's status code and latency.
-    pub fn end(self, code: u8) {
-        let index = if usize::from(code) < CODES.len() { usize::from(code) } else { 2 };
-        if let Some(count) = self.counts.handled.get(index) {
-            count.fetch_add(1, Relaxed);
-        }
-        self.counts.latency.observe(self.started_at.elapsed());
-    }
-
-    /// Whether the rpc streams, so that its messages are counted.
-    #[must_use]
-    pub fn streams(&self) -> bool {
-        self.counts.streams
+    /// Ends the call with this status code.
+    pub fn end(mut self, code: u8) {
+        self.code = code;
     }
 
     /// Counts sent messages.
     pub fn sent(&self, messages: u64) {
         self.counts.sent.fetch_add(messages, Relaxed);
+    }
+}
+
+impl Drop for RunningCall {
+    fn drop(&mut self) {
+        let durations = &self.counts.durations;
+        let of_code = durations.get(usize::from(self.code)).unwrap_or(&durations[UNKNOWN]);
+        of_code.observe(self.started_at.elapsed());
     }
 }
 
@@ -166,17 +141,21 @@ impl GrpcMetrics {
             self.unknown.fetch_add(1, Relaxed);
             return None;
         };
-        let counts = row.counts.local_or(|| Counts::new(&row.rpc));
+        let counts = row.counts.local_or(Counts::default);
         counts.started.fetch_add(1, Relaxed);
-        Some(RunningCall { counts: Arc::clone(counts), started_at: Instant::now() })
+        Some(RunningCall {
+            counts: Arc::clone(counts),
+            started_at: Instant::now(),
+            code: CANCELLED,
+        })
     }
 
     fn each(&self, out: &mut Exposition, write: impl Fn(&Row, &[(&str, &str)], &mut Exposition)) {
         for row in self.rows.iter().filter(|row| row.counts.iter().next().is_some()) {
             let labels = [
-                ("grpc_type", row.rpc.streams.label()),
-                ("grpc_service", row.rpc.service.as_str()),
-                ("grpc_method", row.rpc.method.as_str()),
+                ("method", row.rpc.method.as_str()),
+                ("methodType", row.rpc.streams.label()),
+                ("service", row.rpc.service.as_str()),
             ];
             write(row, &labels, out);
         }
@@ -185,43 +164,28 @@ impl GrpcMetrics {
 
 impl Source for GrpcMetrics {
     fn expose(&self, out: &mut Exposition) {
-        const STARTED: &str = "grpc_server_started_total";
-        out.family(STARTED, Kind::Counter, "Total number of RPCs started on the server.");
+        out.family(RECEIVED, Kind::Counter, "gRPC calls that have begun.");
         self.each(out, |row, labels, out| {
-            out.sample(STARTED, labels, row.counts.sum(|counts| &counts.started));
+            out.sample(RECEIVED, labels, row.counts.sum(|counts| &counts.started));
         });
-        const HANDLED: &str = "grpc_server_handled_total";
-        let help =
-            "Total number of RPCs completed on the server, regardless of success or failure.";
-        out.family(HANDLED, Kind::Counter, help);
+        out.family(SENT, Kind::Counter, "Messages that were sent in response to gRPC calls.");
+        self.each(out, |row, labels, out| {
+            out.sample(SENT, labels, row.counts.sum(|counts| &counts.sent));
+        });
+        out.family(DURATION, Kind::Histogram, "Duration of gRPC calls that have ended.");
         self.each(out, |row, labels, out| {
             for (index, code) in CODES.iter().enumerate() {
-                let count = row.counts.sum(|counts| &counts.handled[index]);
-                if count > 0 || WATCHED.contains(code) {
-                    let code = [("code", *code), ("grpc_code", *code)];
-                    out.sample(HANDLED, &[labels, &code].concat(), count);
+                let durations = row.counts.iter().map(|counts| &counts.durations[index]);
+                if let Some(all) = Distribution::of(durations)
+                    && (all.count() > 0 || WATCHED.contains(code))
+                {
+                    all.expose(out, DURATION, &[labels, &[("statusCode", *code)]].concat());
                 }
             }
         });
-        const LATENCY: &str = "grpc_server_handled_latency_seconds";
-        let help = "Response latency (seconds) of gRPC that had been application-level handled.";
-        out.family(LATENCY, Kind::Histogram, help);
-        self.each(out, |row, labels, out| {
-            let latency = Distribution::of(row.counts.iter().map(|counts| &counts.latency));
-            if let Some(latency) = latency.filter(|latency| latency.count() > 0) {
-                latency.expose(out, LATENCY, labels);
-            }
-        });
-        const SENT: &str = "grpc_server_msg_sent_total";
-        out.family(SENT, Kind::Counter, "Total number of stream messages sent by the server.");
-        self.each(out, |row, labels, out| {
-            if row.rpc.streams != Streams::None {
-                out.sample(SENT, labels, row.counts.sum(|counts| &counts.sent));
-            }
-        });
-        const UNKNOWN: &str = "beegate_grpc_unknown_calls_total";
-        out.family(UNKNOWN, Kind::Counter, "gRPC calls of an unknown method.");
-        out.sample(UNKNOWN, &[], self.unknown.load(Relaxed));
+        const UNKNOWN_CALLS: &str = "beegate_grpc_unknown_calls_total";
+        out.family(UNKNOWN_CALLS, Kind::Counter, "gRPC calls of an unknown method.");
+        out.sample(UNKNOWN_CALLS, &[], self.unknown.load(Relaxed));
     }
 }
 
@@ -231,7 +195,7 @@ mod tests {
     use crate::per_thread::on_two_threads;
 
     #[test]
-    fn calls_count_when_they_start_and_when_the_server_ends_them() {
+    fn names_and_labels_are_those_of_micrometer_in_the_jvm_gateway() {
         let rpc = |method: &str, streams| Rpc {
             service: "s.S".to_owned(),
             method: method.to_owned(),
@@ -251,16 +215,16 @@ mod tests {
         let mut out = Exposition::default();
         metrics.expose(&mut out);
         let text = out.finish();
-        let a = "grpc_type=\"UNARY\",grpc_service=\"s.S\",grpc_method=\"A\"";
-        let b = "grpc_type=\"SERVER_STREAMING\",grpc_service=\"s.S\",grpc_method=\"B\"";
-        let exhausted = "code=\"RESOURCE_EXHAUSTED\",grpc_code=\"RESOURCE_EXHAUSTED\"";
+        let a = r#"method="A",methodType="UNARY",service="s.S""#;
+        let b = r#"method="B",methodType="SERVER_STREAMING",service="s.S""#;
+        let duration = "grpc_server_processing_duration_seconds";
         for line in [
-            format!("grpc_server_started_total{{{a}}} 3"),
-            format!("grpc_server_handled_total{{{a},{exhausted}}} 2"),
-            format!("grpc_server_handled_total{{{a},code=\"INTERNAL\",grpc_code=\"INTERNAL\"}} 0"),
-            format!("grpc_server_handled_latency_seconds_count{{{a}}} 2"),
-            format!("grpc_server_handled_total{{{b},code=\"UNKNOWN\",grpc_code=\"UNKNOWN\"}} 1"),
-            format!("grpc_server_msg_sent_total{{{b}}} 3"),
+            format!("grpc_server_requests_received_messages_total{{{a}}} 3"),
+            format!(r#"{duration}_bucket{{{a},statusCode="RESOURCE_EXHAUSTED",le="7.5"}} 2"#),
+            format!(r#"{duration}_count{{{a},statusCode="CANCELLED"}} 1"#),
+            format!(r#"{duration}_count{{{a},statusCode="INTERNAL"}} 0"#),
+            format!(r#"{duration}_count{{{b},statusCode="UNKNOWN"}} 1"#),
+            format!("grpc_server_responses_sent_messages_total{{{b}}} 3"),
             "beegate_grpc_unknown_calls_total 2".to_owned(),
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");

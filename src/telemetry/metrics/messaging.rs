@@ -19,7 +19,7 @@ const REQUESTS: &str = "zeebe_messaging_request_count_total";
 const RESPONSES: &str = "zeebe_messaging_response_count_total";
 const IN_FLIGHT: &str = "zeebe_messaging_inflight_requests";
 const SIZES: &str = "zeebe_messaging_request_size_kb";
-const LATENCY: &str = "zeebe_messaging_request_response_latency";
+const LATENCY: &str = "zeebe_messaging_request_response_latency_seconds";
 
 /// Maximum number of address and topic pairs with their own row.
 const ROWS_MAX: usize = 1000;

@@ -13,7 +13,7 @@ use super::text::{Exposition, Kind, Source};
 use beegate_error::GatewayError;
 use beegate_model::{CommandKind, ErrorCode, PartitionId};
 
-const LATENCY: &str = "zeebe_gateway_request_latency";
+const LATENCY: &str = "zeebe_gateway_request_latency_seconds";
 const REQUESTS: &str = "zeebe_gateway_total_requests_total";
 const FAILURES: &str = "zeebe_gateway_failed_requests_total";
 
@@ -228,7 +228,8 @@ mod tests {
             "zeebe_gateway_total_requests_total{partition=\"2\",requestType=\"JOB#COMPLETE\"} 1",
             "zeebe_gateway_failed_requests_total\
              {partition=\"2\",requestType=\"JOB#FAIL\",error=\"TIMEOUT\"} 1",
-            "zeebe_gateway_request_latency_count{partition=\"2\",requestType=\"JOB#COMPLETE\"} 1",
+            "zeebe_gateway_request_latency_seconds_count\
+             {partition=\"2\",requestType=\"JOB#COMPLETE\"} 1",
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
         }

@@ -113,7 +113,7 @@ async fn a_lost_leader_is_ejected_until_it_is_back() {
     metrics.show(r#"beegate_partition_ejected{partition="1"} 0"#).await;
     assert!(soon(completion(&fixture).await).await.expect("no panic"));
     let labels = r#"partition="1",requestType="JOB#COMPLETE",le="+Inf""#;
-    metrics.show(&format!("zeebe_gateway_request_latency_bucket{{{labels}}} 1")).await;
+    metrics.show(&format!("zeebe_gateway_request_latency_seconds_bucket{{{labels}}} 1")).await;
 }
 
 #[tokio::test]

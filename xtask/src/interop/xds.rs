@@ -124,8 +124,9 @@ fn started(gateway: &Gateway, method: &str) -> Result<u64> {
     let (status, text) =
         http_request("GET", gateway.monitoring, "/metrics", Duration::from_secs(5))?;
     ensure!(status == 200, "the metrics request returned {status}");
-    let label = format!("grpc_method=\"{method}\"");
-    let of = |line: &&str| line.starts_with("grpc_server_started_total{") && line.contains(&label);
+    let label = format!("method=\"{method}\"");
+    let of =
+        |line: &&str| line.starts_with("grpc_server_requests_received_") && line.contains(&label);
     let Some(line) = text.lines().find(of) else { return Ok(0) };
     Ok(line.rsplit(' ').next().context("no value")?.parse()?)
 }
