@@ -95,6 +95,11 @@ impl<'r> RequestOrigin<'r> {
     }
 }
 
+/// Whether a request shows that a browser has made it. Some browsers let a page hide that in a read.
+pub fn is_from_browser(request: &HttpRequest) -> bool {
+    RequestOrigin::of(request).is_browser()
+}
+
 fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     headers.get(name).map(|value| value.to_str().unwrap_or("?"))
 }

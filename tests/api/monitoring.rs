@@ -12,6 +12,26 @@ use crate::setup::config;
 use crate::vectors::{request, steps};
 
 #[tokio::test]
+async fn under_a_public_name_only_programs_get_the_probes_and_the_metrics() {
+    let fixture = Fixture::without_brokers(config());
+    let to = fixture.open_monitoring();
+    let prometheus = "User-Agent: Prometheus/3.5.0";
+    for (path, header, expected) in [
+        ("/actuator/prometheus", prometheus, 200),
+        ("/actuator/health/ping", prometheus, 200),
+        ("/actuator/configprops", prometheus, 421),
+        ("/actuator/prometheus", "User-Agent: Mozilla/5.0 (X11)", 421),
+        ("/actuator/prometheus", "Origin: http://zeebe-0.example.com", 421),
+    ] {
+        let request = format!(
+            "GET {path} HTTP/1.1\r\nHost: zeebe-0.example.com\r\n{header}\r\nConnection: close\r\n\r\n"
+        );
+        let response = crate::http::exchange(to, request.as_bytes()).await;
+        assert_eq!(response.status, expected, "{path} with {header}");
+    }
+}
+
+#[tokio::test]
 async fn without_brokers_the_gateway_is_started_but_not_live_or_healthy() {
     let fixture = Fixture::without_brokers(config());
     let to = fixture.open_monitoring();

@@ -97,6 +97,14 @@ pub(super) enum Endpoint {
     Management,
 }
 
+impl Endpoint {
+    /// Whether it is a probe or has metrics.
+    pub(super) fn is_scraped(self) -> bool {
+        use Endpoint::*;
+        matches!(self, Startup | Live | Ready | Joined | Health | HealthGroup | Metrics | OpenJobs)
+    }
+}
+
 const fn row(access: Access, path: Pattern, endpoint: Endpoint) -> Route {
     Route { access, path, endpoint }
 }
