@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -37,7 +37,8 @@ pub(super) struct Store {
     saving: Mutex<()>,
     /// The revision of the rules at the last attempt to save them.
     revision: AtomicI64,
-    has_failed: AtomicBool,
+    /// Why the last attempt has failed, if it has.
+    failure: Mutex<Option<String>>,
 }
 
 impl Store {
@@ -46,7 +47,7 @@ impl Store {
             path: state_file::path(folder, config, "job-rules", "json"),
             saving: Mutex::default(),
             revision: AtomicI64::default(),
-            has_failed: AtomicBool::default(),
+            failure: Mutex::default(),
         }
     }
 
@@ -63,8 +64,13 @@ impl Store {
         self.revision.load(Relaxed) != revision
     }
 
-    pub(super) fn has_failed(&self) -> bool {
-        self.has_failed.load(Relaxed)
+    pub(super) fn failure(&self) -> Option<String> {
+        self.failure.lock().clone()
+    }
+
+    /// Creates the folder and tries it, so that a fault is known before a rule depends on it.
+    pub(super) fn prepare(&self) {
+        self.record(self.try_folder());
     }
 
     /// Saves the `current` rules, which come with their revision.
@@ -72,17 +78,40 @@ impl Store {
         let _saving = self.saving.lock();
         let (revision, stored) = current();
         let is_new = self.revision.swap(revision, Relaxed) != revision;
-        if (!is_new && !self.has_failed()) || (stored.is_empty() && !self.path.exists()) {
-            return;
-        }
-        let written = self.write(stored);
-        self.has_failed.store(written.is_err(), Relaxed);
-        if let Err(error) = written {
-            event!(Error, "job_rules_not_saved", path = self.path.display(), cause = quoted(error));
+        let has_failed = self.failure.lock().is_some();
+        if stored.is_empty() && !self.path.exists() {
+            if has_failed {
+                self.prepare();
+            }
+        } else if is_new || has_failed {
+            self.record(self.write(stored));
         }
     }
 
+    fn record(&self, attempt: io::Result<()>) {
+        let path = self.path.display();
+        let failure = attempt.as_ref().err().map(|error| format!("cannot write {path}: {error}"));
+        let is_known = std::mem::replace(&mut *self.failure.lock(), failure.clone()) == failure;
+        if !is_known && let Err(error) = attempt {
+            event!(Error, "job_rules_not_saved", path, cause = quoted(error));
+        }
+    }
+
+    fn create_folder(&self) -> io::Result<()> {
+        self.path.parent().map_or(Ok(()), fs::create_dir_all)
+    }
+
+    fn try_folder(&self) -> io::Result<()> {
+        self.create_folder()?;
+        // Gateways that pick a free port share the file's name.
+        let probe = self.path.with_extension(format!("probe-{}", std::process::id()));
+        let written = fs::write(&probe, "probe");
+        let removed = fs::remove_file(&probe);
+        written.and(removed)
+    }
+
     fn write(&self, rules: StoredRules) -> io::Result<()> {
+        self.create_folder()?;
         state_file::replace(&self.path, &serde_json::to_vec(&Content { version: VERSION, rules })?)
     }
 }
@@ -106,16 +135,31 @@ mod tests {
     fn a_failed_save_is_repeated_without_another_change() {
         let parent = tempfile::tempdir().unwrap();
         let folder = parent.path().join("later");
+        fs::write(&folder, "in the way").unwrap();
         let store = Store::new(&folder, &Config::defaults());
         let scope = Scope { physical_tenant: "default".into(), job_type: "a".into(), tenant: None };
         let mut rules = JobRules::new(false, Millis(0));
         rules.set(Rule::new(scope, Effect::Pause, Source::Admin), Millis(0)).unwrap();
         let current = || (rules.revision(), rules.to_store());
         store.save(current);
-        assert!(store.has_failed());
-        fs::create_dir(&folder).unwrap();
+        assert!(store.failure().is_some());
+        fs::remove_file(&folder).unwrap();
         store.save(current);
-        assert!(!store.has_failed() && !store.read().unwrap().is_empty());
+        assert!(store.failure().is_none() && !store.read().unwrap().is_empty());
+    }
+
+    #[test]
+    fn the_folder_is_created_and_tried_before_there_is_a_rule() {
+        let parent = tempfile::tempdir().unwrap();
+        let obstacle = parent.path().join("state");
+        let folder = obstacle.join("beegate");
+        fs::write(&obstacle, "in the way").unwrap();
+        let store = Store::new(&folder, &Config::defaults());
+        store.prepare();
+        assert!(store.failure().is_some_and(|it| it.contains(folder.to_str().unwrap())));
+        fs::remove_file(&obstacle).unwrap();
+        store.save(|| (0, StoredRules::default()));
+        assert_eq!((store.failure(), fs::read_dir(&folder).unwrap().count()), (None, 0));
     }
 
     #[test]

@@ -35,6 +35,7 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     }
     for (kind, summary, error) in [
         (Kind::JobRulesAwaited, "Jobs wait until the gateway has the job rules", &without_rules),
+        (Kind::JobRulesNotSaved, "Job rules cannot be saved", &facts.save_error),
         (Kind::RestartNeeded, "Changed settings need a restart", &waiting),
         (Kind::AddressUnreachable, "Brokers do not reach the gateway", &unprobed),
         (Kind::RestApiDown, REST_API_DOWN, &facts.rest_api_error),

@@ -316,6 +316,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("restart_needed", "grpc.port", |stage| stage.facts.waiting_keys = vec!["grpc.port".into()]),
     ("address_unreachable", "a:1", |stage| stage.facts.unprobed_address = Some("a:1".into())),
     ("job_rules_awaited", "job rules", |stage| stage.facts.awaits_job_rules = true),
+    ("job_rules_not_saved", "full", |stage| stage.facts.save_error = Some("disk full".into())),
     ("cpu_starved", "CPU", |stage| stage.refuse(Cause::Starved, "")),
     ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, Significance::ByLevel, "new")),
     ("errors_logged", "taken_twice", |stage| {

@@ -79,6 +79,15 @@ async fn rules_from_commands_survive_a_crash_of_the_only_gateway() {
     assert_eq!(unsaved["rules"][0].get("stored"), None);
     let line = gateway.logged("event=job_rules_not_saved").await;
     assert!(line.contains(&format!("path={}", file.display())), "{line}");
+    let resumed = change(&gateway, "POST", "a/resume", json!({})).await;
+    let warning = resumed["warning"].as_str().unwrap();
+    assert!(warning.starts_with("the change could not be saved"), "{warning}");
+    assert!(warning.contains(file.to_str().unwrap()), "{warning}");
+    let is_reported = |problems: &Value| problems.to_string().contains("job_rules_not_saved");
+    until(&gateway, "/problems", is_reported).await;
+    std::fs::remove_dir(file.with_extension("partial")).unwrap();
+    until(&gateway, "/job-types", |it| it["rules"][0]["stored"] == true).await;
+    assert!(std::fs::read_to_string(&file).unwrap().contains(r#""job_type":"e""#));
     gateway.signal("KILL");
     gateway.ended().await;
 
