@@ -79,6 +79,7 @@ impl Config {
         // Deserialize from a table, as the merge does, so that only one deserializer is compiled.
         let mut config = Self::deserialize(table).expect("the compiled-in defaults.toml is tested");
         config.imply_mode(false, false);
+        config.default_name_length();
         config.resolve_broker_callers();
         config
     }
@@ -93,6 +94,14 @@ impl Config {
     #[must_use]
     pub fn has_own_brokers(&self) -> bool {
         self.embedded_broker() || self.broker.dev_cluster.is_some()
+    }
+
+    /// Unless a setting says otherwise, a cluster may have a relational database.
+    pub(crate) fn default_name_length(&mut self) {
+        if self.limits.name_length == 0 {
+            self.limits.name_length =
+                if self.has_own_brokers() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
+        }
     }
 
     /// Whether documents are kept by this gateway, rather than by the cluster or not at all.

@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::host::is_loopback;
 use crate::sections::authentication::{AuthenticationMode, ImpliedBy};
 
-/// The host of gRPC and REST if they have none, and may serve other machines.
+/// The host of a listener that has none, and may serve other machines.
 pub(crate) const WILDCARD: &str = "0.0.0.0";
 
 impl Config {
@@ -34,9 +34,9 @@ impl Config {
         self.authentication.implied_by = Some(reason);
     }
 
-    /// Gives gRPC and REST this host, unless they have one.
+    /// Gives gRPC, REST and monitoring this host, unless they have one.
     pub(crate) fn default_hosts(&mut self, default: &str) {
-        for host in [&mut self.grpc.host, &mut self.rest.host] {
+        for host in [&mut self.grpc.host, &mut self.rest.host, &mut self.monitoring.host] {
             if host.is_empty() {
                 default.clone_into(host);
             }
@@ -122,6 +122,22 @@ mod tests {
                 assert_eq!((settings.mode, settings.implied()), (*mode, *reason), "{variables:?}");
                 assert_eq!(config.grpc.host, *host, "{variables:?}");
                 assert_eq!(config.check_mode(), Ok(()), "{variables:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn monitoring_is_local_only_with_an_embedded_broker_that_is() {
+        let rows: &[(&[&str], &str)] = &[
+            (&[], "localhost"),
+            (&["BEEGATE_MONITORING_HOST=0.0.0.0"], WILDCARD),
+            (&[NONE], WILDCARD),
+            (&[POINTS, API], WILDCARD),
+            (&[POINTS, LOCAL_GRPC, LOCAL_REST], WILDCARD),
+        ];
+        for file in ["", DEFAULTS, include_str!("../../config.toml")] {
+            for (variables, host) in rows {
+                assert_eq!(load(file, variables).config.monitoring.host, *host, "{variables:?}");
             }
         }
     }

@@ -59,18 +59,39 @@ int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints
 }
 "#;
 
+/// The command of a gateway for which the lookup of `gateway.invalid` hangs.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
-#[tokio::test]
-async fn a_signal_cancels_a_start_that_waits_for_a_name_server() {
-    let folder = Folder::new();
+fn with_silent_name_server(folder: &Folder) -> std::process::Command {
     let source = folder.write("names.c", SILENT_NAME_SERVER);
     let library = format!("{}/names.so", folder.path());
     let mut compiler = std::process::Command::new("cc");
     compiler.args(["-shared", "-fPIC", &source, "-ldl", "-o", &library]);
     assert!(compiler.status().expect("a C compiler").success());
-
     let mut command = on_loopback();
-    command.env("LD_PRELOAD", &library).env("BEEGATE_CLUSTER_HOST", "gateway.invalid");
+    command.env("LD_PRELOAD", &library);
+    command
+}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[tokio::test]
+async fn the_ports_open_while_the_name_server_is_silent() {
+    let folder = Folder::new();
+    let mut command = with_silent_name_server(&folder);
+    command.env("BEEGATE_CLUSTER_ADVERTISED_HOST", "gateway.invalid");
+    command.arg("--set=cluster.initial_contact_points=gateway.invalid:26502");
+    let mut gateway = Running::start(&mut command);
+    gateway.err.until("the lookup hangs");
+    gateway.err.until("event=started");
+    signal(gateway.child.id(), "INT");
+    assert_eq!(gateway.ended().await, Some(0));
+}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[tokio::test]
+async fn a_signal_cancels_a_start_that_waits_for_a_name_server() {
+    let folder = Folder::new();
+    let mut command = with_silent_name_server(&folder);
+    command.env("BEEGATE_CLUSTER_HOST", "gateway.invalid");
     command.arg("--set=cluster.initial_contact_points=127.0.0.1:1");
     let mut gateway = Running::start(&mut command);
     gateway.err.until("the lookup hangs");

@@ -38,7 +38,9 @@ impl NameLimit {
         }
         match self.violation(&mut Reader::new(&command.value)) {
             Ok(None) => Ok(()),
-            Ok(Some(message)) => Err(GatewayError::InvalidArgument(message)),
+            Ok(Some(message)) => Err(GatewayError::InvalidArgument(format!(
+                "{message} The gateway's key limits.name_length sets that limit."
+            ))),
             Err(error) => Err(GatewayError::Internal(format!("unreadable command: {error}"))),
         }
     }

@@ -38,3 +38,10 @@ pub struct Limits {
     pub name_length: usize,
     pub members: usize,
 }
+
+impl Limits {
+    /// Camunda's limit on names without a relational database.
+    pub(crate) const NAME_LENGTH: usize = 32_768;
+    /// Its default with one.
+    pub(crate) const COLUMN_LENGTH: usize = 256;
+}

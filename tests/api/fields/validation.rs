@@ -165,6 +165,7 @@ async fn long_names_reach_no_broker_of_8_9() {
     // The bee counts twice, as on the JVM.
     for (method, path, body, message) in requests_with("abc🐝") {
         let problem = cluster.rest(method, &path, body).await.json();
+        let message = format!("{message} The gateway's key limits.name_length sets that limit.");
         assert_eq!((&problem["status"], &problem["detail"]), (&json!(400), &json!(message)));
     }
     let variables = json!({"abcde": 1}).to_string();
