@@ -1,6 +1,7 @@
 # Values for the official chart camunda/camunda-platform 11 (8.6) and 12 (8.7): beegate replaces
 # its gateways.
 #
+#   kubectl create secret generic beegate-fleet --from-literal BEEGATE_FLEET_SECRET="$(openssl rand -hex 32)"
 #   helm upgrade --install camunda camunda/camunda-platform --version 11.12.3 \
 #     --values your-values.yaml --values deploy/helm/values.yaml
 #
@@ -11,9 +12,6 @@
 # the variables that enable TLS. Add BEEGATE_* variables to your own list. The chart has no
 # terminationGracePeriodSeconds, and Kubernetes kills after 30 s: BEEGATE_DRAIN_DELAY (5s) and
 # BEEGATE_DRAIN_TIMEOUT (20s) together must stay below that.
-#
-# To use idempotency keys or `beegate job-types`, add BEEGATE_FLEET_CLUSTER_ID and, from a Secret,
-# BEEGATE_FLEET_SECRET to that list. Otherwise a key or a pause holds at only one of the replicas.
 zeebeGateway:
   image:
     registry: registry.example.com
@@ -22,10 +20,21 @@ zeebeGateway:
     # A digest in your values is that of Camunda's image.
     digest: ""
 
-  # Backup scripts call /actuator/exporting and others on port 9600, where the JVM gateway serves them
-  # without credentials. Remove this line if nothing of yours does. beegate does not start with it if
-  # your settings hide endpoints.
-  command: [/usr/local/bin/beegate, --set, monitoring.management=true]
+  command: [
+    /usr/local/bin/beegate,
+    # Backup scripts call /actuator/exporting and others on port 9600, where the JVM gateway serves
+    # them without credentials. Remove this line if nothing of yours does. beegate does not start
+    # with it if your settings hide endpoints.
+    --set, monitoring.management=true,
+    # The replicas form a fleet, so that a pause or a limit holds at all of them.
+    --set, fleet.cluster_id=beegate,
+    # Job rules outlast a crash of the containers in the chart's only writable volume.
+    --set, broker.data=/tmp/beegate,
+  ]
+
+  # The fleet's secret. This list replaces yours, so copy your own entries into it.
+  envFrom:
+    - secretRef: {name: beegate-fleet}
 
   # The JVM gateway requests 800Mi.
   resources:

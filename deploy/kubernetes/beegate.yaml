@@ -43,6 +43,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: beegate}
       annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: state
         prometheus.io/scrape: "true"
         prometheus.io/path: /actuator/prometheus
         prometheus.io/port: "9600"
@@ -72,7 +73,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: BEEGATE_CLUSTER_MEMBER_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            # The pods form a fleet, so that a pause or an idempotency key holds at all of them.
+            # The pods form a fleet, so that a pause or a limit holds at all of them.
             - name: BEEGATE_FLEET_CLUSTER_ID
               value: beegate
             - name: BEEGATE_FLEET_SECRET
@@ -102,9 +103,12 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /etc/beegate, readOnly: true}
+            - {name: state, mountPath: /data}
       volumes:
         - name: config
           configMap: {name: beegate}
+        # For job rules, so that they outlast a crash of all containers.
+        - {name: state, emptyDir: {}}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -28,7 +28,7 @@ def make(dockerfile, binary, root):
     if lines[last - 1 : last + 1] != [["FROM", f"{BASE} AS base"], ["FROM", "base"]]:
         raise Unusable(f"the last stage is not of {BASE}, whose content is known here")
     made = {"root": str(root), "folder": "/", "user": "65532"}
-    made |= {"entry": [], "health": [], "ports": [], "environment": {}}
+    made |= {"entry": [], "health": [], "ports": [], "volumes": [], "environment": {}}
     for folder in ("dev", "etc", "home/nonroot", "proc", "sys", "tmp"):
         (root / folder).mkdir(parents=True)
     (root / "etc/passwd").write_text(USERS)
@@ -49,6 +49,8 @@ def make(dockerfile, binary, root):
             (root / rest.lstrip("/")).mkdir(parents=True, exist_ok=True)
         elif name == "ENV":
             made["environment"] |= dict(pair.split("=", 1) for pair in shlex.split(rest))
+        elif name == "VOLUME":
+            made["volumes"] += rest.split()
         elif name == "USER":
             made["user"] = rest
         elif name == "EXPOSE":

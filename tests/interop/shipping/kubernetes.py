@@ -5,7 +5,6 @@ No pod runs. Traefik reads the chart's Ingresses and routes, and sends their tra
 
 import json
 import os
-import re
 import secrets
 import shutil
 from pathlib import Path
@@ -131,6 +130,26 @@ def check_lifecycle(cluster):
     report(state() == (3, image, secret), "a forced one restores replicaCount")
 
 
+def check_fleet_secret(cluster: Cluster) -> None:
+    """Syncs the chart as Argo CD does, and upgrades a release whose Secret is mutable."""
+
+    def sync() -> tuple[int, str, str]:
+        manifest = cluster.run("helm template synced --show-only templates/secret.yaml", CHART)
+        return cluster.attempt("kubectl apply -f -", stdin=manifest)
+
+    first, second = sync(), sync()
+    report(first[0] == 0 and "immutable" in second[2], "a second sync does not replace the secret", str(second))
+    cluster.run("kubectl delete secret synced-beegate-fleet")
+    older = shutil.copytree(CHART, cluster.folder / "older")
+    template = older / "templates/secret.yaml"
+    template.write_text(template.read_text().replace("immutable: true", ""))
+    cluster.run("helm install older", older)
+    cluster.run("helm upgrade older", CHART)
+    code, _, error = cluster.attempt("helm rollback older")
+    report(code == 0, "a release with a mutable Secret can be upgraded and rolled back", error)
+    cluster.run("helm uninstall older")
+
+
 def check_backlog_secret(cluster: Cluster) -> None:
     """Checks when the notes warn that `backlog.existingSecret` gives the gateways no credentials."""
     is_named = "backlog.existingSecret names" in cluster.upgrade(GUIDE)
@@ -233,25 +252,18 @@ def check_traffic(servers, cluster):
 
 
 def check_envoy_gateway(cluster: Cluster) -> None:
-    """Upgrades a release that has routes, and whose chart had no value for the policy."""
+    """Upgrades a release that has routes, once Envoy Gateway is installed."""
     version, kind = "gateway.envoyproxy.io/v1alpha1", "BackendTrafficPolicy"
     cluster.define(*version.split("/"), kind)
-    older = shutil.copytree(CHART, cluster.folder / "older")
-    defaults, count = re.subn(r"backendTrafficPolicy:\n.*\n", "", (older / "values.yaml").read_text())
-    assert count == 1
-    (older / "values.yaml").write_text(defaults)
-    cluster.run("helm upgrade beegate --reset-then-reuse-values", older)
+
+    def merges() -> list[str | None]:
+        cluster.run("helm upgrade beegate --reset-then-reuse-values", CHART)
+        return [one["spec"].get("mergeType") for one in cluster.get(kind)["items"]]
+
     cluster.create(version, kind, {"name": "beegate-grpc"}, spec={})
-    for flag in ["--reuse-values", "--reset-then-reuse-values"]:
-        notes = cluster.run(f"helm upgrade beegate {flag}", CHART)
-        is_kept = [one["spec"] for one in cluster.get(kind)["items"]] == [{}]
-        is_named = "backendTrafficPolicy.enabled" in notes
-        report(is_kept and is_named, f"{flag} keeps the user's policy, and the notes name ours", notes)
+    report(merges() == [None, "StrategicMerge"], "an upgrade keeps the user's policy of the same name")
     cluster.run(f"kubectl delete {kind} beegate-grpc")
-    notes = cluster.run("helm upgrade beegate --reuse-values --set backendTrafficPolicy.enabled=auto", CHART)
-    merges = [one["spec"]["mergeType"] for one in cluster.get(kind)["items"]]
-    is_right = merges == ["StrategicMerge"] * 2 and kind not in notes
-    report(is_right, "on request, each route gets a policy that extends the Gateway's", notes)
+    report(merges() == ["StrategicMerge"] * 2, "each route gets a policy that extends the Gateway's")
 
 
 def check_others(cluster):
@@ -285,6 +297,7 @@ def main():
     with Servers() as servers:
         cluster = Cluster(servers)
         check_lifecycle(cluster)
+        check_fleet_secret(cluster)
         check_backlog_secret(cluster)
         check_alerts(cluster)
         check_values(cluster)

@@ -210,6 +210,19 @@ def job_counts(pod: pods.Pod) -> None:
         report(status == 200, f"the count of open jobs returns {status}")
 
 
+def crash(pod: pods.Pod, container: Container) -> Container:
+    """Pauses a job type, and replaces the killed container within its pod, as a kubelet does."""
+    job_types = [*pod.image["entry"], "job-types"]
+    _, paused = container.execute([*job_types, "pause", "outlasts"], pod.user)
+    os.kill(int(container.pid), signal.SIGKILL)
+    container.end()
+    container = Container(pod, [], pod.folder / "restarted.log")
+    probes(pod, container)
+    _, rules = container.execute(job_types, pod.user)
+    report("outlasts" in rules, "a pause outlasts a crash of the only container", paused + rules)
+    return container
+
+
 def leave(pod, container):
     """Sends SIGTERM, as Kubernetes does before it kills a pod."""
     limit = pod.spec.get("terminationGracePeriodSeconds", 30)
@@ -250,6 +263,7 @@ def main():
         rights(pod, container)
         hooks(pod, container)
         job_counts(pod)
+        container = crash(pod, container)
         leave(pod, container)
     return report(True, "end")
 

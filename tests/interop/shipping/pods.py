@@ -96,7 +96,11 @@ class Pod:
         found = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOSTNAME": self.name, **self.links()}
         found |= self.image["environment"]
         for source in self.container.get("envFrom") or []:
-            found |= self.config_map(source["configMapRef"]["name"])
+            if "secretRef" in source:
+                # The Secret that deploy/helm/values.yaml asks for.
+                found["BEEGATE_FLEET_SECRET"] = "a secret placeholder"
+            else:
+                found |= self.config_map(source["configMapRef"]["name"])
         for variable in self.container.get("env", []):
             origin = variable.get("valueFrom", {})
             if "fieldRef" in origin:

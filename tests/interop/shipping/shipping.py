@@ -118,6 +118,7 @@ def pod(objects, ours, binary, folder):
     report(code == 78 and "dev --ip 0.0.0.0" in error, "without settings, the image names what to run", error)
     data = folder / "root/data"
     report(data.is_dir() and data.stat().st_uid == int(made["user"].split(":")[0]), "its user owns /data")
+    report(made["volumes"] == [made["environment"].get("STATE_DIRECTORY")], "its folder for job rules is a volume")
     (folder / "node.json").write_text(json.dumps({"objects": objects, "ours": ours, "image": made}))
     # Every process started in the namespaces exits with it.
     apart = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]

@@ -8,6 +8,8 @@
 {{- fail (printf "`config` has mode %s, which authentication.mode = %s would override: set authentication.mode, or remove the mode from `config`" $mode $.Values.authentication.mode) }}
 {{- end }}
 {{- end }}
+{{- /* The image keeps job rules in /data, where they outlast a crash of all containers. */}}
+{{- $needsState := not (regexMatch `"mountPath":"/data/?"` (toJson .Values.extraVolumeMounts)) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -30,6 +32,10 @@ spec:
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         checksum/config: {{ .Values.config | sha256sum | quote }}
+        {{- $evictable := "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" }}
+        {{- if not (hasKey (.Values.podAnnotations | default dict) $evictable) }}
+        {{ $evictable }}: beegate-state
+        {{- end }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "beegate.pod" . | nindent 6 }}
@@ -113,10 +119,16 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: config, mountPath: /etc/beegate, readOnly: true}
+            {{- if $needsState }}
+            - {name: beegate-state, mountPath: /data}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ include "beegate.name" . | quote }}}
+        {{- if $needsState }}
+        - {name: beegate-state, emptyDir: {}}
+        {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
