@@ -51,10 +51,10 @@ async fn pipelined_requests_with_bodies_all_get_a_response() {
     let fixture = Fixture::without_brokers(config());
     let last = Request::new("POST", "/v2/process-instances").json("{}").bytes();
     let last = String::from_utf8(last).expect("text");
-    let all = last.replace("Connection: close\r\n", "").repeat(4) + &last;
+    let all = last.replace("Connection: close\r\n", "").repeat(100) + &last;
     let first = crate::http::exchange(fixture.rest, all.as_bytes()).await;
     let others = first.body.matches("HTTP/1.1 400 ").count();
-    assert_eq!((first.status, others), (400, 4), "{first:?}");
+    assert_eq!((first.status, others), (400, 100), "{first:?}");
 }
 
 #[tokio::test]

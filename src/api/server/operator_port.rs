@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::TcpListener;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
 use crate::cross_origin::Arrived;
-use crate::http::{LastBody, Listening, delimit_request};
+use crate::http::{LastBody, Listening, Paced, delimit_request};
 use crate::server::handshakes::{self, ClientCertificate, HttpTls};
 use crate::server::listeners;
 use crate::server::protocols::{
@@ -40,10 +41,12 @@ const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// How long responses may take during a graceful shutdown.
 const GRACE: Duration = Duration::from_secs(30);
 
-/// One type for both ports and one for both kinds of stream, because actix-http is monomorphised
+/// One type for both ports and one for all kinds of stream, because actix-http is monomorphised
 /// for each.
 pub type Application = Arc<dyn Fn(&mut ServiceConfig) + Send + Sync>;
-type Io = Either<TcpStream, Early<tokio_rustls::server::TlsStream<TcpStream>>>;
+type Tls = tokio_rustls::server::TlsStream<TcpStream>;
+/// HTTP/1.1, or HTTP/2.
+type Io = Either<Paced<Either<TcpStream, Tls>>, Early<Tls>>;
 
 /// Binds the port and serves the application there: HTTP/1.1, and HTTP/2 over TLS.
 ///
@@ -82,7 +85,9 @@ pub fn serve(
                 .graceful_shutdown_signal(move || end.clone().cancelled_owned())
                 .on_connect_ext(|io: &Io, data| {
                     data.insert(LastBody::default());
-                    if let Either::Left(plain) = io {
+                    let Either::Left(Paced { inner, pipeline, .. }) = io else { return };
+                    data.insert(Rc::clone(pipeline));
+                    if let Either::Left(plain) = inner {
                         data.insert(Arrived::at(plain.local_addr().ok()));
                     }
                 })
@@ -116,16 +121,17 @@ async fn open(
     tls: Option<HttpTls>,
 ) -> Result<(Incoming<Io>, Option<ClientCertificate>), ()> {
     let peer = stream.peer_addr().ok();
-    let Some(tls) = tls else { return Ok(((Either::Left(stream), Protocol::Http1, peer), None)) };
+    let http1 = |stream| (Either::Left(Paced::new(stream)), Protocol::Http1, peer);
+    let Some(tls) = tls else { return Ok((http1(Either::Left(stream)), None)) };
     let (mut stream, protocol) = tls.accept(stream, peer, handshakes::deadline()).await.ok_or(())?;
     let certificate = tls.certificate(&stream);
-    let mut preface = Vec::new();
-    if protocol == Protocol::Http2 {
-        // Pings begin only after the preface.
-        preface.resize(PREFACE.len(), 0);
-        let read = tokio::time::timeout(HEADER_TIMEOUT, stream.read_exact(&mut preface)).await;
-        let Ok(Ok(_)) = read else { return Err(()) };
+    if protocol != Protocol::Http2 {
+        return Ok((http1(Either::Right(stream)), certificate));
     }
+    // Pings begin only after the preface.
+    let mut preface = vec![0; PREFACE.len()];
+    let read = tokio::time::timeout(HEADER_TIMEOUT, stream.read_exact(&mut preface)).await;
+    let Ok(Ok(_)) = read else { return Err(()) };
     let io = Either::Right(Early::new(preface.into(), stream));
     Ok(((io, protocol, peer), certificate))
 }

@@ -29,11 +29,12 @@ pub(in crate::http) struct JobsBody {
 impl JobsBody {
     /// A body that delivers `deliveries` with `json`.
     pub(in crate::http) fn new(
-        body: impl Into<Bytes>,
+        body: impl AsRef<[u8]> + Send + 'static,
         deliveries: Vec<JobDelivery>,
         is_half_closed: bool,
     ) -> Self {
-        let rest = body.into();
+        // actix-http would copy an allocation with spare capacity, into a buffer that it keeps.
+        let rest = Bytes::from_owner(body);
         Self { total: rest.len(), rest, deliveries, probes: is_half_closed }
     }
 }

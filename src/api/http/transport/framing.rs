@@ -15,14 +15,19 @@ use actix_web::{HttpMessage as _, HttpRequest, HttpResponse};
 use futures::{StreamExt as _, stream};
 
 use super::super::request::body::announced_length;
+use super::pipeline::Pipeline;
 
 /// Keeps a connection's latest chunked body from being dropped. If that is incomplete at the time
 /// of the response, actix-http then closes the connection, as it does for a body with a length.
 #[derive(Default)]
 pub(crate) struct LastBody(Cell<Option<Rc<RefCell<Payload>>>>);
 
-/// Makes the request's body end where its headers say, and at the latest with the response.
+/// Makes the request's body end where its headers say, and at the latest with the response. It also
+/// makes room for the next request.
 pub(crate) fn delimit_request(mut request: ServiceRequest) -> ServiceRequest {
+    if let Some(pipeline) = request.conn_data::<Rc<Pipeline>>() {
+        pipeline.advance();
+    }
     if request.headers().contains_key(TRANSFER_ENCODING) {
         let body = Rc::new(RefCell::new(request.take_payload()));
         if let Some(LastBody(last)) = request.conn_data() {

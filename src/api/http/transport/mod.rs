@@ -5,6 +5,7 @@ pub(super) mod cancellation;
 pub(super) mod closing;
 pub(super) mod connection;
 pub(super) mod framing;
+pub(super) mod pipeline;
 mod scanner;
 pub(super) mod socket;
 pub(super) mod upload;

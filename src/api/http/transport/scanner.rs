@@ -38,9 +38,24 @@ enum Part {
     Unknown,
 }
 
+/// What has become of a piece of the input.
+pub(super) struct Scanned {
+    /// How many bytes were scanned. The others are unchanged.
+    pub(super) read: usize,
+    /// How many are left of those.
+    pub(super) kept: usize,
+    /// How many requests begin in them.
+    pub(super) requests: usize,
+}
+
 impl Scanner {
-    /// Corrects the next bytes of the connection, and returns how many are left.
-    pub(super) fn correct(&mut self, bytes: &mut [u8]) -> usize {
+    pub(super) fn is_between_requests(&self) -> bool {
+        matches!(self.part, Part::Between)
+    }
+
+    /// Corrects the next bytes of the connection, until `requests_max` new requests have ended.
+    pub(super) fn correct(&mut self, bytes: &mut [u8], requests_max: usize) -> Scanned {
+        let mut requests = 0;
         let mut read = 0;
         let mut kept = 0;
         while let Some(&first) = bytes.get(read) {
@@ -52,7 +67,9 @@ impl Scanner {
                     continue;
                 }
                 (Part::Between, b'\r' | b'\n') => 1,
+                (Part::Between, _) if requests == requests_max => break,
                 (Part::Between, _) => {
+                    requests += 1;
                     self.part = Part::Head;
                     continue;
                 }
@@ -66,7 +83,7 @@ impl Scanner {
             read += length;
             kept += length;
         }
-        kept
+        Scanned { read, kept, requests }
     }
 
     /// Returns how many of the bytes belong to the current line.
@@ -85,6 +102,7 @@ impl Scanner {
         let is_empty = matches!(line, [] | [b'\r']);
         match self.part {
             Part::Head if is_empty && self.is_chunked => self.part = Part::ChunkSize,
+            Part::Head if is_empty && self.body == 0 => self.end_request(),
             Part::Head if is_empty => self.part = Part::Body,
             Part::Head if header_value(line, b"connection:").is_some() => {
                 blank_out_offer(&mut bytes[..end]);
@@ -169,7 +187,7 @@ mod tests {
         let mut scanner = Scanner::default();
         let mut passed = Vec::new();
         for piece in input.as_bytes().to_vec().chunks_mut(size) {
-            let kept = scanner.correct(piece);
+            let kept = scanner.correct(piece, usize::MAX).kept;
             passed.extend_from_slice(&piece[..kept]);
         }
         String::from_utf8(passed).expect("text")
@@ -210,7 +228,7 @@ mod tests {
         for size in 1..=OFFER.len() {
             let mut scanner = Scanner::default();
             for piece in OFFER.as_bytes().to_vec().chunks_mut(size) {
-                scanner.correct(piece);
+                scanner.correct(piece, usize::MAX);
             }
             assert_eq!(scanner.partial_line.capacity(), 0, "{size}");
         }
