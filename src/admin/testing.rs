@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::management::{is_dry_run, names_default};
 use super::responses::{ACTUATOR, wrong_method};
 use beegate_api::server::proxies::Proxies;
-use beegate_model::Millis;
+use beegate_model::{ClusterView, Millis};
 
 /// How long a request waits for the engines: as long as an assertion of Camunda Process Test.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -146,6 +146,17 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpRes
     match (broker.purge)().await {
         Ok(id) => accepted_change(id),
         Err(reason) => not_stored(&reason),
+    }
+}
+
+/// `GET /actuator/cluster/changes/{id}`. Each change is a purge, and is announced when it has ended.
+/// It counts only once the gateway has seen that, and so has forgotten the deleted data too.
+pub(super) fn purge_status(view: &ClusterView, id: &str) -> HttpResponse {
+    let last = view.configuration.map_or(0, |known| known.last_change);
+    match id.parse::<i64>() {
+        Ok(id) if (1..=last).contains(&id) => HttpResponse::Ok()
+            .json(json!({ "id": id, "status": "COMPLETED", "completed": [], "pending": [] })),
+        _ => HttpResponse::NotFound().json(json!({ "message": "No change with this id is known" })),
     }
 }
 

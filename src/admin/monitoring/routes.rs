@@ -33,9 +33,12 @@ pub(super) static ROUTES: &[Route] = &[
 
     row(Access::OnlyLocalWithBroker, Exact("/actuator/idle"), Endpoint::WaitUntilIdle),
     row(Access::OnlyLocalWithBroker, Exact("/actuator/cluster/purge"), Endpoint::Purge),
+    row(Access::OnlyLocalWithBroker, Segment("/actuator/cluster/changes/{id}"), Endpoint::PurgeStatus),
 
     // Scaling, exporters, backups, rebalancing, banning and flow control: see `management::request`.
     row(Access::OnlyWithManagement, Rest("/actuator/…"), Endpoint::Management),
+    // Camunda Process Test also reads this after each purge.
+    row(Access::OnlyLocalWithBroker, Exact("/actuator/cluster"), Endpoint::ReadConfiguration),
 ];
 
 /// A row of [`ROUTES`].
@@ -94,6 +97,8 @@ pub(super) enum Endpoint {
     UnknownClockOperation,
     WaitUntilIdle,
     Purge,
+    PurgeStatus,
+    ReadConfiguration,
     Management,
 }
 

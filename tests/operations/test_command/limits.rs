@@ -10,7 +10,13 @@ async fn a_caller_from_outside_learns_why_it_may_not_control_the_broker() {
         let request = dev.request("monitoring", line, json!({"offsetMilli": 1}));
         response(request.header("x-forwarded-for", "203.0.113.9"))
     };
-    for line in ["POST /actuator/cluster/purge", "POST /actuator/clock/add", "GET /actuator/idle"] {
+    for line in [
+        "POST /actuator/cluster/purge",
+        "POST /actuator/clock/add",
+        "GET /actuator/idle",
+        "GET /actuator/cluster",
+        "GET /actuator/cluster/changes/1",
+    ] {
         let (status, body) = from_outside(line).await;
         assert_eq!(status, 403, "{line}");
         assert_has(&body.to_string(), &["loopback", "beegate test"]);
@@ -20,9 +26,43 @@ async fn a_caller_from_outside_learns_why_it_may_not_control_the_broker() {
     for line in ["GET /actuator/cluster/purge", "GET /actuator/clock/add"] {
         assert_eq!(response(dev.request("monitoring", line, Value::Null)).await.0, 405, "{line}");
     }
+    assert_eq!(
+        response(dev.request("monitoring", "PATCH /actuator/cluster", json!({}))).await.0,
+        405
+    );
     let purge = dev.request("monitoring", "POST /actuator/cluster/purge", Value::Null);
     assert_eq!(response(purge.header("origin", "https://elsewhere.example")).await.0, 403);
     dev.ok("start p");
+}
+
+/// The fields are those that `CamundaManagementClient` of Camunda Process Test reads after each test.
+#[tokio::test]
+async fn each_release_of_process_test_sees_the_end_of_a_purge() {
+    for options in [&[][..], &["--set", "monitoring.management=true"]] {
+        let dev = Dev::start(options);
+        let send = |line: &str| response(dev.request("monitoring", line, Value::Null));
+        assert_eq!(send("GET /actuator/cluster/changes/1").await.0, 404);
+        for id in [1, 2] {
+            assert_eq!(send("POST /actuator/cluster/purge").await.1["changeId"], id);
+            // 8.8.24 to 8.9.
+            let (_, cluster) = send("GET /actuator/cluster").await;
+            assert_eq!(
+                (&cluster["lastChange"]["id"], cluster.get("pendingChange")),
+                (&json!(id), None)
+            );
+            assert_eq!(cluster["brokers"][0]["partitions"][0]["state"], "ACTIVE");
+        }
+        // 8.10. Tests that run in parallel may ask for a change that is no longer the last.
+        let mut retry = harness::Retry::default();
+        while send("GET /actuator/cluster/changes/2").await.0 == 404 {
+            retry.pause("the gateway does not see the purge").await;
+        }
+        let (_, change) = send("GET /actuator/cluster/changes/1").await;
+        assert_eq!((&change["id"], &change["status"]), (&json!(1), &json!("COMPLETED")));
+        for id in ["0", "3", "x"] {
+            assert_eq!(send(&format!("GET /actuator/cluster/changes/{id}")).await.0, 404, "{id}");
+        }
+    }
 }
 
 /// Camunda's manual on purging says that a dry run deletes no data.
