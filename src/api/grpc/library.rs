@@ -12,7 +12,7 @@ pub enum Library {
     JavaOrDotNet,
     /// pyzeebe exits on UNAUTHENTICATED, and gives up at the tenth UNAVAILABLE of its life.
     Python,
-    /// Camunda's SDK never reopens a stream.
+    /// Camunda's SDK reopens a stream only from 8.8.19 on, and does not name its version.
     Node,
     /// Camunda's client reopens any stream, but after UNAUTHENTICATED it passes on an empty job.
     Go,

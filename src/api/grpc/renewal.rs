@@ -1,4 +1,4 @@
-//! Continues a job stream with its caller's next token, for a library that never reopens one.
+//! Continues a job stream with its caller's next token, for a library that may not reopen one.
 //!
 //! Between the two tokens the call stays open, but gets no jobs. The new token is authenticated and
 //! the request is checked as for a new stream. The Node SDK has a separate channel for streams, so

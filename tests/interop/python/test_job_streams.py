@@ -21,7 +21,7 @@ from launcher import TIMEOUT, gateway, request, until
 
 WORKERS = json.loads(os.environ["BEEGATE_WORKERS"])
 TOKEN_SECONDS = 8
-# The Node SDK never reopens a stream.
+# The Node SDK reopens a stream only from 8.8.19 on.
 REOPENING = [name for name in WORKERS if name != "node"]
 MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="test">
