@@ -1,9 +1,11 @@
 //! A proxy's error or a silence is neither a permission nor a refusal.
 
-use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use beegate::config::{AuthenticationMode, Config};
+use futures::future::join_all;
 use harness::Retry;
 use harness::events::Events;
 use harness::mock::{self, Response};
@@ -183,6 +185,49 @@ async fn a_call_that_depends_on_a_failed_endpoint_gets_503() {
         }
     }
     events.logged_with("WARN event=setting_check_failed", "evaluation cause=\"status 404\"").await;
+}
+
+/// A request with credentials that only the cluster knows.
+async fn of_administrator(fixture: &Fixture) -> u16 {
+    let topology =
+        request("GET /cluster/v2/topology").header("Authorization", "Basic b3BzOm9wcw==");
+    topology.send(fixture.rest).await.status
+}
+
+#[actix_rt::test]
+async fn credentials_that_only_the_cluster_knows_get_503_in_an_outage() {
+    join_all(Outage::ALL.map(async |outage| {
+        let is_down = Arc::new(AtomicBool::new(false));
+        let seen = Arc::clone(&is_down);
+        let url = mock::serve(move |request| {
+            if seen.load(Relaxed) { outage.response() } else { true_response(request) }
+        });
+        let mut config = Call::Session.config(&url);
+        config.rest.reads_timeout = Duration::from_secs(3);
+        let fixture = gateway(config);
+        assert_eq!(of_administrator(&fixture).await, 200, "{outage:?}");
+        is_down.store(true, Relaxed);
+        // The last probe counts for this long.
+        tokio::time::sleep(Duration::from_millis(5100)).await;
+        assert_eq!(of_administrator(&fixture).await, 503, "{outage:?}");
+        // The cluster would not be asked about this request.
+        assert_eq!(search().send(fixture.rest).await.status, 401, "{outage:?}");
+        is_down.store(false, Relaxed);
+        let mut retry = Retry::default();
+        while let status @ 300.. = of_administrator(&fixture).await {
+            assert_eq!(status, 503, "{outage:?}");
+            retry.pause("the outage does not end").await;
+        }
+    }))
+    .await;
+}
+
+#[actix_rt::test]
+async fn they_also_get_503_if_the_gateway_starts_in_the_outage() {
+    let unavailable = mock::serve(|_| Outage::Unavailable.response());
+    for url in [unavailable, format!("http://{}", harness::ports::address())] {
+        assert_eq!(of_administrator(&gateway(Call::Session.config(&url))).await, 503, "{url}");
+    }
 }
 
 #[actix_rt::test]
