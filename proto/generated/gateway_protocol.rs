@@ -411,6 +411,9 @@ pub struct CreateProcessInstanceRequest {
     /// since 8.9: business id
     #[prost(string, optional, tag = "10")]
     pub business_id: ::core::option::Option<::prost::alloc::string::String>,
+    /// since 8.10.6: start the newest version with this tag; version 0 is then unset
+    #[prost(string, optional, tag = "11")]
+    pub version_tag: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// start before this element instead of at the none start event
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

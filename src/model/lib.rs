@@ -47,7 +47,7 @@ pub use protocol::{
     AdminRequestType, BackupRequestType, BackupStatusCode, ErrorCode, PartitionHealth,
     PartitionRole, RecordType, RejectionType, StreamErrorCode, ValueType,
 };
-pub use release::{CamundaVersion, Release, Requirement};
+pub use release::{CamundaVersion, Release, Requirement, Version};
 pub use significance::Significance;
 pub use time::{Millis, UtcTime};
 

@@ -60,9 +60,11 @@ impl CamundaVersion {
         matches!(self, Self::V8_6 | Self::V8_7)
     }
 
-    /// The version that the broker announces. Gateways enable features by it.
+    /// The version that the broker announces. Gateways enable features by it, and a patch of 8.10
+    /// has added one.
     pub fn announced(self) -> String {
-        format!("{}.0", self.release())
+        let patch = if self == Self::V8_10 { 9 } else { 0 };
+        format!("{}.{patch}", self.release())
     }
 }
 
@@ -77,6 +79,11 @@ impl Release {
     /// The release `major.minor`.
     pub const fn new(major: u32, minor: u32) -> Self {
         Self { major, minor }
+    }
+
+    /// A patch of this release.
+    pub const fn patch(self, patch: u32) -> Version {
+        Version { release: self, patch }
     }
 
     /// The release of a version string such as `8.6.0` or `8.10.0-SNAPSHOT`.
@@ -97,23 +104,39 @@ impl Default for Release {
     }
 }
 
+/// A broker's version. Versions are ordered from the oldest to the newest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Version {
+    /// Its major and minor number.
+    pub release: Release,
+    patch: u32,
+}
+
+impl Version {
+    /// Reads a version string. An unreadable part counts as the newest.
+    pub fn of(version: &str) -> Self {
+        let patch = version.split(['.', '-', '+']).nth(2).and_then(|patch| patch.parse().ok());
+        Release::of(version).patch(patch.unwrap_or(u32::MAX))
+    }
+}
+
 /// Something that a call relies on, and that older brokers would silently omit. It is checked again
 /// when the call is sent, because it may wait for a leader that is older than the cluster was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Requirement {
-    /// A field of the request, and the first release that supports it.
-    Field(&'static str, Release),
+    /// A field of the request, and the first version that supports it.
+    Field(&'static str, Version),
     /// The check of a tenant that the caller is not known to have.
     TenantCheck,
 }
 
 impl Requirement {
-    /// The first release that meets it.
+    /// The first version that meets it.
     #[must_use]
-    pub fn since(self) -> Release {
+    pub fn since(self) -> Version {
         match self {
             Self::Field(_, since) => since,
-            Self::TenantCheck => Release::V8_8,
+            Self::TenantCheck => Release::V8_8.patch(0),
         }
     }
 
@@ -125,16 +148,19 @@ impl Requirement {
     }
 }
 
-/// Orders version strings from the oldest to the newest.
-#[must_use]
-pub fn version_order(version: &str) -> (Release, u32) {
-    let patch = version.split(['.', '-', '+']).nth(2).and_then(|patch| patch.parse().ok());
-    (Release::of(version), patch.unwrap_or(u32::MAX))
-}
-
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.major, self.minor)
+    }
+}
+
+/// The first version of a release is named like the release.
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.patch {
+            0 => self.release.fmt(f),
+            patch => write!(f, "{}.{patch}", self.release),
+        }
     }
 }
 
@@ -156,5 +182,7 @@ mod tests {
         for unknown in ["", "8", "development", "8.x"] {
             assert_eq!(Release::of(unknown), Release::NEWEST, "{unknown}");
         }
+        let versions = ["8.9.28", "8.10.0-alpha5", "8.10.6", "8.10.10", "8.11.0", "development"];
+        assert!(versions.map(Version::of).is_sorted_by(|older, newer| older < newer));
     }
 }

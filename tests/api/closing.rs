@@ -242,7 +242,7 @@ async fn the_end_of_a_drain_interrupts_forwarded_creations() {
         ("curl/8", "camunda-session=1", 502),
     ];
     let calls = join_all(rows.map(async |(agent, cookie, status)| {
-        let order = json!({"processDefinitionId": "p", "processDefinitionVersionTag": "v1"});
+        let order = json!({"processDefinitionId": "p", "newField": "1"});
         let request = crate::http::Request::new("POST", "/v2/process-instances");
         let request = request.header("User-Agent", agent).header("Cookie", cookie);
         let response = request.json(&order.to_string()).send(cluster.fixture.rest).await;
@@ -266,11 +266,7 @@ async fn such_a_client_gets_500_for_a_forwarded_creation_too() {
         let request = request.header("Cookie", cookie).json(&body.to_string());
         request.send(cluster.fixture.rest).await.status
     };
-    for (field, cookie) in [
-        ("newField", "other=1"),
-        ("processDefinitionVersionTag", "other=1"),
-        ("tenantId", "camunda-session=1"),
-    ] {
+    for (field, cookie) in [("newField", "other=1"), ("tenantId", "camunda-session=1")] {
         assert_eq!(status(REPEATING[0], "/v2/process-instances", field, cookie).await, 500);
         assert_eq!(status("curl/8", "/v2/process-instances", field, cookie).await, 502);
         assert_eq!(status(REPEATING[0], "/v2/signals/broadcast", field, cookie).await, 500);

@@ -4,7 +4,9 @@
 use std::assert_matches;
 
 use beegate::config::{AuthenticationMode, Config, Keys, RejectUnknownFields};
+use beegate_api::grpc::proto as pb;
 use serde_json::{Value, json};
+use tonic::Code;
 
 use crate::fixture::{Fixture, process, process_with, task_process};
 use crate::http::{Request, Response, deploy, get, post, upload};
@@ -270,6 +272,32 @@ async fn a_version_tag_starts_the_newest_version_that_has_it() {
     assert_eq!(start("one", -1).await.json()["processDefinitionVersion"], 2);
     for (tag, version, status) in [("three", -1, 404), ("one", 1, 400), (" ", -1, 400)] {
         assert_eq!(start(tag, version).await.status, status, "{tag} {version}");
+    }
+
+    let mut client = fixture.client().await;
+    for (tag, version, expected) in [
+        ("one", -1, Ok(2)),
+        // The Java client leaves the version unset.
+        ("one", 0, Ok(2)),
+        ("three", 0, Err(Code::NotFound)),
+        ("one", 1, Err(Code::InvalidArgument)),
+        ("", -1, Err(Code::InvalidArgument)),
+        (" ", 0, Err(Code::InvalidArgument)),
+    ] {
+        let version_tag = Some(tag.to_owned());
+        let request = pb::CreateProcessInstanceRequest {
+            version,
+            version_tag,
+            ..crate::fixture::creation("p", "{}")
+        };
+        let created = client.create_process_instance(request.clone()).await;
+        let started = created.map(|it| it.get_ref().version).map_err(|it| it.code());
+        assert_eq!(started, expected, "{tag} {version}");
+        let request = Some(request);
+        let awaited = pb::CreateProcessInstanceWithResultRequest { request, ..Default::default() };
+        let ended = client.create_process_instance_with_result(awaited).await;
+        let ended = ended.map(|it| it.get_ref().version).map_err(|it| it.code());
+        assert_eq!(ended, expected, "{tag} {version}");
     }
 }
 

@@ -37,8 +37,9 @@ fn names(lists: &[&[&str]]) -> BTreeSet<String> {
     lists.concat().into_iter().map(str::to_owned).collect()
 }
 
-/// No broker may get it, and this cluster is sent no commands over REST.
-const NEVER: &[&str] = &["processDefinitionVersionTag"];
+// A patch of 8.10 added the tag, which has another name in each API.
+const REST_TAG: &[&str] = &["processDefinitionVersionTag"];
+const GRPC_TAG: &[&str] = &["versionTag"];
 // The fields of older operations that the definitions mark as added in 8.10 and 8.9.
 const SINCE_8_10: &[&str] = &["businessId", "jobLeaseToken", "priority", "withLease"];
 const SINCE_8_9: &[&str] =
@@ -46,12 +47,14 @@ const SINCE_8_9: &[&str] =
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
-    for (version, served, refused) in [
-        ("8.10.0", 87, names(&[NEVER])),
-        ("8.9.0", 84, names(&[NEVER, SINCE_8_10, &["kind", "metadata", "scopeKey"]])),
-        ("8.8.0", 73, {
+    // In front of older clusters, the gateway serves `/cluster/v2/status` itself.
+    for (version, served, forwarded, refused) in [
+        ("8.10.6", 87, 157, names(&[])),
+        ("8.10.5", 87, 157, names(&[REST_TAG])),
+        ("8.9.0", 85, 156, names(&[REST_TAG, SINCE_8_10, &["kind", "metadata", "scopeKey"]])),
+        ("8.8.0", 74, 156, {
             let of_8_9 = ["kind", "metadata", "scopeKey", "resourcePropertyName"];
-            names(&[NEVER, SINCE_8_10, SINCE_8_9, &of_8_9])
+            names(&[REST_TAG, SINCE_8_10, SINCE_8_9, &of_8_9])
         }),
     ] {
         let cluster = Cluster::start(version, |config| {
@@ -63,7 +66,7 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
         let report = walk::rest(&cluster).await;
         assert_eq!(report.dropped, [""; 0], "{version}");
         assert_eq!(report.refused, refused, "{version}");
-        assert_eq!((report.served, report.forwarded), (served, 244 - 87), "{version}");
+        assert_eq!((report.served, report.forwarded), (served, forwarded), "{version}");
         assert!(report.arrived > 200, "{version}: {report:?}");
     }
 }
@@ -71,9 +74,10 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_grpc_field_reaches_the_broker_or_is_refused_by_name() {
     for (version, served, refused) in [
-        ("8.10.0", 24, names(&[])),
-        ("8.9.0", 22, names(&[SINCE_8_10])),
-        ("8.8.0", 21, names(&[SINCE_8_10, SINCE_8_9])),
+        ("8.10.6", 24, names(&[])),
+        ("8.10.5", 24, names(&[GRPC_TAG])),
+        ("8.9.0", 22, names(&[GRPC_TAG, SINCE_8_10])),
+        ("8.8.0", 21, names(&[GRPC_TAG, SINCE_8_10, SINCE_8_9])),
     ] {
         let report = walk::grpc(&Cluster::start(version, |_| ()).await).await;
         assert_eq!(report.dropped, [""; 0], "{version}");

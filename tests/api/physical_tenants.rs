@@ -57,6 +57,20 @@ fn key(counter: i64) -> i64 {
 }
 
 #[tokio::test]
+async fn the_public_status_of_the_cluster_covers_all_physical_tenants() {
+    let (fixture, _default, billing) = two_tenants(basic(&[])).await;
+    let status = async || {
+        let response = get(fixture.rest, "/cluster/v2/status").await;
+        (response.status, response.json())
+    };
+    assert_eq!(status().await, (200, json!({"status": "HEALTHY"})));
+    let mut view = billing.view(2);
+    view.brokers[0].replicas.clear();
+    fixture.gateway.publish_physical_tenant(TENANT, view);
+    assert_eq!(status().await, (200, json!({"status": "DEGRADED"})));
+}
+
+#[tokio::test]
 async fn grpc_calls_name_the_physical_tenant_in_their_metadata() {
     let (fixture, default, billing) = two_tenants(config()).await;
     let mut client = fixture.client().await;

@@ -157,5 +157,8 @@ async fn the_status_needs_the_configuration_and_a_healthy_leader() {
         view.awaits_configuration = awaits_configuration;
         let fixture = Fixture::detached(config(), view);
         assert_eq!(Request::new("GET", "/v2/status").send(fixture.rest).await.status, status);
+        let whole = Request::new("GET", "/cluster/v2/status").send(fixture.rest).await;
+        let (code, word) = if status == 204 { (200, "HEALTHY") } else { (503, "DOWN") };
+        assert_eq!((whole.status, whole.json()), (code, serde_json::json!({ "status": word })));
     }
 }

@@ -48,7 +48,7 @@ async fn dev_follows_the_newest_release_unless_another_is_chosen() {
     let extended = folder.write("extended.bpmn", &script("extended", "1e3"));
     let blank = folder.write("blank.bpmn", &script("blank", r#"string([is blank("")])"#));
     for (arguments, version, result) in
-        [(&[][..], "8.10.0", "[true]"), (&["--camunda", "8.6"], "8.6.0", "[null]")]
+        [(&[][..], "8.10.9", "[true]"), (&["--camunda", "8.6"], "8.6.0", "[null]")]
     {
         let dev = Dev::start(arguments);
         assert_eq!(announced(&dev).await, version);

@@ -12,7 +12,7 @@ async fn the_first_requests_get_string_keys_and_the_newest_version() {
     let folder = Folder::new();
     folder.write("a.bpmn", &service("a"));
     let dev = Dev::start(&["--watch", folder.path()]);
-    assert_eq!(dev.get("topology").await["gatewayVersion"], "8.10.0");
+    assert_eq!(dev.get("topology").await["gatewayVersion"], "8.10.9");
     for _partition in 0..3 {
         let created = dev.post("process-instances", json!({"processDefinitionId": "a"})).await;
         assert!(created["processInstanceKey"].is_string(), "{created}");

@@ -1,9 +1,9 @@
 //! The request fields that are newer than their command, each with the type of its record property
-//! and its first release. gRPC and REST send them by these rows, and OpenAPI and MCP describe them so.
+//! and its first version. gRPC and REST send them by these rows, and OpenAPI and MCP describe them so.
 
 use std::marker::PhantomData;
 
-use beegate_model::Release;
+use beegate_model::{Release, Version};
 use beegate_wire::record::{
     Document, JobResult, MoveInstruction, RuntimeInstruction, Symbol, TerminateByElement,
 };
@@ -12,13 +12,13 @@ use beegate_wire::record::{
 #[derive(Debug)]
 pub(crate) struct Field<T> {
     pub(crate) name: &'static str,
-    pub(crate) since: Release,
+    pub(crate) since: Version,
     pub(super) property: &'static str,
     of: PhantomData<T>,
 }
 
 const fn field<T>(name: &'static str, since: Release) -> Field<T> {
-    Field { name, since, property: name, of: PhantomData }
+    Field { name, since: since.patch(0), property: name, of: PhantomData }
 }
 
 // Process instances.
@@ -27,7 +27,9 @@ pub(crate) const RUNTIME_INSTRUCTIONS: Field<Vec<RuntimeInstruction>> =
 pub(crate) const TAGS: Field<Vec<String>> = field("tags", Release::V8_8);
 pub(crate) const INSTANCE_BUSINESS_ID: Field<String> = field("businessId", Release::V8_9);
 pub(crate) const VERSION_TAG: Field<String> =
-    Field { property: "versionTag", ..field("processDefinitionVersionTag", Release::V8_10) };
+    Field { since: Release::V8_10.patch(6), ..field("versionTag", Release::V8_10) };
+pub(crate) const REST_VERSION_TAG: Field<String> =
+    Field { name: "processDefinitionVersionTag", ..VERSION_TAG };
 pub(crate) const MOVES: Field<Vec<MoveInstruction>> = field("moveInstructions", Release::V8_9);
 pub(crate) const TERMINATED_ELEMENT: Field<Vec<TerminateByElement>> =
     Field { property: "terminateInstructions", ..field("elementId", Release::V8_9) };

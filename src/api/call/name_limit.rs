@@ -32,7 +32,7 @@ impl NameLimit {
         // Most records are shorter than the limit.
         if command.value.len() <= self.0
             || stores_nothing
-            || !is_at_least(&gateway.view(), Release::V8_9)
+            || !is_at_least(&gateway.view(), Release::V8_9.patch(0))
         {
             return Ok(());
         }

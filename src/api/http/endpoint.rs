@@ -10,7 +10,8 @@ use super::plain::Plain;
 use super::problem::Problem;
 use super::request::media::{self, JSON, PLAIN, PROBLEM};
 use crate::call::CallKind;
-use beegate_model::{AccessOperation, Command, CommandKind, Reply};
+use beegate_actors::gateway::Gateway;
+use beegate_model::{AccessOperation, Command, CommandKind, Release, Reply};
 use beegate_request_log::Operation;
 use beegate_wire::DecodeError;
 
@@ -91,6 +92,8 @@ pub(super) enum Action {
     License,
     /// Reports whether any partition has a healthy leader.
     Status,
+    /// Reports that for all physical tenants together.
+    ClusterStatus,
     /// Describes the caller.
     CurrentUser,
     /// Lists the fleet, and the preferred gateway for each partition.
@@ -158,6 +161,7 @@ impl Action {
             Self::Topology
             | Self::License
             | Self::Status
+            | Self::ClusterStatus
             | Self::CurrentUser
             | Self::Fleet
             | Self::JobTypes
@@ -199,7 +203,11 @@ impl Endpoint {
     pub(super) fn is_per_physical_tenant(&self) -> bool {
         match self.handler {
             Handler::Action(
-                Action::Status | Action::Fleet | Action::Markdown | Action::Spellings,
+                Action::Status
+                | Action::ClusterStatus
+                | Action::Fleet
+                | Action::Markdown
+                | Action::Spellings,
             ) => false,
             Handler::Action(_) => true,
             Handler::Documents(_) | Handler::Page(_) | Handler::OpenApi => false,
@@ -208,7 +216,16 @@ impl Endpoint {
 
     /// Whether it needs no credentials from 8.8 on.
     pub(super) fn is_public_since_8_8(&self) -> bool {
-        matches!(self.handler, Handler::Action(Action::Status | Action::License))
+        matches!(
+            self.handler,
+            Handler::Action(Action::Status | Action::ClusterStatus | Action::License)
+        )
+    }
+
+    /// Whether the gateway serves it only because the cluster may be too old to have it.
+    pub(super) fn is_missing_in(&self, gateway: &Gateway) -> bool {
+        matches!(self.handler, Handler::Action(Action::ClusterStatus))
+            && gateway.view().release() < Some(Release::V8_10)
     }
 
     /// Whether it is forwarded to the cluster's REST API.
@@ -266,7 +283,11 @@ impl Endpoint {
     pub(super) fn produces(&self) -> &'static [&'static str] {
         match self.handler {
             Handler::Action(
-                Action::Topology | Action::License | Action::Status | Action::CurrentUser,
+                Action::Topology
+                | Action::License
+                | Action::Status
+                | Action::ClusterStatus
+                | Action::CurrentUser,
             )
             | Handler::OpenApi => &[JSON],
             Handler::Action(Action::Forward { .. }) => &[],

@@ -95,7 +95,9 @@ impl Field {
         let (value, empty) = match self.of {
             Type::String | Type::NullIfEmpty | Type::Name => {
                 let string = String::from_json(json)?;
-                if matches!(self.of, Type::Name) && is_at_least(input.cluster, Release::V8_9) {
+                if matches!(self.of, Type::Name)
+                    && is_at_least(input.cluster, Release::V8_9.patch(0))
+                {
                     check_length(self.name, &string, LENGTH_MAX, violations);
                 }
                 (property_bytes(&string), string.trim().is_empty())
@@ -267,7 +269,6 @@ mod tests {
             cluster: &ClusterView::default(),
             id_pattern: &Config::defaults().rest.id_pattern,
             is_exact: false,
-            embedded: false,
             is_own_tool: false,
             unknown: Default::default(),
         })

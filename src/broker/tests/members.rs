@@ -165,7 +165,7 @@ async fn a_gateway_receives_the_topology_and_a_request_for_its_streams() {
     assert_eq!(info.roles, ids.map(|id| (id, PartitionRole::Leader)));
     assert_eq!(info.leader_terms, ids.map(|id| (id, 1)));
     assert_eq!(info.health, ids.map(|id| (id, PartitionHealth::Healthy)));
-    assert_eq!(info.version, "8.10.0");
+    assert_eq!(info.version, "8.10.9");
     let recreate = gateway.expect("stream-recreate").await;
     assert!(recreate.is_empty());
     let mut again = Gateway::join("gateway-2", &broker).await;

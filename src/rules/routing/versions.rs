@@ -6,7 +6,7 @@
 use beegate_error::GatewayError;
 use beegate_model::{
     Authorization, ClusterView, Command, CommandKind, DEFAULT_PHYSICAL_TENANT, PartitionId,
-    Release, Requirement,
+    Release, Requirement, Version,
 };
 use beegate_wire::record::{JobRecord, Record as _};
 
@@ -21,7 +21,7 @@ pub fn subject(physical_tenant: &str, name: &str, release: Release) -> String {
     }
 }
 
-/// Checks that brokers of this release meet the requirement of a call. An unknown release passes,
+/// Checks that brokers of this version meet the requirement of a call. An unknown version passes,
 /// because nothing is sent until it is known.
 ///
 /// # Errors
@@ -29,14 +29,14 @@ pub fn subject(physical_tenant: &str, name: &str, release: Release) -> String {
 pub fn check(
     authorization: &Authorization,
     requirement: Option<Requirement>,
-    release: Option<Release>,
+    version: Option<Version>,
 ) -> Result<(), GatewayError> {
-    if release.is_some_and(|it| authorization.is_too_old_for(it)) {
+    if version.is_some_and(|it| authorization.is_too_old_for(it.release)) {
         return Err(GatewayError::NoAuthenticationMode);
     }
     match requirement {
         None => Ok(()),
-        Some(requirement) if release.is_none_or(|it| it >= requirement.since()) => Ok(()),
+        Some(requirement) if version.is_none_or(|it| it >= requirement.since()) => Ok(()),
         Some(Requirement::Field(field, since)) => Err(GatewayError::InvalidArgument(format!(
             "Expected to send a request with field '{field}', but it needs brokers of version \
              {since} or newer"
@@ -58,7 +58,7 @@ pub fn adapt(
     partition: PartitionId,
     view: &ClusterView,
 ) -> Result<(), GatewayError> {
-    check(&command.authorization, command.requirement, view.release())?;
+    check(&command.authorization, command.requirement, view.version())?;
     let leader = || {
         let id = view.partition(partition.0.into())?.leader?;
         Some((partition, view.broker(id)?))
@@ -68,7 +68,7 @@ pub fn adapt(
         check(
             &command.authorization,
             command.requirement,
-            leader().map(|(_, leader)| leader.release()),
+            leader().map(|(_, leader)| Version::of(&leader.version)),
         )?;
     }
     let Some(since) = command.kind.since() else { return Ok(()) };

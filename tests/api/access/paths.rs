@@ -73,7 +73,8 @@ async fn every_path_needs_credentials() {
         let route = name.replace('{', "1").replace('}', "");
         let body = if name.contains(" /") { "" } else { "{}" };
         let outcome = system.with(String::new()).call(&route, body).await;
-        let is_public = ["GET /v2/status", "GET /v2/license"].contains(&name.as_str());
+        let public = ["GET /v2/status", "GET /cluster/v2/status", "GET /v2/license"];
+        let is_public = public.contains(&name.as_str());
         assert_eq!(outcome.status == 401, !is_public, "{name}: {outcome:?}");
     }
 }

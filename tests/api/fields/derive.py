@@ -2,6 +2,7 @@
 
     pip install --no-deps --target sdk camunda-orchestration-sdk==10.0.1
     python3 derive.py rest sdk > rest.json
+    unzip zeebe-gateway-protocol-impl-8.10.7.jar gateway.proto
     python3 derive.py grpc gateway.proto > grpc.json
 
 The tables hold only names, numbers and types. A type is a scalar, `[element]`, `one|other` or a name
@@ -83,8 +84,6 @@ def rest(sdk):
 
 def grpc(proto):
     source = re.sub(r"/\*.*?\*/|//[^\n]*", "", Path(proto).read_text(), flags=re.S)
-    # The release of 8.10 renamed this field after the file was copied.
-    source = source.replace(" leaseToken ", " jobLeaseToken ")
     types, open_blocks = {}, []
     token = r"(\w+) +(\w+) *\{|(\{|\})|(?:(repeated) +)?(?:([\w.]+) +)?(\w+) *= *(\d+)"
     for keyword, name, brace, repeated, kind, field, number in re.findall(token, source.split("service ")[0]):
@@ -96,7 +95,7 @@ def grpc(proto):
             open_blocks[-1][field] = [int(number), f"[{kind}]" if repeated else kind] if kind else int(number)
     rpcs = re.findall(r"rpc +(\w+) *\((\w+)\) *returns *\((?:stream )?(\w+)\)", source)
     operations = {name: {"request": request, "response": response} for name, request, response in rpcs}
-    return "gateway.proto of camunda/orchestration-cluster-api-go, commit bafea24 (8.10)", operations, types
+    return "gateway.proto of zeebe-gateway-protocol-impl 8.10.7 (Maven Central)", operations, types
 
 
 def section(name, entries):

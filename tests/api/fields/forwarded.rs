@@ -17,7 +17,6 @@ use crate::setup::audited;
 
 /// The status by which the cluster's REST API shows that it got a request.
 const FORWARDED: u16 = 202;
-const TAG: &str = "processDefinitionVersionTag";
 
 /// A newer cluster that authenticates callers. Each is `ann`, of tenant `a`.
 async fn protected(change: impl FnOnce(&mut Config)) -> Cluster {
@@ -89,10 +88,9 @@ async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
     let create = |body| send(&cluster, "POST /v2/process-instances", body);
     let forwarded = async {
         eventually("the first creation is open", || !cluster.take_commands().is_empty()).await;
-        for field in ["newField", TAG] {
-            let response = create(json!({"processDefinitionId": "p", "tenantId": "a", field: "1"}));
-            assert_eq!(response.await.status, 429, "{field}");
-        }
+        let response =
+            create(json!({"processDefinitionId": "p", "tenantId": "a", "newField": "1"}));
+        assert_eq!(response.await.status, 429);
     };
     let awaited = json!({"processDefinitionId": "p", "tenantId": "a", "awaitCompletion": true});
     tokio::select! {
@@ -102,32 +100,22 @@ async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_version_tag_reaches_the_clusters_rest_api_or_nobody() {
-    let body = json!({"processDefinitionId": "p", TAG: "v1"}).to_string();
-    let without_keys = |config: &mut Config| {
-        transparent(config);
-        config.idempotency.enabled = false;
-    };
-    let without_api = |config: &mut Config| {
-        transparent(config);
-        config.rest.reads_from.clear();
-    };
-    let own_tenants = |_: &mut Config| ();
-    for (version, configure, header, status) in [
-        ("8.10.0", transparent as fn(&mut Config), "Idempotency-Key", 400),
-        ("8.10.0", transparent, "Other", 200),
-        ("8.10.0", without_keys, "Idempotency-Key", 200),
-        ("8.10.0", without_api, "Other", 400),
-        ("8.10.0", own_tenants, "Other", 400),
-        ("8.9.0", transparent, "Other", 400),
-    ] {
-        let cluster = Cluster::start(version, configure).await;
-        let request = Request::new("POST", "/v2/process-instances").header(header, "order-1");
+async fn a_version_tag_goes_only_to_brokers_that_know_it_and_is_never_forwarded() {
+    let body = json!({"processDefinitionId": "p", "processDefinitionVersionTag": "v1"}).to_string();
+    for (version, is_known) in [("8.10.5", false), ("8.10.6", true), ("8.11.0", true)] {
+        let cluster = Cluster::start(version, transparent).await;
+        let request = Request::new("POST", "/v2/process-instances").header("Idempotency-Key", "1");
         let response = request.json(&body).send(cluster.fixture.rest).await;
-        let forwarded = cluster.received.lock().unwrap().forwarded.clone();
-        let has_arrived = forwarded.iter().any(|(.., sent)| *sent == body);
-        assert_eq!((response.status, has_arrived), (status, status == 200), "{version} {header}");
-        assert_eq!(cluster.take_commands().len(), 0);
+        let tags =
+            Vec::from_iter(cluster.take_commands().iter().map(|it| it["versionTag"].clone()));
+        if is_known {
+            assert_eq!((response.status, tags), (200, vec![json!("v1")]), "{version}");
+        } else {
+            assert_eq!((response.status, tags), (400, vec![]), "{version}");
+            assert!(response.body.contains("brokers of version 8.10.6 or newer"), "{response:?}");
+        }
+        let forwarded = &cluster.received.lock().unwrap().forwarded;
+        assert!(forwarded.iter().all(|(method, ..)| method != "POST"), "{version}");
     }
 }
 
@@ -260,8 +248,8 @@ async fn a_forwarded_creation_may_await_its_result_for_its_request_timeout() {
         config.rest.reads_timeout = Duration::from_millis(300);
         config.authentication.mode = AuthenticationMode::None;
     };
-    let cluster = Cluster::start("8.10.0", slow).await;
-    let body = json!({"processDefinitionId": "p", TAG: "v1", "awaitCompletion": true,
+    let cluster = Cluster::start("8.99.0", slow).await;
+    let body = json!({"processDefinitionId": "p", "newField": "1", "awaitCompletion": true,
         "requestTimeout": 90_000});
     let mut response = send(&cluster, "POST /v2/process-instances", body.clone()).await;
     // The short timeout also limits connecting, which a busy machine may delay.

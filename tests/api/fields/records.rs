@@ -18,6 +18,7 @@ const RENAMED: &[(&str, &str)] = &[
     ("^.elementInstanceKey.", "^.scopeKey."),
     ("^.processDefinitionId.", "^.bpmnProcessId."),
     ("^.processDefinitionVersion.", "^.version."),
+    ("^.processDefinitionVersionTag.", "^.versionTag."),
     ("^.decisionDefinitionId.", "^.decisionId."),
     ("^.decisionDefinitionKey.", "^.decisionKey."),
     ("^.retryBackOff.", "^.retryBackoff."),

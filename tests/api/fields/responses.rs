@@ -130,6 +130,6 @@ async fn every_response_of_the_gateway_has_the_required_fields() {
                 assert!(unchecked.is_empty(), "no response to {name} has {unchecked:?}");
             }
         }
-        assert_eq!(served, 90, "{agent}");
+        assert_eq!(served, 91, "{agent}");
     }
 }

@@ -75,7 +75,7 @@ async fn a_path_says_what_a_request_does() {
         ("POST /login", "passes"),
         ("POST /api/logout", "passes"),
         ("GET /v2/license", "passes"),
-        ("GET /cluster/v2/status", "passes"),
+        ("GET /cluster/v2/topology", "passes"),
         ("GET /.well-known/oauth-protected-resource", "passes"),
         ("GET /.well-known/oauth-protected-resource/mcp/cluster", "passes"),
         ("GET /actuator/health/readiness", "passes"),

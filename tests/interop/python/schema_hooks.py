@@ -18,7 +18,7 @@ def no_server_error(ctx, response, case) -> None:
     status = response.status_code
     if status < 500:
         return
-    if case.operation.path == "/v2/status":
+    if case.operation.path in ("/v2/status", "/cluster/v2/status"):
         return
     kind = response.headers.get("content-type", [""])[0]
     assert status in EXPECTED, f"{status}: {response.text}"

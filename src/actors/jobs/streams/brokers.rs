@@ -137,7 +137,8 @@ impl JobStreamActor {
         };
         let Some(peer) = self.brokers.get(&broker) else { return };
         // In a rolling upgrade, a follower may be older than all leaders.
-        if versions::check(&shape.authorization, shape.requirement, Some(peer.release)).is_err() {
+        let version = Some(peer.release.patch(0));
+        if versions::check(&shape.authorization, shape.requirement, version).is_err() {
             return self.parts.mailbox.send(Ended::Added(stream, broker, false));
         }
         let metadata = match metadata.for_release(&shape.authorization, peer.release) {
@@ -164,8 +165,8 @@ impl JobStreamActor {
     /// Ends a stream that the cluster has turned out to be too old for.
     pub(super) fn end_if_unsupported(&mut self, stream: Uuid, out: &mut Effects) {
         let Some(shape) = self.streams.params(stream) else { return };
-        let release = self.parts.shared.view().release();
-        let Err(error) = versions::check(&shape.authorization, shape.requirement, release) else {
+        let version = self.parts.shared.view().version();
+        let Err(error) = versions::check(&shape.authorization, shape.requirement, version) else {
             return;
         };
         for id in self.streams.clients_of(stream) {

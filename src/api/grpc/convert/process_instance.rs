@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::document::{document_json, variables};
 use super::{keyed, read, unkeyed};
-use crate::call::fields::{MOVES, RUNTIME_INSTRUCTIONS, TAGS, TERMINATED_ELEMENT};
-use crate::call::{Caller, VersionedFields, business_id};
+use crate::call::fields::{MOVES, RUNTIME_INSTRUCTIONS, TAGS, TERMINATED_ELEMENT, VERSION_TAG};
+use crate::call::{Caller, VersionedFields, business_id, is_blank};
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
@@ -35,10 +35,19 @@ fn creation(
     fields.list(&RUNTIME_INSTRUCTIONS, instructions.collect());
     fields.list(&TAGS, request.tags);
     fields.business_id_of_creation(request.business_id);
+    let tag = request.version_tag.filter(|_| !fields.are_ignored());
+    if tag.as_deref().is_some_and(is_blank) {
+        return Err(GatewayError::InvalidArgument(format!(
+            "Expected to handle gRPC request {rpc} with a version tag, but it is blank"
+        )));
+    }
+    // Beside a tag, 0 is protobuf's value for a version that was not set.
+    let version = if tag.is_some() && request.version == 0 { -1 } else { request.version };
+    fields.value(&VERSION_TAG, tag);
     Ok(ProcessInstanceCreationRecord {
         bpmn_process_id: request.bpmn_process_id,
         process_definition_key: request.process_definition_key,
-        version: request.version,
+        version,
         variables: variables(&request.variables)?,
         start_instructions: request
             .start_instructions

@@ -3,13 +3,13 @@
 use serde_json::{Value as Json, json};
 
 use crate::call::fields::Field;
-use beegate_model::Release;
+use beegate_model::Version;
 
 /// What names a member: a string, or a row of [`crate::call::fields`].
 pub(in crate::http) trait Name {
     fn name(&self) -> &'static str;
 
-    fn since(&self) -> Option<Release> {
+    fn since(&self) -> Option<Version> {
         None
     }
 }
@@ -27,7 +27,7 @@ impl<T> Name for Field<T> {
         self.name
     }
 
-    fn since(&self) -> Option<Release> {
+    fn since(&self) -> Option<Version> {
         Some(self.since)
     }
 }

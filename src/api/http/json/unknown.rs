@@ -35,8 +35,6 @@ pub(in crate::http) struct Unknown {
     pub(in crate::http) fields: Vec<UnknownField>,
     /// The first release and the path of the newest field, which is unknown to older releases.
     pub(in crate::http) newest: Option<(Release, Cow<'static, str>)>,
-    /// A field that no broker may get, although the cluster's REST API may support it.
-    pub(in crate::http) only_for_cluster: Option<&'static str>,
 }
 
 impl Unknown {

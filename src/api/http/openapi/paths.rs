@@ -127,6 +127,9 @@ fn responses(endpoint: &Endpoint, description: &Description) -> Json {
         Handler::Action(Action::Status) => {
             Some(("503", json!({"description": "No healthy leader, or the gateway is stopping."})))
         }
+        Handler::Action(Action::ClusterStatus) => {
+            Some(("503", json!({"description": "It is DOWN.", "content": &success["content"]})))
+        }
         Handler::Documents(DocumentAction::CreateBatch) => {
             let content = &success["content"];
             Some(("207", json!({"description": "Some were not stored.", "content": content})))
@@ -168,7 +171,11 @@ fn response_content(endpoint: &Endpoint, schema: &str) -> Json {
 fn error_statuses(endpoint: &Endpoint) -> &'static [u16] {
     match endpoint.handler {
         Handler::Action(
-            Action::Topology | Action::License | Action::Status | Action::CurrentUser,
+            Action::Topology
+            | Action::License
+            | Action::Status
+            | Action::ClusterStatus
+            | Action::CurrentUser,
         )
         | Handler::OpenApi => &[405, 406],
         Handler::Action(Action::Fleet) => &[400, 405, 406],

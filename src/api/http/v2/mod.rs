@@ -30,6 +30,7 @@ mod messages;
 mod process_instances;
 pub(super) mod resources;
 mod signals;
+pub(super) mod status;
 pub(super) mod topology;
 mod user_tasks;
 
@@ -95,6 +96,10 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
     extra(Method::GET, "/v2/status", Body::None, action(Action::Status),
         doc("getStatus", "Check whether the cluster can process commands.").tag("cluster")
             .outcome("Some partition has a healthy leader.")),
+    extra(Method::GET, "/cluster/v2/status", Body::None, action(Action::ClusterStatus),
+        doc("getClusterStatus", "Check whether the physical tenants can process commands.")
+            .tag("cluster").returns("ClusterStatus")
+            .outcome("All of them can (HEALTHY), or some (DEGRADED).")),
     extra(Method::GET, "/cluster/gateways", Body::None, action(Action::Fleet),
         doc("getGateways",
             "List the gateways of the fleet and the preferred gateway for each partition.")

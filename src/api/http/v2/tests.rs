@@ -135,7 +135,6 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         cluster: &cluster,
         id_pattern: &config.rest.id_pattern,
         is_exact: false,
-        embedded: false,
         is_own_tool: false,
         unknown: Default::default(),
     };

@@ -98,12 +98,3 @@ fn health(health: PartitionHealth) -> &'static str {
         PartitionHealth::Unhealthy | PartitionHealth::Unknown(_) => "unhealthy",
     }
 }
-
-/// Whether `/v2/status` reports success: the cluster configuration has arrived, and some partition
-/// has a healthy leader.
-pub(in crate::http) fn any_healthy_leader(view: &ClusterView) -> bool {
-    !view.awaits_configuration
-        && view.brokers.iter().flat_map(|broker| &broker.replicas).any(|replica| {
-            replica.role == PartitionRole::Leader && replica.health == PartitionHealth::Healthy
-        })
-}

@@ -19,7 +19,7 @@ from sdks import Go, Python, Rust, TypeScript
 from session import Session
 
 # The operations that respond with 501, by their paths. docs/reference/differences.md lists them.
-UNSUPPORTED = re.compile(r"\w+ /(backups|restore|mode|exporting|cluster/v2)\b")
+UNSUPPORTED = re.compile(r"\w+ /(backups|restore|mode|exporting|cluster/v2(?!/status$))\b")
 # The operations that cannot succeed, because their entities never exist, no store creates links, and there are no
 # administrators without `broker.authorizations`.
 NEVER_SUCCEED = {

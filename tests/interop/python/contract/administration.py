@@ -121,6 +121,7 @@ def secrets(call: Session) -> None:
 
 
 def cluster(call: Session) -> None:
+    call.check(call("get_cluster_status") == {"status": "HEALTHY"}, "the cluster is not healthy")
     for name in ("get_topology", "get_status", "get_license", "get_authentication", "get_system_configuration"):
         call(name)
     call.equal(call("search_audit_logs", body={})["items"], [], "the audit log")
