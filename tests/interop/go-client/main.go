@@ -118,7 +118,7 @@ func (t *tour) known(process string) {
 }
 
 func (t *tour) run() {
-	fmt.Println("# zeebe Go client 8.5.0")
+	fmt.Println("# zeebe Go client 8.5.25")
 	t.topology()
 	t.deployments()
 	t.instances()

@@ -8,7 +8,7 @@
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>25</maven.compiler.release>
-    <camunda.version>8.8.14</camunda.version>
+    <camunda.version>8.10.7</camunda.version>
     <!-- The broker's ports on this machine. -->
     <grpc>26500</grpc>
     <rest>8080</rest>
@@ -19,11 +19,16 @@
       <groupId>io.camunda</groupId>
       <artifactId>camunda-process-test-java</artifactId>
       <version>${camunda.version}</version>
+      <!-- Not every mirror has these, and no test needs them. src/io stands in for the first. -->
+      <exclusions>
+        <exclusion><groupId>io.camunda</groupId><artifactId>camunda-process-test-coverage</artifactId></exclusion>
+        <exclusion><groupId>io.camunda</groupId><artifactId>camunda-process-test-json-test-cases</artifactId></exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>io.camunda</groupId>
       <artifactId>zeebe-protocol</artifactId>
-      <!-- The version that the embedded broker announces. -->
+      <!-- The version that the embedded broker's exported records name. -->
       <version>8.10.0</version>
       <!-- One of its dependencies is under the Camunda License. -->
       <exclusions><exclusion><groupId>io.camunda</groupId><artifactId>*</artifactId></exclusion></exclusions>
@@ -35,7 +40,7 @@
     </dependency>
   </dependencies>
   <build>
-    <directory>${java.io.tmpdir}/beegate-process-test</directory>
+    <directory>${java.io.tmpdir}/beegate-process-test-${camunda.version}</directory>
     <testSourceDirectory>src</testSourceDirectory>
     <testResources>
       <testResource><directory>resources</directory><filtering>true</filtering></testResource>

@@ -12,15 +12,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from zipfile import ZipFile
 
-PROTO = Path(__file__).parents[3] / "proto/generated/gateway_protocol.rs"
 CONSTANT = r"static final [\w.$]+\.[A-Z][\w$]* ([A-Z_0-9]+);"
 # What is read from a jar: the kind, the library, its classes, and their members as javap prints them.
 MEMBERS = [
     ("intent", "zeebe-protocol", r"/record/intent/.*Intent", CONSTANT),
     ("record constant", "zeebe-protocol", r"/record/(ValueType|RejectionType|ErrorCode|value/\w+)", CONSTANT),
     ("record field", "zeebe-protocol", r"/record/value/(?!.*Immutable).*", r"abstract .* (?:get|is)(\w+)\(\)"),
-    ("rpc", "zeebe-gateway-protocol-impl", r"/GatewayGrpc", r" get(\w+)Method\(\)"),
-    ("gRPC field", "zeebe-gateway-protocol-impl", r"/GatewayOuterClass\$.*", r" (\w+)_FIELD_NUMBER"),
 ]
 
 # A kind, such as "intent", and a name.
@@ -47,26 +44,16 @@ def of_jars(folder: Path) -> Iterator[Fact]:
             yield from ((kind, f"{owner}.{name}") for name in re.findall(member, body))
 
 
-def of_our_proto() -> Iterator[Fact]:
-    source = re.sub(r"//.*", "", PROTO.read_text())
-    yield from (("rpc", f"GatewayGrpc.{name}") for name in re.findall(r"\.Gateway/(\w+)", source))
-    # A oneof is an enum that follows its message.
-    for message, body in re.findall(r"pub struct (\w+) \{(.*?)(?=pub struct|$)", source, re.S):
-        for name in re.findall(r'tag = "\d+"\s*\)\]\s+(?:pub )?(?:r#)?(\w+)', body):
-            yield "gRPC field", f"{message}.{name.replace('_', '').upper()}"
-
-
 def main() -> None:
     folders = [Path(argument) for argument in sys.argv[1:]]
     known, newest = ({*of_sdk(folder), *of_jars(folder)} for folder in folders)
     for folder in folders:
-        libraries = [*folder.glob("*.jar"), *folder.rglob("camunda*-info")]
+        libraries = [*folder.glob("zeebe-protocol*.jar"), *folder.rglob("camunda*-info")]
         print(f"# {folder.name}:", ", ".join(it.stem for it in libraries))
     # A new code generator must not look like a release without changes.
     if unread := {kind for kind, _ in known} - {kind for kind, _ in newest}:
         sys.exit(f"cannot read the newest libraries: no {', '.join(sorted(unread))}")
-    ours = {fact for fact in known if fact[0] not in ("rpc", "gRPC field")} | set(of_our_proto())
-    lacking = sorted(newest - ours)
+    lacking = sorted(newest - known)
     for kind, name in lacking:
         print(f"{kind}: {name}")
     print(f"# beegate lacks {len(lacking)} of {len(newest)}")

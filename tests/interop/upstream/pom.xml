@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Camunda's Apache-2.0 protocol libraries, which compare.py reads and nothing runs. Their
-     dependencies are excluded, because some are under the Camunda License. -->
+<!-- Camunda's Apache-2.0 libraries, which compare.py and Compare.java read. The dependencies of
+     zeebe-protocol are excluded, because some are under the Camunda License. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>beegate</groupId>
@@ -15,9 +15,8 @@
     </dependency>
     <dependency>
       <groupId>io.camunda</groupId>
-      <artifactId>zeebe-gateway-protocol-impl</artifactId>
-      <version>[8.9.0,)</version>
-      <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
+      <artifactId>camunda-client-java</artifactId>
+      <version>[8.10.7,)</version>
     </dependency>
   </dependencies>
 </project>

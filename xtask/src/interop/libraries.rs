@@ -17,9 +17,11 @@ const GO_FOLDER: &str = "tests/interop/go-client";
 const ZBCTL: &str = "github.com/camunda/zeebe/clients/go/v8/cmd/zbctl";
 /// The modules of the Java tour, one per library.
 const JAVA_MODULES: [&str; 2] = ["zeebe-client", "camunda-client"];
-/// Older versions of those libraries: tour name, module, version.
-const JAVA_VERSIONS: [(&str, &str, &str); 3] = [
+/// Older versions of those libraries: tour name, module, version. Each has its own wire format: only
+/// gRPC; keys as numbers; keys by the media type; and the status of before 8.10.
+const JAVA_VERSIONS: [(&str, &str, &str); 4] = [
     ("zeebe-client-8.5", "zeebe-client-8.5", "8.5.25"),
+    ("zeebe-client-8.6", "zeebe-client", "8.6.0"),
     ("zeebe-client-8.7", "zeebe-client", "8.7.26"),
     ("camunda-client-8.8", "camunda-client", "8.8.14"),
 ];
@@ -62,6 +64,11 @@ impl Libraries {
     /// The directory with the Node libraries.
     pub fn node(&self) -> Option<&Path> {
         self.node.as_deref()
+    }
+
+    /// The directory with the jars of the newest Java client.
+    pub fn newest_jars(&self) -> Option<PathBuf> {
+        Some(self.java.as_ref()?.tours[JAVA_MODULES.len() - 1].join("libraries"))
     }
 
     /// Runs the tours one after another. They guess the keys of incidents and user tasks, and would

@@ -54,7 +54,7 @@ pub enum Mode {
     /// Run the JSON cases of `beegate test` through the Java library.
     #[command(long_flag = "json-cases")]
     JsonCases,
-    /// Run only the newest version of each client, the API contract, and MCP.
+    /// Run only the newest version of each client and of Process Test, the API contract, and MCP.
     #[command(long_flag = "newest")]
     Newest,
     /// Check that the libraries' job streams outlive tokens and restarts.
@@ -118,7 +118,7 @@ pub fn run(mode: Mode) -> Result<()> {
         Mode::JobStreams => job_streams::check(&Tours::prepare()?, &gateway::build()?),
         Mode::Orders => orders::check(&gateway::build()?),
         Mode::Recorded => recorded::run(&Tours::prepare()?, &gateway::build()?),
-        Mode::Upstream => upstream::check(),
+        Mode::Upstream => upstream::check(&gateway::build()?),
         Mode::Xds => in_front_of(&[], "xds", xds::run),
         Mode::Proxies => in_front_of(&[], "proxies", |binary, brokers| {
             proxies::run(&Tours::prepare()?, binary, brokers)?;
@@ -146,7 +146,11 @@ fn newest_clients() -> Result<()> {
     let target = Target { embedded: url(gateway.admin), ..Target::beegate(&gateway) };
     tours.run(&target)?;
     libraries.run(&target)?;
+    process_test::newest(&gateway)?;
     gateway.stop()?;
+    if let Some(jars) = libraries.newest_jars() {
+        upstream::compare_client(&binary, &jars)?;
+    }
     newest::check(&libraries, &binary)
 }
 

@@ -8,7 +8,7 @@
   </parent>
   <artifactId>camunda-client</artifactId>
   <properties>
-    <library.version>8.9.0</library.version>
+    <library.version>8.10.7</library.version>
     <library>io.camunda.client</library>
     <client>CamundaClient</client>
   </properties>

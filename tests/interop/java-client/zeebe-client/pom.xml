@@ -8,7 +8,7 @@
   </parent>
   <artifactId>zeebe-client</artifactId>
   <properties>
-    <library.version>8.6.0</library.version>
+    <library.version>8.9.0</library.version>
     <library>io.camunda.zeebe.client</library>
     <client>ZeebeClient</client>
   </properties>

@@ -56,7 +56,8 @@ final class Library {
   static void more(Tour tour) {
     if (tour.beegate) {
       var status = tour.client.newStatusRequest().send().join().getStatus();
-      tour.equal(StatusResponse.Status.UP, status, "the status of 8.8 is served");
+      tour.equal(StatusResponse.Status.UP, status, "the status is served");
+      VersionTags.tour(tour);
       Documents.tour(tour);
     }
   }
