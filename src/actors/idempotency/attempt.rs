@@ -106,7 +106,9 @@ impl<K: OwnKeys> Attempt<'_, K> {
             Finding::Running => still_running(),
             Finding::Reused => GatewayError::IdempotencyKeyReused,
             Finding::Silent => unavailable("a gateway that may have the key does not respond"),
-            Finding::Expiring => unavailable("the claim of an earlier attempt must expire first"),
+            Finding::Expiring => {
+                unavailable("an earlier attempt was not either, and its claim must expire first")
+            }
             Finding::Absent => GatewayError::OutcomeUnknown {
                 cause: "the brokers know the key, but no gateway has its response".to_owned(),
             },

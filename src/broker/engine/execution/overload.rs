@@ -5,7 +5,7 @@ use crate::api::{CommandInput, EngineConfig, Response};
 use crate::execution::incident;
 use crate::execution::transaction::Transaction;
 use crate::state::{Address, Event, Phase, State, Step, Timer};
-use beegate_model::{CommandKind, EmbeddedError, ErrorCode, Key, Millis};
+use beegate_model::{CommandKind, EmbeddedError, ErrorCode, IDEMPOTENCY_CLAIM, Key, Millis};
 use beegate_wire::record::{BusinessIdRecord, MessageCorrelationRecord, Record as _, SignalRecord};
 
 /// How long a repeating timer pauses at the limit.
@@ -32,9 +32,32 @@ pub fn refuses(
             ),
         });
     }
-    let message = kind.starts_instances().then(|| full(tx.config, tx.state))??;
+    let message = if is_claim(kind, command) {
+        too_many_claims(tx)?
+    } else {
+        kind.starts_instances().then(|| full(tx.config, tx.state))??
+    };
     let refusal = Response::Error { code: ErrorCode::ResourceExhausted, message };
     (!is_awaited(tx, kind, command)).then_some(refusal)
+}
+
+fn is_claim(kind: CommandKind, command: &CommandInput) -> bool {
+    kind == CommandKind::PublishMessage
+        && MessageCorrelationRecord::from_bytes(&command.value)
+            .is_ok_and(|message| message.name == IDEMPOTENCY_CLAIM)
+}
+
+/// Claims have a budget of their own. Otherwise they would lock out calls without a key, and a full
+/// partition would refuse the replay of a response, or a message that lets an instance finish.
+fn too_many_claims(tx: &Transaction<'_>) -> Option<String> {
+    let bytes = tx.state.messages.claim_bytes();
+    (bytes >= tx.config.max_variable_bytes).then(|| {
+        format!(
+            "idempotency keys take {bytes} bytes in this partition, as much as its share of {}; \
+             shorten `idempotency.ttl`, or raise the limit",
+            EmbeddedError::VariablesFull.marker()
+        )
+    })
 }
 
 /// Whether a running instance waits for a message or a signal, and may need it to finish. An event

@@ -122,8 +122,9 @@ pub struct Messages {
     ids: BTreeSet<(Address, String)>,
     held_requests: usize,
     claims: usize,
+    claim_bytes: usize,
     documents: SharedValues,
-    /// The memory of the messages without their variables.
+    /// The memory of the messages without their variables, and without claims.
     envelopes: usize,
     subscriptions: BTreeMap<Key, Subscription>,
     subscriptions_by_id: BTreeMap<SubscriptionId, Key>,
@@ -187,6 +188,12 @@ impl Messages {
         self.documents.bytes() + self.envelopes
     }
 
+    /// The memory of the claims, which [`Self::variable_bytes`] does not include.
+    #[must_use]
+    pub fn claim_bytes(&self) -> usize {
+        self.claim_bytes
+    }
+
     /// Adds a message.
     pub fn insert(&mut self, mut message: Message, schedule: &mut Schedule) {
         if let Some(expires) = message.expires {
@@ -197,8 +204,12 @@ impl Messages {
         }
         let shared = self.documents.acquire(message.variables.as_msgpack());
         message.variables = Document::from_msgpack(shared).expect("equal to a document");
-        self.envelopes += envelope_bytes(&message);
-        self.claims += usize::from(message.is_claim());
+        if message.is_claim() {
+            self.claims += 1;
+            self.claim_bytes += envelope_bytes(&message);
+        } else {
+            self.envelopes += envelope_bytes(&message);
+        }
         self.held_requests += usize::from(message.request.is_some());
         self.by_address.entry(message.address.clone()).or_default().keys.insert(message.key);
         self.by_key.insert(message.key, message);
@@ -250,8 +261,12 @@ impl Messages {
         if let Some(expires) = message.expires {
             schedule.remove(expires, Deadline::MessageExpiry(key));
         }
-        self.envelopes -= envelope_bytes(&message);
-        self.claims -= usize::from(message.is_claim());
+        if message.is_claim() {
+            self.claims -= 1;
+            self.claim_bytes -= envelope_bytes(&message);
+        } else {
+            self.envelopes -= envelope_bytes(&message);
+        }
         self.documents.release(message.variables.as_msgpack().clone());
         self.held_requests -= usize::from(message.request.is_some());
         if let Some(mailbox) = self.by_address.get_mut(&message.address) {

@@ -10,7 +10,7 @@ use super::models::{
     process, process_with, repeated, signal, start, sub_process, task,
 };
 use crate::{Access, CommandInput, Engine, Input, RequestId, Response, Restoration};
-use beegate_model::{CommandKind, ErrorCode, Key};
+use beegate_model::{CommandKind, ErrorCode, IDEMPOTENCY_CLAIM, Key};
 use beegate_wire::record::{MessageRecord, Record as _, SignalRecord};
 
 /// The bytes that each instance holds while it waits at its second task.
@@ -210,6 +210,24 @@ fn over_the_budget_new_work_is_refused_until_other_work_ends() {
     cluster.advance(1_000);
     assert_eq!(cluster.engines[0].state.variable_bytes(), 0);
     assert_eq!(refusal(&mut cluster), None);
+}
+
+#[test]
+fn claims_and_variables_do_not_take_each_others_room() {
+    let mut cluster = Cluster::configured(1, |config| config.max_variable_bytes = LARGE);
+    cluster.deploy(&one_task("p", "work"));
+    let claim =
+        |cluster: &mut Cluster| match cluster.publish(1, IDEMPOTENCY_CLAIM, "k", 9, json!({})) {
+            Response::Error { message, .. } => Some(message),
+            _ => None,
+        };
+    let reason = (0..1_000).find_map(|_| claim(&mut cluster)).expect("claims are limited");
+    assert!(reason.contains("`idempotency.ttl`"), "{reason}");
+    cluster.create(1, "p", large("x"));
+
+    cluster.advance(9);
+    assert!(refusal(&mut cluster).is_some());
+    assert_eq!(claim(&mut cluster), None);
 }
 
 #[test]

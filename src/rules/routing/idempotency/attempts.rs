@@ -2,11 +2,12 @@
 //!
 //! This is a sans-IO state machine; the caller supplies the time. Invariants: only one attempt per
 //! key runs at a time; every waiter is returned exactly once; an unused claim is given out at most
-//! once. Forgetting anything is safe, because the brokers still refuse a second claim.
+//! once. Forgetting an outcome costs a retry its response, but the brokers still refuse a second
+//! claim. Only the keys of a file from 0.2.0 have no claim.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hashlink::LinkedHashMap;
+use hashlink::{LinkedHashMap, LinkedHashSet};
 
 use super::claim::Claim;
 use super::fingerprint::Fingerprint;
@@ -151,6 +152,8 @@ pub struct Attempts<W> {
     running: BTreeMap<IdempotencyKey, Running<W>>,
     /// Oldest first.
     ended: LinkedHashMap<IdempotencyKey, Ended>,
+    /// Those of `ended` whose eviction frees bytes, oldest first.
+    responses: LinkedHashSet<IdempotencyKey>,
     expiries: BTreeSet<(Millis, IdempotencyKey)>,
     bytes: usize,
     evicted: u64,
@@ -163,6 +166,7 @@ impl<W> Attempts<W> {
             bounds,
             running: BTreeMap::new(),
             ended: LinkedHashMap::new(),
+            responses: LinkedHashSet::new(),
             expiries: BTreeSet::new(),
             bytes: 0,
             evicted: 0,
@@ -331,16 +335,27 @@ impl<W> Attempts<W> {
     }
 
     fn evict_to_fit(&mut self) {
-        while (self.ended.len() > self.bounds.keys || self.bytes > self.bounds.bytes)
-            && let Some((&oldest, _)) = self.ended.front()
-        {
-            self.remove(&oldest);
+        while let Some(excess) = self.next_to_evict() {
+            self.remove(&excess);
             self.evicted += 1;
         }
     }
 
+    fn next_to_evict(&self) -> Option<IdempotencyKey> {
+        if self.bytes > self.bounds.bytes {
+            self.responses.front().copied()
+        } else if self.ended.len() > self.bounds.keys {
+            self.ended.keys().next().copied()
+        } else {
+            None
+        }
+    }
+
     fn insert(&mut self, key: IdempotencyKey, ended: Ended) {
-        self.bytes += ended.bytes();
+        if ended.bytes() > 0 {
+            self.bytes += ended.bytes();
+            self.responses.insert(key);
+        }
         self.expiries.insert((ended.until, key));
         self.ended.insert(key, ended);
     }
@@ -348,6 +363,7 @@ impl<W> Attempts<W> {
     fn remove(&mut self, key: &IdempotencyKey) -> Option<Ended> {
         let ended = self.ended.remove(key)?;
         self.bytes -= ended.bytes();
+        self.responses.remove(key);
         self.expiries.remove(&(ended.until, *key));
         Some(ended)
     }

@@ -251,6 +251,16 @@ fn the_oldest_outcomes_are_evicted_although_they_would_expire_last() {
 }
 
 #[test]
+fn large_responses_evict_no_outcome_without_a_response() {
+    let mut attempts = with_unused_claim();
+    for key in ["b", "c"] {
+        attempts.finish(&query(key, 1), Some(CLAIM), &Ok(reply(60)), Millis(1));
+    }
+    assert_eq!((attempts.bytes(), attempts.evicted()), (60, 1));
+    assert_eq!(attempts.find(&peek("a", 1), Millis(1)), Finding::Ended(Outcome::Unused(CLAIM)));
+}
+
+#[test]
 fn a_response_that_is_too_large_evicts_no_others() {
     let mut attempts = after(&Ok(reply(10)));
     attempts.finish(&query("b", 1), Some(CLAIM), &Ok(reply(101)), Millis(1));
