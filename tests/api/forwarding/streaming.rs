@@ -11,7 +11,7 @@ use super::{Cluster, FOUND, SEARCH, forwarding_to, gateway, listen, read_until, 
 
 const CHUNKED: &str = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n";
 const UPLOAD: &str =
-    "POST /mcp/cluster HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
+    "POST /v2/documents HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
 
 async fn write(stream: &mut TcpStream, data: &str) {
     stream.write_all(data.as_bytes()).await.expect("writes");
@@ -178,8 +178,8 @@ async fn a_drain_lets_the_event_stream_of_a_call_finish() {
     let (listener, address) = listen().await;
     let config = forwarding_to(&[format!("http://{address}")]);
     let fixture = gateway(config);
-    let post = format!("{UPLOAD}2\r\n{{}}\r\n0\r\n\r\n");
-    let (mut client, mut events) = open(fixture.rest, &listener, &post, "\r\n0\r\n\r\n").await;
+    let post = "POST /mcp/cluster HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}";
+    let (mut client, mut events) = open(fixture.rest, &listener, post, "{}").await;
     write(&mut events, &format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n")).await;
     read_until(&mut client, "\r\n\r\n").await;
     fixture.frontends.lifecycle.drain("a test");
