@@ -14,8 +14,6 @@ pub struct KnownMember {
     pub member: Member,
     /// When it last sent us a request or response; `None` if it is known only second-hand.
     pub last_heard: Option<Millis>,
-    /// When we learned of this process.
-    pub(super) known_since: Millis,
     pub(super) suspect_since: Option<Millis>,
 }
 
@@ -220,8 +218,7 @@ impl Members {
         self.events.push_back(Event::MemberAdded(member.clone()));
         let suspect_since = (member.state == Some(MemberState::Suspect)).then_some(now);
         let id = member.id.clone();
-        self.known
-            .insert(id, KnownMember { member, last_heard: None, known_since: now, suspect_since });
+        self.known.insert(id, KnownMember { member, last_heard: None, suspect_since });
     }
 
     /// Replaces a member whose id a new process has taken over, discarding all its state.

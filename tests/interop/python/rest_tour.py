@@ -155,8 +155,8 @@ def problems() -> None:
 def documents() -> None:
     """Stored documents can be read back, unlike with the JVM gateway 8.6.0."""
     content = ROOT / "tests" / "interop" / "resources" / "parallel.bpmn"
-    status, _, stored = curl("-X", "POST", f"{REST}/v2/documents", "-F", f"file=@{content}",
-                             "-F", 'metadata={"customProperties":{"a":1},"contentType":"text/xml"};type=application/json')
+    metadata = 'metadata={"customProperties":{"a":1},"contentType":"text/xml"};type=application/json'
+    status, _, stored = curl("-X", "POST", f"{REST}/v2/documents", "-F", f"file=@{content}", "-F", metadata)
     check(status == 201 and stored["metadata"]["customProperties"] == {"a": 1}, "a document")
     path = f"{REST}/v2/documents/{stored['documentId']}"
     status, kind, read = curl(path)

@@ -6,8 +6,6 @@ use super::world::World;
 
 const SEEDS: u64 = 8;
 const SETTLED: Millis = Millis(40_000);
-/// How far the gateway's clock is ahead, for each seed in turn.
-const SKEWS: [Millis; 3] = [Millis(0), Millis(120_000), Millis(-120_000)];
 
 /// Members with these ids, each with the positions of its contact points. None has started.
 fn world(seed: u64, members: &[(&str, &[usize])]) -> World {
@@ -44,8 +42,7 @@ fn known(world: &World, n: usize) -> Vec<usize> {
 }
 
 fn has_rivals(world: &World, n: usize) -> bool {
-    let node = &world.nodes[n];
-    node.swim.as_ref().expect("it runs").rivals(world.now + node.skew).next().is_some()
+    world.nodes[n].swim.as_ref().expect("it runs").rivals(world.now).next().is_some()
 }
 
 #[track_caller]
@@ -164,7 +161,6 @@ fn a_contact_point_that_is_down_delays_nothing() {
 fn the_only_broker_is_found_at_its_new_address_before_the_old_one_is_given_up() {
     for seed in 0..SEEDS {
         let mut world = world(seed, &[("0", &[]), ("0", &[]), ("gateway-2", &[0, 1])]);
-        world.nodes[2].skew = SKEWS[seed as usize % SKEWS.len()];
         start(&mut world, [0, 2], Millis(20_000));
         world.stop(0);
         start(&mut world, [1], Millis(5_000));
@@ -173,21 +169,18 @@ fn the_only_broker_is_found_at_its_new_address_before_the_old_one_is_given_up() 
     }
 }
 
+/// By the start times alone, this is what a gateway whose clock is ahead sees of a successor.
 #[test]
 fn an_earlier_rival_does_not_replace_a_broker_that_is_silent_for_a_moment() {
     for seed in 0..SEEDS {
-        // The rival starts while the gateway runs, or long before it.
-        for (first, second, wait) in [(2, 1, Millis(10_000)), (1, 2, Millis(600_000))] {
-            let mut world = world(seed, &[("0", &[]), ("0", &[]), ("gateway-2", &[0, 1])]);
-            world.nodes[2].skew = SKEWS[seed as usize % SKEWS.len()];
-            world.nodes[2].cut_from = vec![1];
-            start(&mut world, [0], Millis(1_000));
-            start(&mut world, [first], wait);
-            start(&mut world, [second], Millis(10_000));
-            world.nodes[2].cut_from = vec![0];
-            world.run(Millis(6_000));
-            assert_eq!(known(&world, 2), [0, 2], "seed {seed}");
-        }
+        let mut world = world(seed, &[("0", &[]), ("0", &[]), ("gateway-2", &[0, 1])]);
+        world.nodes[2].cut_from = vec![1];
+        start(&mut world, [0], Millis(120_000));
+        start(&mut world, [2], Millis(10_000));
+        start(&mut world, [1], Millis(10_000));
+        world.nodes[2].cut_from = vec![0];
+        world.run(Millis(6_000));
+        assert_eq!(known(&world, 2), [0, 2], "seed {seed}");
     }
 }
 

@@ -67,8 +67,6 @@ pub struct Node {
     pub cut_from: Vec<usize>,
     /// Its membership events, if somebody takes them.
     pub events: Option<Vec<Event>>,
-    /// How far its clock is ahead.
-    pub skew: Millis,
     generation: u32,
     /// Its entry in the timers.
     due: Millis,
@@ -125,7 +123,6 @@ impl World {
             side: 0,
             cut_from: Vec::new(),
             events: None,
-            skew: Millis(0),
             generation: 0,
             due: Millis(0),
             properties: Properties::new(),
@@ -193,7 +190,7 @@ impl World {
             version: Some(Version::new(8, 6, 0)),
             properties: node.properties.clone(),
         };
-        let swim = Swim::new(self.config.clone(), identity, contact_points, seed, now + node.skew);
+        let swim = Swim::new(self.config.clone(), identity, contact_points, seed, now);
         node.swim = Some(swim);
         self.record(format!("{} start {n}", now.0));
         self.handle(n, Input::Tick);
@@ -301,13 +298,12 @@ impl World {
     }
 
     fn handle(&mut self, n: usize, input: Input) {
-        let skew = self.nodes[n].skew;
-        let now = self.now + skew;
+        let now = self.now;
         let Some(swim) = &mut self.nodes[n].swim else { return };
         let time_only = input == Input::Tick;
         swim.handle(now, input);
         let outputs: Vec<_> = std::iter::from_fn(|| swim.poll_output()).collect();
-        let due = swim.poll_timeout() - skew;
+        let due = swim.poll_timeout();
         self.timers.remove(&(std::mem::replace(&mut self.nodes[n].due, due), n));
         self.timers.insert((due, n));
         for output in outputs {

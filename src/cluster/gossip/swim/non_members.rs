@@ -24,16 +24,6 @@ use beegate_wire::swim::{Address, Member, Properties, Request, Response};
 const MEMORY: Millis = Millis(30_000);
 /// How many non-members are checked within the time of a verdict. Gossip introduces the others.
 const CHECKS_MAX: usize = 8;
-/// How far our clock may be ahead of the brokers' without delaying the admission of a moved one.
-const SKEW_MAX: Millis = Millis(300_000);
-
-/// The earliest time that a broker's own clock can have shown when it was last heard. No message has
-/// that time, but the broker had then run for at least as long as we had known it.
-fn last_heard_by_its_clock(broker: &KnownMember) -> Millis {
-    let started = broker.member.timestamp;
-    let Some(heard) = broker.last_heard else { return started };
-    (started + (heard - broker.known_since)).max(heard - SKEW_MAX)
-}
 
 fn brokers(list: &[Member]) -> impl Iterator<Item = &Member> {
     list.iter().filter(|member| member.id.is_of_broker())
@@ -158,8 +148,9 @@ impl Swim {
         // A list of our own cluster may be outdated, except for the non-member's own entry.
         pairs.retain(|(theirs, _)| !is_shared || theirs.address == non_member);
         pairs.sort_by_key(|(_, ours)| std::cmp::Reverse(ours.last_heard));
-        let are_successors =
-            pairs.iter().all(|(theirs, ours)| theirs.timestamp > last_heard_by_its_clock(ours));
+        let are_successors = pairs.iter().all(|(theirs, ours)| {
+            theirs.timestamp > ours.last_heard.unwrap_or(ours.member.timestamp)
+        });
         let witness = pairs.first().map(|(_, ours)| ours.member.clone());
         let rival = |(theirs, ours): (&Member, &KnownMember)| Rival {
             id: theirs.id.clone(),
