@@ -81,7 +81,8 @@ def described(call: Session) -> None:
     known = {(method, anonymous(path)) for path, methods in paths.items() for method in methods}
     for name, operation in OPERATIONS.items():
         if not is_unsupported(operation) and name not in NEVER_SUCCEED:
-            call.check((operation.method, anonymous(f"/v2{operation.path}")) in known, f"{name} is not described")
+            path = operation.path if operation.path.startswith("/cluster/") else f"/v2{operation.path}"
+            call.check((operation.method, anonymous(path)) in known, f"{name} is not described")
 
 
 def report(call: Session) -> None:

@@ -29,7 +29,8 @@ models! {
     AuditLogSearchQueryResult AuthorizationCreateResult AuthorizationResult
     AuthorizationSearchResult BatchOperationCreatedResult BatchOperationItemSearchQueryResult
     BatchOperationResponse BatchOperationSearchQueryResult CamundaUserResult ClusterVariableResult
-    ClusterVariableSearchQueryResult CorrelatedMessageSubscriptionSearchQueryResult
+    ClusterStatusResponse ClusterVariableSearchQueryResult
+    CorrelatedMessageSubscriptionSearchQueryResult
     CreateProcessInstanceResult DecisionDefinitionResult DecisionDefinitionSearchQueryResult
     DecisionInstanceGetQueryResult DecisionInstanceSearchQueryResult DecisionRequirementsResult
     DecisionRequirementsSearchQueryResult DeleteResourceResponse DeploymentResult
