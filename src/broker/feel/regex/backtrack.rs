@@ -2,7 +2,10 @@
 //!
 //! The library does not report how much a search backtracked. So a search is tried with a growing
 //! limit, and every attempt is charged its full limit. Once a pattern's attempts have cost more
-//! than compiling its [`Outline`] usually does, that goes first.
+//! than compiling its [`Outline`] usually does, the two race, because either can be far cheaper: the
+//! outline of `.{1000}` keeps a thousand paths open. The outline is charged as it goes on, and those
+//! steps also pay for the attempts. So a search costs what the cheaper way does, and its work is at
+//! most three times that.
 
 use std::cell::{Cell, OnceCell, RefCell};
 
@@ -38,6 +41,9 @@ pub(super) enum Wanted {
     /// Only whether there is a match.
     Any,
 }
+
+/// The result of a search.
+type Found = Result<Option<Match>, FeelError>;
 
 /// A translated pattern, which is compiled for each attempt on first use.
 pub(crate) struct Backtracker {
@@ -83,58 +89,114 @@ impl Backtracker {
         Ok(self.outline.get_or_init(|| outline.map(RefCell::new)).as_ref())
     }
 
-    /// The steps that the work between two backtracks can take.
-    fn steps_per_backtrack(&self, text: &str) -> usize {
+    /// The steps of an attempt, from the work that can lie between two backtracks.
+    fn steps(&self, attempt: usize, text: &str) -> usize {
         let Translated { length, references, fold, .. } = &self.translated;
         let compared = if fold.is_some() { FOLDED_BYTES_PER_STEP } else { COMPARED_BYTES_PER_STEP };
-        1 + length / CHARACTERS_PER_STEP + references * text.len() / compared
+        let each = 1 + length / CHARACTERS_PER_STEP + references * text.len() / compared;
+        limit(attempt).saturating_mul(each)
     }
 
     /// Returns a match at or after `from`.
     pub(super) fn find(
         &self,
         text: &str,
-        mut from: usize,
+        from: usize,
         wanted: Wanted,
         budget: &mut Budget,
-    ) -> Result<Option<Match>, FeelError> {
-        let mut is_narrowed = false;
+    ) -> Found {
         for attempt in 0..ATTEMPTS {
-            let steps = limit(attempt).saturating_mul(self.steps_per_backtrack(text));
+            let steps = self.steps(attempt, text);
             self.spent.update(|spent| spent.saturating_add(steps));
-            if !is_narrowed
-                && self.spent.get() >= OUTLINE_FROM_STEPS
+            if self.spent.get() >= OUTLINE_FROM_STEPS
                 && let Some(outline) = self.outline(budget)?
             {
-                let mut outline = outline.borrow_mut();
-                let is_exact = !self.translated.is_outline_wider;
-                if is_exact && (wanted == Wanted::Any || !outline.repeats_nothing) {
-                    return outline.find(text, from, budget);
-                }
-                let Some(start) = outline.earliest_start(text, from, budget)? else {
-                    return Ok(None);
-                };
-                from = start;
-                is_narrowed = true;
+                return self.race(&mut outline.borrow_mut(), attempt, text, from, wanted, budget);
             }
             budget.steps(steps)?;
-            let found = match self.regex(attempt, budget)?.captures_from_pos(text, from) {
-                Ok(found) => found,
-                Err(Error::RuntimeError(RuntimeError::StackOverflow)) => {
-                    let what = "a match with this many repetitions".to_owned();
-                    return Err(FeelError::Unsupported { what });
-                }
-                // Otherwise, a search fails only by reaching the limit.
-                Err(_) => continue,
-            };
-            return Ok(found.map(|groups| {
+            if let Some(found) = self.attempt(attempt, text, from, budget) {
+                return found;
+            }
+        }
+        Err(too_much())
+    }
+
+    /// Searches the outline, and makes the `next` attempt whenever that has paid for it.
+    fn race(
+        &self,
+        outline: &mut Outline,
+        mut next: usize,
+        text: &str,
+        from: usize,
+        wanted: Wanted,
+        budget: &mut Budget,
+    ) -> Found {
+        let mut paid = 0;
+        let mut used = 0;
+        let mut meter = |steps| -> Result<(), Found> {
+            budget.steps(steps).map_err(Err)?;
+            paid += steps;
+            if next < ATTEMPTS && paid - used >= self.steps(next, text) {
+                used += self.steps(next, text);
+                next = match self.attempt(next, text, from, budget) {
+                    None => next + 1,
+                    // The outline may handle what the library cannot.
+                    Some(Err(FeelError::Unsupported { .. })) => ATTEMPTS,
+                    Some(found) => return Err(found),
+                };
+            }
+            Ok(())
+        };
+        let is_exact = !self.translated.is_outline_wider;
+        if is_exact && (wanted == Wanted::Any || !outline.repeats_nothing) {
+            return outline.find(text, from, &mut meter).or_else(|found| found);
+        }
+        let start = match outline.earliest_start(text, from, &mut meter) {
+            Ok(Some(start)) => start,
+            Ok(None) => return Ok(None),
+            Err(found) => return found,
+        };
+        // The outline may have ruled out nothing, and must then not add to the cost.
+        for attempt in 0..ATTEMPTS {
+            let steps = self.steps(attempt, text);
+            budget.steps(steps.saturating_sub(paid))?;
+            paid = paid.saturating_sub(steps);
+            if let Some(found) = self.attempt(attempt, text, start, budget) {
+                return found;
+            }
+        }
+        Err(too_much())
+    }
+
+    /// Returns `None` if the search reaches the attempt's limit. The caller charges its steps.
+    fn attempt(
+        &self,
+        attempt: usize,
+        text: &str,
+        from: usize,
+        budget: &mut Budget,
+    ) -> Option<Found> {
+        let regex = match self.regex(attempt, budget) {
+            Ok(regex) => regex,
+            Err(error) => return Some(Err(error)),
+        };
+        match regex.captures_from_pos(text, from) {
+            Ok(found) => Some(Ok(found.map(|groups| {
                 let mut spans = groups.iter().map(|group| group.map_or(0..0, |it| it.range()));
                 Match { span: spans.next().unwrap_or_default(), groups: spans.collect() }
-            }));
+            }))),
+            Err(Error::RuntimeError(RuntimeError::StackOverflow)) => {
+                let what = "a match with this many repetitions".to_owned();
+                Some(Err(FeelError::Unsupported { what }))
+            }
+            // Otherwise, a search fails only by reaching the limit.
+            Err(_) => None,
         }
-        let what = "a search that backtracks this much".to_owned();
-        Err(FeelError::Unsupported { what })
     }
+}
+
+fn too_much() -> FeelError {
+    FeelError::Unsupported { what: "a search that backtracks this much".to_owned() }
 }
 
 fn compile_steps(pattern: &str) -> usize {

@@ -46,6 +46,9 @@ enum Goal {
     AnyMatch,
 }
 
+/// Receives the steps of a search as it goes on, and ends it with an error.
+pub(super) type Meter<'a, E> = &'a mut dyn FnMut(usize) -> Result<(), E>;
+
 /// What remains to be tried at one position.
 enum Pending {
     State(StateID),
@@ -100,27 +103,27 @@ impl Outline {
     }
 
     /// A position at or after `from` before which no match starts, unless there is no match.
-    pub fn earliest_start(
+    pub fn earliest_start<E>(
         &mut self,
         text: &str,
         from: usize,
-        budget: &mut Budget,
-    ) -> Result<Option<usize>, FeelError> {
-        let found = self.search(text, from, Goal::AnyMatch, budget)?;
+        meter: Meter<'_, E>,
+    ) -> Result<Option<usize>, E> {
+        let found = self.search(text, from, Goal::AnyMatch, meter)?;
         // The best path that is still open began first.
         Ok(found.map(|slots| self.next.get(1).copied().unwrap_or(slots[0])))
     }
 
     /// The first match at or after `from`.
-    pub fn find(
+    pub fn find<E>(
         &mut self,
         text: &str,
         from: usize,
-        budget: &mut Budget,
-    ) -> Result<Option<Match>, FeelError> {
+        meter: Meter<'_, E>,
+    ) -> Result<Option<Match>, E> {
         // Where matches adjoin, as with `.{76}`, this saves a path for each later start.
-        let found = match self.search(text, from, Goal::MatchAtStart, budget)? {
-            None => self.search(text, from, Goal::FirstMatch, budget)?,
+        let found = match self.search(text, from, Goal::MatchAtStart, meter)? {
+            None => self.search(text, from, Goal::FirstMatch, meter)?,
             found => found,
         };
         Ok(found.map(|slots| {
@@ -130,13 +133,13 @@ impl Outline {
     }
 
     /// Returns the slots of the match.
-    fn search(
+    fn search<E>(
         &mut self,
         text: &str,
         from: usize,
         goal: Goal,
-        budget: &mut Budget,
-    ) -> Result<Option<Vec<usize>>, FeelError> {
+        meter: Meter<'_, E>,
+    ) -> Result<Option<Vec<usize>>, E> {
         let mut found: Option<Vec<usize>> = None;
         let width = 1 + self.path.len();
         self.next.clear();
@@ -161,7 +164,7 @@ impl Outline {
                     break;
                 }
             }
-            budget.steps(self.visits / VISITS_PER_STEP)?;
+            meter(self.visits / VISITS_PER_STEP)?;
             self.visits %= VISITS_PER_STEP;
         }
         Ok(found)

@@ -114,6 +114,23 @@ fn many_texts_are_searched_in_linear_time() {
     assert_eq!(evaluated(count, &[("note", &note)]), Ok(Value::from(0_i64)));
 }
 
+/// The outline of such a pattern keeps a path open for each of the repetitions.
+#[test]
+fn a_large_count_costs_no_more_than_backtracking() {
+    let line = format!("Hi\n{}", "a b ".repeat(260));
+    let short = format!("Hi\n{}", "a b ".repeat(70));
+    let file = "QUJD".repeat(250_000);
+    let blobs = format!("img: {} ", "QUJD".repeat(280)).repeat(200);
+    for (expression, text, expected) in [
+        (r#"count((for i in 1..100 return t)[matches(item, ".{1000}")])"#, &line, 100_i64),
+        (r#"count((for i in 1..2000 return t)[matches(item, ".{256}")])"#, &short, 2000),
+        (r#"string length(replace(t, "(.{76})(?!$)", "$1\n"))"#, &file, 1_013_157),
+        (r#"string length(replace(t, "[A-Za-z0-9+/]{1000,}", "X"))"#, &blobs, 1400),
+    ] {
+        assert_eq!(evaluated(expression, &[("t", text)]), Ok(expected.into()), "{expression}");
+    }
+}
+
 /// Java repeats a class in a loop, so it handles a text of any size.
 #[test]
 fn ordinary_patterns_work_on_a_text_of_4_mb() {
