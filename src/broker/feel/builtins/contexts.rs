@@ -14,7 +14,11 @@ pub(super) const TABLE: &[Builtin] = &[
         |this, args| {
             let [Value::Context(entries), key] = args else { return Ok(None) };
             Ok(match key {
-                Value::String(key) => Some(Value::from(entries.get(&**key).cloned())),
+                Value::String(key) => {
+                    let entry = Value::from(entries.get(&**key).cloned());
+                    this.decodings.read_entry(entries, &entry);
+                    Some(entry)
+                }
                 Value::List(path) => {
                     this.budget.hold(key)?;
                     Some(walk(entries, path).unwrap_or(Value::Null))

@@ -5,7 +5,7 @@ use beegate_model::Millis;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 
-use crate::{Expression, FeelError, Scope, Value, WarningKind};
+use crate::{Budget, Context, Expression, FeelError, Scope, Value, WarningKind};
 
 /// Each variable is the same list of one object.
 struct Variables {
@@ -14,7 +14,9 @@ struct Variables {
 
 impl Scope for Variables {
     fn variable(&self, _: &str) -> Result<Option<Value>, FeelError> {
-        let bytes = json_to_msgpack(r#"[{"a": {"b": 1}}]"#, JsonDialect::Strict).expect("JSON");
+        let bytes =
+            json_to_msgpack(r#"[{"a": {"b": 1}, "items": [{"c": 2}]}]"#, JsonDialect::Strict)
+                .expect("JSON");
         Value::from_msgpack(&mut Reader::new(&bytes)).map(Some)
     }
 
@@ -38,7 +40,14 @@ fn an_equal_object_is_found_only_where_camunda_finds_it_and_is_otherwise_reporte
         ("list contains(xs, ys[1])", false, true),
         ("every x in xs satisfies x in xs", false, true),
         ("{list: xs, r: list contains(list, list[1])}.r", true, true),
-        ("list contains(xs, {a: {b: 1}})", false, false),
+        ("{l: xs, r: every x in l satisfies ys[1].a.b = ys[1].a.b and x in l}.r", true, true),
+        ("{l: xs, big: l[a.b = ys[1].a.b], n: count(ys), r: l[1] in big}.r", true, true),
+        ("every o in xs satisfies list contains(o.items, o.items[1])", false, true),
+        ("every o in xs satisfies {l: o.items, r: l[1] in l}.r", true, true),
+        ("count(xs[list contains(items, items[1])]) = 1", false, true),
+        (r#"every o in xs satisfies o.items[1] in get value(o, "items")"#, false, true),
+        ("{o: {items: xs}, r: list contains(o.items, o.items[1])}.r", true, true),
+        ("list contains(xs, {a: {b: 1}, items: [{c: 2}]})", false, false),
         ("some x in xs satisfies x = ys[1]", true, true),
     ] {
         for (is_decision, expected) in [(false, in_process), (true, in_decision)] {
@@ -53,4 +62,13 @@ fn an_equal_object_is_found_only_where_camunda_finds_it_and_is_otherwise_reporte
             );
         }
     }
+}
+
+#[test]
+fn in_takes_no_step_for_each_item() {
+    let numbers = Value::list((0..1000_i64).map(Value::from).collect());
+    let variables = Context::from_iter([("numbers".to_owned(), numbers)]);
+    let expression = Expression::parse_feel("1000 in numbers").expect("valid");
+    let found = expression.evaluate_within(&variables, Millis(0), &mut Budget::new(100));
+    assert_eq!(found.map(|found| found.value), Ok(Value::Bool(false)));
 }
