@@ -170,7 +170,7 @@ pub fn completed(tx: &mut Transaction<'_>, context: &Context) {
     }
     let caller = tx.state.elements.get(key).and_then(|process| process.caller);
     if let Some(caller) = caller {
-        tx.push(Step::Return { key: caller, variables: scope::visible(tx.state, key) });
+        tx.push(Step::CompleteWith { key: caller, variables: scope::visible(tx.state, key) });
     }
     remove(tx, key, Event::ElementCompleted { key });
 }

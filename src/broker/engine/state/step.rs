@@ -54,7 +54,7 @@ pub enum Step {
         /// The key of its body.
         key: Key,
     },
-    /// A called process has ended.
+    /// The same as [`Step::CompleteWith`]. Only data stored by 0.2.0 or earlier has it.
     Return {
         /// The key of the call activity.
         key: Key,
@@ -87,8 +87,8 @@ pub enum Step {
         /// The subscription.
         id: SubscriptionId,
     },
-    /// Complete a script or business rule task. Parallel tasks are evaluated before that, so they
-    /// do not see each other's results.
+    /// Complete a script task, a business rule task or a call activity. Parallel tasks are evaluated
+    /// before that, so they do not see each other's results.
     CompleteWith {
         /// The element instance.
         key: Key,
