@@ -1,6 +1,7 @@
 //! Connects partitions to the cluster, to job delivery, to exporters and to search.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::{BoxFuture, try_join_all};
 
@@ -11,7 +12,7 @@ use crate::limits::Limits;
 use crate::partition::{Partition, PartitionOutput, RecordSink};
 use crate::search::Search;
 use beegate_engine::{Change, PartitionMessage, Record, StreamId};
-use beegate_model::{BrokerId, Key, PartitionId};
+use beegate_model::{BrokerId, Key, PartitionId, event};
 use beegate_runtime::task;
 use beegate_wire::record::JobRecord;
 
@@ -62,12 +63,39 @@ pub struct Sinks {
     pub has_closed_search: bool,
     /// The limits on what waits for one consumer.
     pub limits: Limits,
+    /// The definitions and expressions whose missed object is in the log.
+    pub warned: Mutex<BTreeSet<(Key, String)>>,
+}
+
+impl Sinks {
+    /// Logs once for each expression of a definition that a list has missed an equal object.
+    fn warn_of_missed_object(&self, record: &Record) {
+        let Change::NullEvaluated { element_ref, expression, trace, .. } = &record.change else {
+            return;
+        };
+        let Some(cause) = trace.warnings.iter().find(|it| it.starts_with("[OBJECT_NOT_FOUND]"))
+        else {
+            return;
+        };
+        let definition = &element_ref.definition;
+        let place = (definition.key, expression.text().to_owned());
+        if self.warned.lock().unwrap_or_else(PoisonError::into_inner).insert(place) {
+            event!(
+                Warn,
+                "object_not_found",
+                process = escaped(definition.process_id()),
+                expression = escaped(expression.text()),
+                cause = quoted(cause)
+            );
+        }
+    }
 }
 
 impl RecordSink for Sinks {
     fn publish(&self, partition: PartitionId, records: Vec<Record>) {
         self.exporters.publish(partition, &records);
         self.subscribers.publish(partition, &records);
+        records.iter().for_each(|record| self.warn_of_missed_object(record));
         let is_incident = |record: &&Record| matches!(record.change, Change::Incident { .. });
         self.incident_subscribers.publish(partition, records.iter().filter(is_incident));
         if let Some(search) = &self.search {

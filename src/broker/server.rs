@@ -155,6 +155,7 @@ impl Components {
             search: search.clone(),
             has_closed_search,
             limits,
+            warned: Default::default(),
         });
         let context = Arc::new(Context {
             node: Arc::new(node),

@@ -1,6 +1,8 @@
 //! Tests of the explanations in `beegate instances describe`.
 
-use crate::dev_process::{Dev, Folder, assert_has, loan, model};
+use harness::models::{collecting, repeated, script_task, user_task};
+
+use crate::dev_process::{Dev, Folder, assert_has, loan, model, one_step};
 
 #[test]
 fn a_description_explains_the_instance() {
@@ -45,4 +47,28 @@ fn nulls_from_scripts_and_mappings_are_explained() {
     }
     assert_eq!(text.matches("step set ").count(), 3, "{text}");
     assert!(!text.contains("NO_VARIABLE_FOUND"), "{text}");
+}
+
+#[test]
+fn an_object_that_a_loop_misses_in_a_list_is_reported() {
+    let open = "ordered[not(list contains(shipped, item))]";
+    let each = collecting(open, true, "results", "item in shipped");
+    let step = repeated(&script_task("step", "item", "result"), &each);
+    let (dev, folder) = Dev::with(&[("p.bpmn", one_step("p", &step))]);
+    let variables = r#"{"ordered":[{"s":1}],"shipped":[{"s":1}]}"#;
+    let text = dev.ok(&format!("run {}/p.bpmn --variables {variables}", folder.path()));
+    assert_has(&text, &format!(r#"step set a property to [{{"s":1}}] with {open}"#));
+    assert_has(&text, "step set a property to false with item in shipped");
+    assert_has(&text, "Write 'some y in list satisfies y = x'");
+    let log = dev.process.err.until("item in shipped");
+    assert_has(&log, &format!(r#"event=object_not_found process="p" expression="{open}""#));
+}
+
+#[test]
+fn a_due_date_after_9999_names_the_limit() {
+    let date = "=date and time(&quot;9999-12-31T00:00:00Z&quot;) + duration(&quot;P1D&quot;)";
+    let step = user_task("step", &format!(r#"<zeebe:taskSchedule dueDate="{date}"/>"#));
+    let (dev, _folder) = Dev::with(&[("p.bpmn", one_step("p", &step))]);
+    let text = dev.ok(&format!("instances describe {}", dev.instance("p", "{}")));
+    assert_has(&text, "to be a date up to the year 9999, but was '10000-01-01");
 }

@@ -3,7 +3,7 @@
 
 use super::context::Failure;
 use crate::state::IncidentKind;
-use beegate_feel::{Expression, Number, Value, Warning, parse_due_date};
+use beegate_feel::{Expression, Number, Value, Warning, WarningKind, parse_due_date};
 use beegate_model::{JavaTime, Millis};
 
 /// An expression with its result.
@@ -17,6 +17,11 @@ pub struct Evaluated<'e> {
 }
 
 impl Evaluated<'_> {
+    /// Whether `list contains` or `in` missed an equal object.
+    pub fn has_missed(&self) -> bool {
+        self.warnings.iter().any(|warning| warning.kind == WarningKind::ObjectNotFound)
+    }
+
     /// An incident about this result. The warnings follow the message.
     pub fn failure(&self, mut message: String) -> Failure {
         if !self.warnings.is_empty() {

@@ -3,9 +3,8 @@
 use super::context::Failure;
 use super::expression;
 use crate::execution::transaction::Transaction;
-use crate::records::change::Change;
 use crate::records::explanation::{Read, Trace};
-use beegate_feel::{Expression, Value, Warning, WarningKind, Watched};
+use beegate_feel::{Expression, Value, Warning, Watched};
 use beegate_model::{Behaviour, Key};
 
 /// Evaluates a condition in a scope. Returns whether it is true, and the trace.
@@ -20,6 +19,7 @@ pub fn condition(
     let reads = watched.into_reads().into_iter().map(|read| Read::new(tx.state, read)).collect();
     match evaluated {
         Ok(evaluated) => {
+            expression::explain_missed(tx, scope, &visible, &evaluated);
             let warnings = evaluated.warnings.iter().map(Warning::to_string).collect();
             let result = Ok(expression::bytes(&evaluated.value));
             let is_true = match evaluated.boolean() {
@@ -45,28 +45,10 @@ pub fn assigned(
     source: &Expression,
     target: impl FnOnce() -> String,
 ) -> Result<Value, Failure> {
-    let evaluated = expression::evaluate_after(tx, scope, pending, source)?;
-    let is_missed = evaluated.warnings.iter().any(|it| it.kind == WarningKind::ObjectNotFound);
-    if is_missed || (!evaluated.warnings.is_empty() && has_null(&evaluated.value)) {
-        tx.explain(|state| {
-            // Only this second evaluation is watched, so that other results cost nothing more.
-            let visible = expression::visible_after(tx, scope, pending);
-            let watched = Watched::new(&visible);
-            expression::evaluate_in(tx, &watched, source).ok()?;
-            let reads = watched.into_reads().into_iter().map(|read| Read::new(state, read));
-            let mut result = expression::bytes(&evaluated.value);
-            state.variables.share(&mut result);
-            Some(Change::NullEvaluated {
-                element_ref: state.element_ref_of(scope)?,
-                target: target().into(),
-                expression: source.clone(),
-                trace: Box::new(Trace {
-                    result: Ok(result),
-                    reads: reads.collect(),
-                    warnings: evaluated.warnings.iter().map(Warning::to_string).collect(),
-                }),
-            })
-        });
+    let visible = expression::visible_after(tx, scope, pending);
+    let evaluated = expression::evaluate_in(tx, &visible, source)?;
+    if evaluated.has_missed() || (!evaluated.warnings.is_empty() && has_null(&evaluated.value)) {
+        expression::explain(tx, scope, &visible, &evaluated, target);
     }
     Ok(evaluated.value)
 }

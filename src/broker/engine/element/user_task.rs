@@ -166,7 +166,8 @@ fn date(
     date.instant("one of '[NULL, DATE_TIME, STRING]'")?;
     // FEEL's `@Europe/Berlin` is not ISO 8601, so clients could not read it.
     let text = date.value.as_str().filter(|text| !text.contains('@')).map(str::to_owned);
-    text.or_else(|| iso_date_time(&date.value)).ok_or_else(|| date.invalid("date-time"))
+    text.or_else(|| iso_date_time(&date.value))
+        .ok_or_else(|| date.unexpected("a date up to the year 9999", &format!("'{}'", date.value)))
 }
 
 /// Builds a native user task, without a key.

@@ -263,7 +263,8 @@ pub enum Change {
         /// Its outgoing flows.
         choices: Vec<FlowChoice>,
     },
-    /// The result of a script or mapping is or contains null, and FEEL warned about it.
+    /// The result of a script or mapping is or contains null, and FEEL warned about it. Or a list
+    /// missed an equal object, in any expression of an element.
     NullEvaluated {
         /// Its element's instance.
         element_ref: ElementRef,

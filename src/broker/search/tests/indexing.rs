@@ -204,6 +204,7 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
         search: Some(Arc::new(search)),
         has_closed_search: false,
         limits: Limits { search_lag: 20, ..Limits::default() },
+        warned: Default::default(),
     };
     let reading = turns.read().await;
     sinks.publish(ONE, jobs(3).concat());
