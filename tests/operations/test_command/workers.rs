@@ -1,5 +1,6 @@
 //! `beegate test --worker`.
 
+use harness::models::{flows, gateway, message, process_with, receive_task, start, task};
 use serde_json::json;
 
 use super::{assert_has, assertion, case, create, has_result, test_in};
@@ -92,6 +93,29 @@ fn an_incident_ends_the_wait_unless_another_instance_can_move() {
     folder.write("q.bpmn", &service("q"));
     folder.write("a.json", &case("real", &[create("q"), create("p"), has_result(1)]));
     assert_has(&with("3s").1, &["--worker-timeout 3s has passed"]);
+}
+
+#[test]
+fn an_incident_does_not_end_the_wait_for_a_message() {
+    let folder = project();
+    let body = [
+        start("start"),
+        gateway("parallel", "fork"),
+        task("bad", "=missing"),
+        task("ask", "p"),
+        receive_task("wait", "reply"),
+        flows("start>fork>ask>wait, fork>bad"),
+    ];
+    folder.write("p.bpmn", &process_with("p", &body.concat(), &message("reply", "=id")));
+    let worker = PRELUDE.to_owned()
+        + r#"while poll; do
+            post "$key/completion" '{"variables": {"id": "k"}}'
+            sleep 3
+            curl -sS -H content-type:application/json "$CAMUNDA_BASE_URL/messages/publication" \
+                -d '{"name": "reply", "correlationKey": "k", "variables": {"result": 1}}'
+        done"#;
+    let (code, out, err) = run(&mut test_in(folder.path(), &["--worker", &worker]));
+    assert_eq!(code, 0, "{out}{err}");
 }
 
 #[test]

@@ -15,9 +15,9 @@ use super::{environment, select};
 use crate::client::bearer;
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_operations::Rest as _;
+use beegate_operations::{Rest as _, waits};
 use beegate_rest_model::Key;
-use beegate_rest_model::items::{Instance, Job};
+use beegate_rest_model::items::{Instance, Job, Subscription};
 use beegate_rest_model::workers::Report;
 use beegate_runtime::clock::whole_millis;
 use beegate_runtime::os::Shell;
@@ -164,8 +164,8 @@ impl Workers {
         Ok(self.ending()?.or(late))
     }
 
-    /// Whether incidents block all active instances, and neither a job nor a timer can move one before
-    /// the timeout. `due_in` is the time from the start of the wait to the next timer.
+    /// Whether incidents block all active instances, and no job, message or timer can move one
+    /// before the timeout. `due_in` is the time from the start of the wait to the next timer.
     pub(super) async fn are_blocked(
         &self,
         broker: &Broker,
@@ -177,6 +177,15 @@ impl Workers {
         let active: Vec<Instance> = broker.client.all(json!({"state": "ACTIVE"})).await?;
         if active.is_empty() || active.iter().any(|it| it.has_incident != Some(true)) {
             return Ok(false);
+        }
+        for instance in &active {
+            let id = &instance.process_definition_id;
+            let model = broker.client.process(instance.process_definition_key, id).await?;
+            let filter = json!({"processInstanceKey": instance.process_instance_key});
+            let subscriptions: Vec<Subscription> = broker.client.all(filter).await?;
+            if subscriptions.iter().any(|one| waits::is_open(one, model.as_ref())) {
+                return Ok(false);
+            }
         }
         Ok(broker.client.first::<Job>(select::open_jobs()).await?.is_none())
     }
