@@ -34,6 +34,9 @@ pub enum Action {
     /// Terminates an active element and continues at another, or adds a token.
     Move(modify::MoveArguments),
     /// Runs the newest version with the variables that an instance was started with.
+    ///
+    /// A cluster does not record them. There, pass each with --variables, and null to leave out one
+    /// that was set later.
     Rerun(rerun::RerunArguments),
     /// Moves instances to the newest version of their process, mapping elements by id.
     Migrate(migrate::MigrateArguments),

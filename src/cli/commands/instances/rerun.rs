@@ -10,7 +10,7 @@ use crate::error::CallError;
 use crate::output::{print, printable};
 use beegate_operations::plans;
 use beegate_proto::gateway::CreateProcessInstanceRequest;
-use beegate_rest_model::Key;
+use beegate_rest_model::{Json, Key};
 
 /// Arguments of `beegate instances rerun`.
 #[derive(Args, Debug)]
@@ -35,8 +35,9 @@ pub(crate) async fn run(
     let given_names = Vec::from_iter(given.0.keys().cloned());
     let instance = client.find_instance(arguments.key).await?.known;
     let plan = plans::rerun(client, &instance, given).await?;
-    let names = Vec::from_iter(variables::object(&plan.variables)?.0.into_keys());
-    let others = Vec::from_iter(names.iter().filter(|name| !given_names.contains(name)).cloned());
+    let mut values = variables::object(&plan.variables)?;
+    let others =
+        Vec::from_iter(values.0.keys().filter(|name| !given_names.contains(name)).cloned());
     if plan.is_current && !others.is_empty() {
         return Err(CallError::Failed(format!(
             "a cluster does not record the first value of {}; pass each with --variables JSON, and \
@@ -44,8 +45,11 @@ pub(crate) async fn run(
             others.join(", ")
         )));
     }
+    if plan.is_current {
+        values = values.without_nulls();
+    }
     let mut creation = CreateProcessInstanceRequest {
-        variables: plan.variables,
+        variables: Json::of(&values).to_string(),
         tenant_id: instance.tenant_id,
         business_id: plan.business_id,
         tags: plan.tags,
@@ -57,6 +61,7 @@ pub(crate) async fn run(
     creation.version = if client.searches_lag().await { -1 } else { plan.version };
     let created = run::start(client, creation).await?;
     if !client.json {
+        let names = Vec::from_iter(values.0.into_keys());
         let names = if names.is_empty() { "no variables".to_owned() } else { names.join(", ") };
         let process = &created.bpmn_process_id;
         let version = created.version;

@@ -47,7 +47,7 @@ def follows_and_reruns(cluster: Cluster) -> None:
     cluster.run(f"instances rerun {key}", "does not record the first value of n, price", code=2)
     cluster.run(f"""instances rerun {key} --variables '{{"n": 1}}'""", "the first value of price;", code=2)
     first = '{"n": 1, "price": null}'
-    cluster.run(f"instances rerun {key} --variables '{first}'", "process price, version 2", '"price":3')
+    cluster.run(f"instances rerun {key} --variables '{first}'", "process price, version 2, with n\n", '"price":3')
     long = cluster.start("price", n=1, items=list(range(3000)))
     cluster.relay.catch_up()
     plan = request(f"{cluster.gateway.rest}/page/instances/{long}/rerun-plan")
