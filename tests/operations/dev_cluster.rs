@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use harness::{eventually, ports};
+use harness::{Retry, eventually, ports};
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, failing, model, script, service};
 use crate::process::{Running, beegate, on_free_ports, run};
-use crate::requests::{request, success};
+use crate::requests::{request, response, success};
 
 fn try_fault(dev: &Dev, words: &str) -> (i32, String, String) {
     let options = ["fault", "--json", "--address", dev.address("control")];
@@ -184,8 +184,11 @@ async fn gateways_in_front_of_one_broker_have_its_searches_and_its_release() {
     assert_has(&dev.ok("instances list"), &key);
     assert_has(&dev.ok("status"), " 8.8.");
     assert_eq!(dev.ok("evaluate 1+1"), "2\n", "commands are not limited to that release");
-    let count = dev.request("monitoring", "GET /job-types/pay", Value::Null);
-    assert_eq!(crate::requests::success(count).await["open"], 1);
+    let count = || response(dev.request("monitoring", "GET /job-types/pay", Value::Null));
+    let mut retry = Retry::default();
+    while count().await.1["open"] != 1 {
+        retry.pause("the job is counted").await;
+    }
     dev.ok("clock advance 1h");
     let doctor = ["doctor", "--admin-address", dev.address("admin")];
     eventually("the clock is named", || run(beegate().args(doctor)).1.contains("clock reset"))

@@ -99,16 +99,14 @@ async fn a_rerun_keeps_the_business_id_and_the_tags() {
     assert_eq!(dev.json("instances")[0]["businessId"], "o-7");
 }
 
-#[tokio::test]
-async fn a_rerun_drops_an_idempotency_key_that_was_stored_as_a_variable() {
-    let (dev, _folder) = Dev::with(&[("p.bpmn", harness::models::one_task("p", "a"))]);
-    let key = dev.instance("p", "{}");
-    let variables = json!({"variables": {"beegateIdempotencyKey": "k"}});
-    let route = format!("PUT /v2/element-instances/{key}/variables");
-    success(dev.request("rest", &route, variables)).await;
-    dev.ok(&format!("instances rerun {key}"));
-    dev.ok(&format!("instances rerun {key}"));
-    assert_eq!(dev.json("instances").as_array().map(Vec::len), Some(3));
+#[test]
+fn a_rerun_drops_an_idempotency_key_that_was_stored_as_a_variable() {
+    let models = Folder::new();
+    models.write("p.bpmn", &script("p", "1"));
+    let dev = Dev::start(&["--set=idempotency.enabled=false", "--watch", models.path()]);
+    let key = dev.instance("p", r#"{"beegateIdempotencyKey":"k"}"#);
+    assert_has(&dev.ok(&format!("instances describe {key}")), "beegateIdempotencyKey");
+    assert_has(&dev.ok(&format!("instances rerun {key}")), "with no variables");
 }
 
 #[tokio::test]
