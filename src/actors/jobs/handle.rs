@@ -8,6 +8,7 @@ use crate::jobs::queue::{DeliveryQueue, JobCaller};
 use crate::jobs::streams::{self, Open, Recreate};
 use crate::shared::{Retire, Shared};
 use crate::submitter::Submitter;
+use beegate_error::GatewayError;
 use beegate_limits::budget::Permit;
 use beegate_model::{ActivateJobs, DEFAULT_PHYSICAL_TENANT, StreamJobs};
 use beegate_net::{Handlers, Message, Messenger, Responder};
@@ -105,6 +106,11 @@ impl Jobs {
         self.streams.open.take_always(1)
     }
 
+    /// Counts a stream that gets no jobs. Only a new one can be over the limit.
+    pub(crate) fn count_withheld_stream(&self, is_admitted: bool) -> Result<Permit, GatewayError> {
+        if is_admitted { Ok(self.count_paused_stream()) } else { self.streams.open.admit(1) }
+    }
+
     /// Ends all polls at once and all streams in batches, and unregisters the streams at the
     /// brokers.
     pub fn retire(&self) {
@@ -146,11 +152,12 @@ impl Jobs {
         &self,
         stream: StreamJobs,
         library_polls: bool,
+        is_admitted: bool,
         window: usize,
         queue: DeliveryQueue,
     ) {
         let actor = self.streams.of(&stream.job_type);
         let caller = JobCaller::new(queue, window, streams::KIND);
-        actor.send(Open { stream, library_polls, caller });
+        actor.send(Open { stream, library_polls, is_admitted, caller });
     }
 }

@@ -39,12 +39,15 @@ pub(crate) enum JobRequest {
     Stream {
         stream: StreamJobs,
         library_polls: bool,
+        /// Whether it continues a stream that has passed `limits.job_streams`.
+        is_admitted: bool,
     },
     /// A poll or stream that stays open, and gets no jobs.
     Withheld {
         job_type: String,
         worker: String,
         is_stream: bool,
+        is_admitted: bool,
     },
 }
 
@@ -157,17 +160,28 @@ impl Session {
                 path.jobs.activate(poll, poller, queue);
                 (&published.polls, [&published.open_polls, usage.polls.local()])
             }
-            JobRequest::Stream { stream, library_polls } => {
+            JobRequest::Stream { stream, library_polls, is_admitted } => {
                 call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
-                path.jobs.stream(stream, library_polls, config.limits.pushed_jobs, queue);
+                path.jobs.stream(
+                    stream,
+                    library_polls,
+                    is_admitted,
+                    config.limits.pushed_jobs,
+                    queue,
+                );
                 (&published.streams, [&published.open_streams, &usage.streams])
             }
-            JobRequest::Withheld { is_stream, .. } => {
+            JobRequest::Withheld { is_stream: true, is_admitted, .. } => {
                 call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
-                match is_stream {
-                    true => (&published.streams, [&published.open_streams, &usage.streams]),
-                    false => (&published.polls, [&published.open_polls, usage.polls.local()]),
+                match path.jobs.count_withheld_stream(is_admitted) {
+                    Ok(permit) => call.permit = Some(Box::new(permit)),
+                    Err(error) => queue.finish(Some(error)),
                 }
+                (&published.streams, [&published.open_streams, &usage.streams])
+            }
+            JobRequest::Withheld { is_stream: false, .. } => {
+                call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
+                (&published.polls, [&published.open_polls, usage.polls.local()])
             }
         };
         total.fetch_add(1, Relaxed);

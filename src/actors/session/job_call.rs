@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::jobs::queue::{DeliveryQueue, EndReason};
 use crate::runtime::counter::Counted;
+use beegate_limits::budget::Permit;
 
 /// Selects the polls and job streams of a worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -29,6 +30,8 @@ pub(crate) struct JobCall {
     pub(super) revocation: Option<SpawnHandle>,
     /// Counts it as open, for the session and for the gateway.
     pub(super) counted: Option<[Counted; 2]>,
+    /// The place of a withheld stream in `limits.job_streams`.
+    pub(super) permit: Option<Box<Permit>>,
 }
 
 impl JobCall {
@@ -41,6 +44,7 @@ impl JobCall {
             expiry: None,
             revocation: None,
             counted: None,
+            permit: None,
         })
     }
 

@@ -55,7 +55,8 @@ impl SessionHandle {
         let StreamJobs { job_type, worker, tenant_ids, .. } = &stream;
         let presence = self.record(None, job_type, worker, tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut stream.fetch_variables);
-        self.open_job_call(JobRequest::Stream { stream, library_polls }, held, presence)
+        let request = JobRequest::Stream { stream, library_polls, is_admitted: !self.has_quotas };
+        self.open_job_call(request, held, presence)
     }
 
     /// Opens a poll or stream that gets no jobs. It counts against quotas, and ends with its session
@@ -65,7 +66,9 @@ impl SessionHandle {
         let held = self.quota(wanted, self.job_tenants.iter().map(String::as_str));
         let job_type = job_type.to_owned();
         let worker = worker.to_owned();
-        self.open_job_call(JobRequest::Withheld { job_type, worker, is_stream }, held, None)
+        let is_admitted = !self.has_quotas;
+        let request = JobRequest::Withheld { job_type, worker, is_stream, is_admitted };
+        self.open_job_call(request, held, None)
     }
 
     /// Counts a stream that waits for new credentials against `limits.job_streams`.

@@ -65,6 +65,8 @@ pub(crate) struct JobAccess {
 struct Patience {
     shutdown: CancellationToken,
     call: Waiting,
+    /// Whether its deliveries are already those of a withheld call.
+    is_withheld: bool,
 }
 
 enum Waiting {
@@ -124,7 +126,7 @@ impl JobAccess {
             .with_max_timeout(whole_millis(settings.max_timeout), whole_millis(settings.timeout));
         let millis = u64::try_from(poll.request_timeout_ms).ok().filter(|_| settings.enabled);
         let call = Waiting::Poll(Duration::from_millis(millis.unwrap_or(0)));
-        self.patience = Some(Box::new(Patience { shutdown, call }));
+        self.patience = Some(Box::new(Patience { shutdown, call, is_withheld: true }));
         session.withhold_jobs(&poll.job_type, &poll.worker, false)
     }
 
@@ -140,14 +142,16 @@ impl JobAccess {
             return session.stream_jobs_for(stream, library_polls);
         };
         let deliveries = self.stream(&stream, library_polls, &session);
-        // Its client makes no new call when it is opened again, so it keeps the quota that it has.
+        // Its client makes no new call when it is opened again, so no limit may end it then.
         let session = session.without_quotas();
         let call = Waiting::Stream { stream: Box::new(stream), library_polls, session };
-        self.patience = Some(Box::new(Patience { shutdown, call }));
+        let is_withheld = self.denial.is_some();
+        self.patience = Some(Box::new(Patience { shutdown, call, is_withheld }));
         deliveries
     }
 
     fn stream(&self, stream: &StreamJobs, polls: bool, session: &SessionHandle) -> JobDeliveries {
+        note(|note| note.is_streaming = self.denial.is_none());
         match self.denial {
             Some(_) => session.withhold_jobs(&stream.job_type, &stream.worker, true),
             None => session.stream_jobs_for(stream.clone(), polls),
@@ -219,14 +223,18 @@ impl JobAccess {
     /// Waits for as long as the call is refused. Returns whether it goes on then, with new
     /// `deliveries`. A poll just ends, and its client sends the next.
     async fn withhold(&mut self, deliveries: &mut JobDeliveries) -> Result<bool, GatewayError> {
-        let Some(patience) = self.patience.take() else { return Ok(false) };
+        let Some(mut patience) = self.patience.take() else { return Ok(false) };
         let wait = match &patience.call {
             Waiting::Poll(wait) => Some(sleep(*wait)),
             Waiting::Stream { .. } => None,
         };
         let mut timeout = pin!(OptionFuture::from(wait));
         let mut reminder = interval(REMINDER);
-        self.reopen(&patience.call, deliveries);
+        // The refusal has just been shown, and the first tick would come at once.
+        reminder.reset();
+        if !std::mem::take(&mut patience.is_withheld) {
+            self.reopen(&patience.call, deliveries);
+        }
         while self.denial.is_some() {
             tokio::select! {
                 biased;

@@ -231,7 +231,8 @@ impl Call {
         }
         self.writer.count(entry, status.is_success(), |counts| {
             if !entry.note.has_parts {
-                counts.add_request(status, entry.note.refused_by.is_some());
+                let is_refused = entry.note.refused_by.is_some() && !entry.note.is_streaming;
+                counts.add_request(status, is_refused);
             }
             counts.request_bytes += entry.note.request_bytes;
             counts.response_bytes += self.uncounted_bytes;

@@ -262,6 +262,8 @@ pub struct Note {
     pub payload: Option<Box<Payload>>,
     /// The number of the access rule that has refused it.
     pub refused_by: Option<usize>,
+    /// Whether it is a stream that gets jobs now, even if a rule has withheld it before.
+    pub is_streaming: bool,
     /// The numbers of the access rules that have reported it.
     pub reported_by: Vec<usize>,
     /// The cause, if it fails.

@@ -45,6 +45,7 @@ fn load(text: &str, config: &mut Config) {
     config.broker = loaded.broker;
     (config.broker.command_port, config.broker.internal_port) = ports;
     config.access = loaded.access;
+    config.limits.job_streams = loaded.limits.job_streams;
     config.idempotency.enabled = loaded.idempotency.enabled;
     (config.quotas, config.workers, config.audit_log) =
         (loaded.quotas, loaded.workers, loaded.audit_log);

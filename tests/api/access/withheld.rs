@@ -107,6 +107,44 @@ async fn a_refused_stream_gets_jobs_again_when_the_rule_is_lifted_and_keeps_its_
 }
 
 #[tokio::test]
+async fn a_withheld_stream_keeps_its_place_in_the_limit_and_is_not_denied_once_it_works() {
+    let system = two_teams("[limits]\njob_streams = 1").await;
+    let mut worker = Worker::of(&system, NODE).await;
+    let mut stream = worker.stream().await;
+    system.has_streams(1).await;
+    system.set_rules(&[DENY]);
+    system.has_streams(0).await;
+    let second = soon(worker.stream().await.message()).await.expect_err("over the limit");
+    assert_eq!(second.code(), tonic::Code::ResourceExhausted, "{second}");
+
+    system.set_rules(&[]);
+    system.has_streams(1).await;
+    assert!(start(&system.user("b-app"), "a-order").await.is_ok());
+    soon(stream.message()).await.expect("no error").expect("a job");
+    drop(stream);
+    let usage = || system.fixture.gateway.request_log().usage();
+    eventually("only the second is denied", || {
+        usage().iter().any(|it| (it.denied, it.cancelled) == (1, 1))
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_withheld_stream_is_opened_and_shown_once() {
+    let system = two_teams("").await;
+    system.set_rules(&[DENY]);
+    let mut worker = Worker::of(&system, NODE).await;
+    let mut stream = worker.stream().await;
+    let early = tokio::time::timeout(Duration::from_millis(500), stream.message()).await;
+    assert!(early.is_err(), "{early:?}");
+    let sessions = system.fixture.gateway.actors_of(|kind| kind == "session");
+    let opened = sessions.iter().filter_map(|it| it.observed["streams"].as_u64());
+    assert_eq!(opened.sum::<u64>(), 1);
+    let problems = get(system.fixture.open_admin(), "/problems").await.body;
+    assert!(problems.contains("1 in the last minute. Example: work of a-job"), "{problems}");
+}
+
+#[tokio::test]
 async fn a_withheld_stream_ends_when_the_gateway_stops() {
     let system = two_teams("").await;
     system.set_rules(&[DENY]);
