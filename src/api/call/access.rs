@@ -10,11 +10,11 @@ use super::account;
 use super::caller::{Caller, is_blank};
 use super::kind::CallKind;
 use super::large::offload_if_large;
-use super::lookups::Lookup;
+use super::lookups::{Charge, Lookup, NO_GROUPS, NO_RESPONSE, Need};
 use beegate_access::{
     Decision, Definition, Doubt, Names, Refusal, Request, RuleSet, SessionUser, deployed_ids,
 };
-use beegate_actors::gateway::{Cause, Gateway};
+use beegate_actors::gateway::{Cause, Gateway, SessionHandle};
 use beegate_error::GatewayError;
 use beegate_model::text::shortened;
 use beegate_model::{
@@ -32,17 +32,12 @@ pub(crate) const NO_PROCESS_ID: Doubt = Doubt(
      processDefinitionId, or bpmnProcessId in gRPC, and no key.",
 );
 pub(crate) const NO_RESOURCE_ID: Doubt = Doubt(
-    "The rules need the resource's id, which is known only for a process. Send the deletion as a \
-     caller that a rule without `names` allows.",
+    "The rules need the resource's id, which is known only for a process that the cluster's REST \
+     API shows this caller. Send the deletion as a caller that a rule without `names` allows.",
 );
 const NO_CALLER: Doubt = Doubt(
-    "The rules need to know who calls, but neither the gateway nor the cluster's \
-     /v2/authentication/me has named this caller. Log in again, or send credentials with a name in \
-     an Authorization header.",
-);
-const NO_GROUPS: Doubt = Doubt(
-    "The rules need the caller's groups, which are not known. Send a token or password whose \
-     groups the identity provider or the cluster lists.",
+    "The rules need to know who calls, but the gateway has no name for this caller. Send \
+     credentials with a name in an Authorization header.",
 );
 const NO_TENANTS: Doubt = Doubt(
     "The rules need the call's tenants, which are not known. Send a call that names its tenant, \
@@ -75,8 +70,8 @@ pub(crate) struct Asker<'a> {
     pub(crate) gateway: &'a Gateway,
     /// `None` if only the cluster knows it.
     pub(crate) caller: Option<&'a Caller>,
-    /// The user of a browser's session, in place of `caller`.
-    pub(crate) session: Option<&'a SessionUser>,
+    /// The user of a browser's session, in place of `caller`, or why it is not known.
+    pub(crate) session: Option<Result<&'a SessionUser, Doubt>>,
     /// The physical tenant that the call goes to.
     pub(crate) physical_tenant: &'a str,
 }
@@ -123,11 +118,19 @@ impl<'a> Asker<'a> {
 
     /// Replaces a definition's key by its process id, if that may spare the call a refusal or a
     /// report.
-    pub(crate) async fn name_definition(self, asked: &mut Asked<'_>, lookup: Lookup<'_>) {
-        let Some(key) = asked.definition else { return };
+    ///
+    /// # Errors
+    /// [`GatewayError::QuotaExceeded`].
+    pub(crate) async fn name_definition(
+        self,
+        asked: &mut Asked<'_>,
+        lookup: Lookup<'_>,
+        charge: &mut Charge<'_>,
+    ) -> Result<(), GatewayError> {
+        let Some(key) = asked.definition else { return Ok(()) };
         let Decision { reported_by, refusal, lacks_names, .. } = self.preview(asked);
         if !lacks_names || (refusal.is_none() && reported_by.is_empty()) {
-            return;
+            return Ok(());
         }
         // An API without authentication would show the definitions of every tenant.
         let tenants = asked.tenants.clone().and_then(|named| self.tenants(named));
@@ -135,19 +138,31 @@ impl<'a> Asker<'a> {
             let tenant = self.written(it.tenant.as_str().into());
             tenants.as_ref().ok().is_none_or(|tenants| tenants.contains(&tenant))
         };
-        let found = lookup.definition(key, is_in_reach, refusal.is_some()).await;
-        asked.names = found.map(|it| vec![it.process_id.clone().into()]);
+        let is_deletion = asked.operation == AccessOperation::Deploy;
+        let need = match refusal {
+            None => Need::Report,
+            Some(_) if is_deletion => Need::Deletion,
+            Some(_) => Need::Creation,
+        };
+        asked.names = match lookup.definition(key, is_in_reach, need, charge).await? {
+            Ok(found) => Ok(vec![found.process_id.clone().into()]),
+            // The key need not be a process's.
+            Err(doubt) if is_deletion && doubt != NO_RESPONSE => Err(NO_RESOURCE_ID),
+            Err(doubt) => Err(doubt),
+        };
+        Ok(())
     }
 
     /// Like [`Self::denial`], for a command that was `bytes` long in its request.
     ///
     /// # Errors
-    /// The command is unreadable, or the gateway stops.
+    /// The command is unreadable, its lookup is over a quota, or the gateway stops.
     pub(crate) async fn denial_of_command(
         self,
         command: &Command,
         bytes: usize,
         lookup: Lookup<'_>,
+        session: &SessionHandle,
     ) -> Result<Option<Denial>, GatewayError> {
         let unreadable = |error| GatewayError::Internal(format!("unreadable command: {error}"));
         if is_exempt(command).map_err(unreadable)? {
@@ -160,23 +175,30 @@ impl<'a> Asker<'a> {
             let read = move || ids_in_deployment(&record).map_err(unreadable);
             asked.names = offload_if_large(command.value.len(), read).await?;
         }
-        self.name_definition(&mut asked, lookup).await;
-        Ok(self.denial(asked))
+        let mut charge = Charge::new(session);
+        self.name_definition(&mut asked, lookup, &mut charge).await?;
+        let denial = self.denial(asked);
+        if denial.is_none() {
+            charge.refund();
+        }
+        Ok(denial)
     }
 
     fn request(self, asked: Asked<'a>, rules: &RuleSet) -> Request<'a> {
         let Asked { operation, names, tenants, bytes, definition } = asked;
         let (name, groups) = match (self.caller, self.session) {
             (Some(caller), _) => {
-                (caller.name(), rules.has_groups().then(|| caller.groups()).flatten())
+                let groups = rules.has_groups().then(|| caller.groups()).flatten();
+                (caller.name().ok_or(NO_CALLER), groups.ok_or(NO_GROUPS))
             }
-            (None, Some(user)) => (Some(&user.name), user.groups.as_deref()),
-            (None, None) => (None, None),
+            (None, Some(Ok(user))) => (Ok(&user.name), user.groups.as_deref().map_err(|it| *it)),
+            (None, Some(Err(doubt))) => (Err(doubt), Err(doubt)),
+            (None, None) => (Err(NO_CALLER), Err(NO_GROUPS)),
         };
         Request {
             operation,
-            caller: name.map(|name| vec![Cow::Borrowed(&**name)]).ok_or(NO_CALLER),
-            groups: groups.map(|groups| groups.iter().map(Cow::from).collect()).ok_or(NO_GROUPS),
+            caller: name.map(|name| vec![Cow::Borrowed(&**name)]),
+            groups: groups.map(|groups| groups.iter().map(Cow::from).collect()),
             names,
             tenants: tenants.and_then(|named| self.tenants(named)),
             bytes,
@@ -189,7 +211,8 @@ impl<'a> Asker<'a> {
         if tenants.is_empty() {
             let caller =
                 self.caller.filter(|_| self.physical_tenant == &**self.gateway.physical_tenant());
-            let of_session = || Some(self.session?.tenants.iter().map(Cow::from).collect());
+            let user = self.session.transpose()?;
+            let of_session = || Some(user?.tenants.as_ref()?.iter().map(Cow::from).collect());
             tenants =
                 caller.and_then(Caller::usable_tenants).or_else(of_session).ok_or(NO_TENANTS)?;
         }

@@ -3,6 +3,7 @@
 //!
 //! Invariants: the cluster is asked with the call's own credentials. An answer serves only that
 //! caller, in that physical tenant and installation of the cluster, and expires. A miss is not kept.
+//! A call that has the cluster asked counts against its caller's quota, even if it is refused.
 
 use std::hash::{BuildHasher as _, Hash, RandomState};
 use std::net::IpAddr;
@@ -19,9 +20,10 @@ use uuid::Uuid;
 use super::account::text;
 use super::caller::Caller;
 use beegate_access::{Definition, Doubt, Scope, SessionUser};
-use beegate_actors::gateway::Gateway;
+use beegate_actors::gateway::{Gateway, OpenCall, SessionHandle};
 use beegate_auth::{ClusterReader, Refusal, caller_header};
-use beegate_config::Config;
+use beegate_config::{AuthenticationMode, Config};
+use beegate_error::GatewayError;
 use beegate_model::{
     CommandKind, DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT, Millis, Release, Reply, ValueType,
 };
@@ -34,6 +36,8 @@ use beegate_wire::record::{DeploymentRecord, Record as _};
 const DEFINITION_TTL: Millis = Millis(60_000);
 /// The pauses after a miss, in milliseconds. The cluster's REST API lags behind a deployment.
 const PAUSES: [u64; 5] = [100, 200, 400, 800, 1_600];
+/// A deletion uses only the first pauses, because it always misses for a form or a decision.
+const DELETION_PAUSES: usize = 3;
 /// How long a call waits for a name that only a `report` needs.
 const REPORT_WAIT: Duration = Duration::from_millis(500);
 /// Callers are spread over this many queues, so that a flood of one delays few others.
@@ -49,10 +53,61 @@ const NOT_SHOWN: Doubt = Doubt(
     "The rules need the process id of this key, but the cluster's REST API shows this caller no \
      such process. Check the key, its tenant, and the permission READ_PROCESS_DEFINITION.",
 );
-const NO_RESPONSE: Doubt = Doubt(
+pub(super) const NO_RESPONSE: Doubt = Doubt(
     "The rules need the process id of this key, but the cluster's REST API does not respond. Try \
-     again, or create an instance by its process id.",
+     again later.",
 );
+const OTHER_AUTHORITY: Doubt = Doubt(
+    "The rules need to know who calls. The gateway identifies a browser's session only if \
+     `authentication.mode` is `cluster`, because the cluster may name its user differently from \
+     the gateway. Send credentials in an Authorization header.",
+);
+pub(super) const NO_GROUPS: Doubt = Doubt(
+    "The rules need the caller's groups, which are not known. Send a token or password whose \
+     groups the identity provider or the cluster lists.",
+);
+const GROUPS_OF_CLAIM: Doubt = Doubt(
+    "The rules need the caller's groups, which `authentication.groups_claim` takes from a token, \
+     and a browser's session has none. Send a token in an Authorization header.",
+);
+pub(crate) const SESSION_REJECTED: Doubt =
+    Doubt("The rules need to know who calls, but the cluster rejects this session. Log in again.");
+const NO_USER: Doubt = Doubt(
+    "The rules need to know who calls, but the cluster's /v2/authentication/me names no user for \
+     this session. That needs a secured cluster of Camunda 8.8 or later. Send credentials in an \
+     Authorization header.",
+);
+const NO_VERDICT: Doubt = Doubt(
+    "The rules need to know who calls, but the cluster's /v2/authentication/me does not respond. \
+     Try again later.",
+);
+
+/// What a lookup has found, or why the rules must do without it.
+pub(crate) type Answer<T> = Result<Arc<T>, Doubt>;
+
+/// The quota that one call pays for all its lookups.
+pub(crate) struct Charge<'a> {
+    session: &'a SessionHandle,
+    paid: Option<OpenCall>,
+}
+
+impl<'a> Charge<'a> {
+    pub(crate) fn new(session: &'a SessionHandle) -> Self {
+        Self { session, paid: None }
+    }
+
+    fn pay(&mut self) -> Result<(), GatewayError> {
+        if self.paid.is_none() {
+            self.paid = Some(self.session.enter(None)?);
+        }
+        Ok(())
+    }
+
+    /// For a call that the rules let pass, which is charged when it runs.
+    pub(crate) fn refund(self) {
+        self.paid.into_iter().for_each(OpenCall::refund);
+    }
+}
 
 /// Keeps the digest of a password from being compared with those of guessed ones.
 static SALT: LazyLock<Uuid> = LazyLock::new(Uuid::new_v4);
@@ -96,6 +151,15 @@ pub(crate) struct Lookup<'a> {
     pub(crate) login: Login<'a>,
 }
 
+/// What a definition's name is needed for. A call that is refused without it can only gain by
+/// waiting, and one that is only reported is not held up for long.
+#[derive(Clone, Copy)]
+pub(super) enum Need {
+    Report,
+    Creation,
+    Deletion,
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Shown {
@@ -124,42 +188,63 @@ impl Lookups {
     /// The user of a session, which is believed for as long as that of a token.
     ///
     /// # Errors
-    /// The cluster rejects the session, names no user, or gives no verdict.
+    /// [`GatewayError::QuotaExceeded`].
     pub(crate) async fn session(
         &self,
         gateway: &Gateway,
         cookie: Cookie<'_>,
         client: Option<IpAddr>,
-    ) -> Result<Arc<SessionUser>, Refusal> {
-        let reader = self.reader.as_ref().ok_or(Refusal::NoUserEndpoint)?;
+        charge: &mut Charge<'_>,
+    ) -> Result<Answer<SessionUser>, GatewayError> {
+        // Otherwise, a user could escape a rule for her token's name by logging in.
+        let is_authority = gateway.config().authentication.mode == AuthenticationMode::Cluster;
+        let Some(reader) = self.reader.as_ref().filter(|_| is_authority) else {
+            return Ok(Err(OTHER_AUTHORITY));
+        };
         let scope = scope_of_session(gateway, cookie);
         let known = || gateway.access().sessions.get(&scope, gateway.now());
         if let Some(user) = known() {
-            return Ok(user);
+            return Ok(Ok(user));
         }
+        charge.pay()?;
         let asking = async {
             let _turn = self.turn(client).await;
             // A page sends many requests at once.
             if let Some(user) = known() {
                 return Ok(user);
             }
-            let config = gateway.config();
-            let until = gateway.now() + config.authentication.cluster_cache.into();
-            let shown = reader.session(cookie.header, cookie.physical_tenant).await?;
-            let name =
-                shown.username.as_deref().filter(|it| !it.is_empty() && !shown.is_anonymous());
-            let name = name.ok_or(Refusal::UnknownClient)?.into();
-            let mut tenants = shown.tenants();
-            // A cluster without multi-tenancy need not list it. One more tenant never opens a rule.
-            if !config.multi_tenancy.enabled {
-                tenants.push(DEFAULT_TENANT.to_owned());
-            }
-            let user = Arc::new(SessionUser { name, groups: shown.groups, tenants });
+            let until = gateway.now() + gateway.config().authentication.cluster_cache.into();
+            let user = Arc::new(read_user(reader, cookie, &gateway.config()).await?);
             gateway.access().sessions.insert(scope, Arc::clone(&user), until);
             Ok(user)
         };
-        timeout(self.timeout, asking).await.unwrap_or(Err(Refusal::ClusterUnavailable))
+        Ok(timeout(self.timeout, asking).await.unwrap_or(Err(NO_VERDICT)))
     }
+}
+
+async fn read_user(
+    reader: &ClusterReader,
+    cookie: Cookie<'_>,
+    config: &Config,
+) -> Result<SessionUser, Doubt> {
+    let shown = match reader.session(cookie.header, cookie.physical_tenant).await {
+        Ok(shown) => shown,
+        Err(Refusal::Rejected) => return Err(SESSION_REJECTED),
+        Err(Refusal::ClusterUnavailable) => return Err(NO_VERDICT),
+        Err(_) => return Err(NO_USER),
+    };
+    let name = shown.username.as_deref().filter(|it| !it.is_empty() && !shown.is_anonymous());
+    let name = name.ok_or(NO_USER)?.into();
+    let mut tenants = shown.lists_tenants().then(|| shown.tenants());
+    // Without multi-tenancy, every user has the default tenant, whatever the cluster lists.
+    if let Some(tenants) = tenants.as_mut().filter(|_| !config.multi_tenancy.enabled) {
+        tenants.push(DEFAULT_TENANT.to_owned());
+    }
+    let groups = match config.authentication.groups_claim.is_empty() {
+        true => shown.groups.ok_or(NO_GROUPS),
+        false => Err(GROUPS_OF_CLAIM),
+    };
+    Ok(SessionUser { name, groups, tenants })
 }
 
 impl Lookup<'_> {
@@ -183,38 +268,57 @@ impl Lookup<'_> {
         }
     }
 
-    /// The process definition with this key, if the caller may read it and it `is_in_reach`. A call
-    /// that `is_refused` without it can only gain by waiting, and any other is not held up for long.
+    /// The process definition with this key, if the caller may read it and it `is_in_reach`.
+    ///
+    /// # Errors
+    /// [`GatewayError::QuotaExceeded`].
     pub(super) async fn definition(
         self,
         key: i64,
         is_in_reach: impl Fn(&Definition) -> bool,
-        is_refused: bool,
-    ) -> Result<Arc<Definition>, Doubt> {
-        let wait = if is_refused { self.lookups.timeout } else { REPORT_WAIT };
-        let mut pauses = PAUSES.into_iter().filter(|_| is_refused);
-        loop {
-            let found = timeout(wait, self.find(key)).await.unwrap_or(Err(NO_RESPONSE))?;
-            // That of another tenant must look like a missing one, even by the time that it takes.
-            if let Some(definition) = found.filter(|it| is_in_reach(it)) {
-                return Ok(definition);
-            }
-            sleep(Duration::from_millis(pauses.next().ok_or(NOT_SHOWN)?)).await;
+        need: Need,
+        charge: &mut Charge<'_>,
+    ) -> Result<Answer<Definition>, GatewayError> {
+        let Self { lookups, gateway, .. } = self;
+        let known = gateway.access().definitions.get(&(self.scope(), key), gateway.now());
+        if let Some(definition) = known.filter(|it| is_in_reach(it)) {
+            return Ok(Ok(definition));
         }
+        let is_too_old = gateway.view().release().is_some_and(|it| it < Release::V8_8);
+        let Some(reader) = lookups.reader.as_ref().filter(|_| !is_too_old) else {
+            return Ok(Err(NO_API));
+        };
+        charge.pay()?;
+        let (wait, repeats) = match need {
+            Need::Report => (REPORT_WAIT, 0),
+            Need::Deletion => (lookups.timeout, DELETION_PAUSES),
+            Need::Creation => (lookups.timeout, PAUSES.len()),
+        };
+        let mut pauses = PAUSES.into_iter().take(repeats);
+        let asking = async {
+            loop {
+                let found =
+                    timeout(wait, self.find(reader, key)).await.unwrap_or(Err(NO_RESPONSE))?;
+                // That of another tenant must look like a missing one, even by the time that it takes.
+                if let Some(definition) = found.filter(|it| is_in_reach(it)) {
+                    return Ok(definition);
+                }
+                sleep(Duration::from_millis(pauses.next().ok_or(NOT_SHOWN)?)).await;
+            }
+        };
+        Ok(asking.await)
     }
 
-    async fn find(self, key: i64) -> Result<Option<Arc<Definition>>, Doubt> {
+    async fn find(
+        self,
+        reader: &ClusterReader,
+        key: i64,
+    ) -> Result<Option<Arc<Definition>>, Doubt> {
         let Self { lookups, gateway, caller, login } = self;
         let scope = self.scope();
         let definitions = &gateway.access().definitions;
-        let known = || definitions.get(&(scope, key), gateway.now());
-        if let Some(definition) = known() {
-            return Ok(Some(definition));
-        }
-        let is_too_old = gateway.view().release().is_some_and(|it| it < Release::V8_8);
-        let reader = lookups.reader.as_ref().filter(|_| !is_too_old).ok_or(NO_API)?;
         let _turn = lookups.turn(scope).await;
-        if let Some(definition) = known() {
+        if let Some(definition) = definitions.get(&(scope, key), gateway.now()) {
             return Ok(Some(definition));
         }
         let own = Some(&**gateway.physical_tenant()).filter(|it| *it != DEFAULT_PHYSICAL_TENANT);

@@ -70,7 +70,7 @@ pub(super) async fn check_left_command(
         return asker.check(unread(operation, Ok(body.len() as u64)));
     };
     let lookup = lookup(exchange, Login::Header(exchange.authorization()));
-    let denial = asker.denial_of_command(command, body.len(), lookup).await?;
+    let denial = asker.denial_of_command(command, body.len(), lookup, &exchange.session()?).await?;
     denial.map_or(Ok(()), |denial| Err(denial.record(asker.gateway)))
 }
 

@@ -25,7 +25,7 @@ use super::request::media;
 use super::response::rejection::Rejection;
 use super::router::Found;
 use crate::call::access::{Asked, Asker, NO_PROCESS_ID, NO_RESOURCE_ID};
-use crate::call::lookups::{Cookie, Login};
+use crate::call::lookups::{Charge, Cookie, Login, SESSION_REJECTED};
 use crate::call::{CallKind, offload_if_large};
 use crate::physical_tenant;
 use beegate_access::{Decision, Doubt, Names};
@@ -92,6 +92,8 @@ async fn check_each(
     let cookie =
         Cookie { header: &header, physical_tenant: physical_tenant::written_in(&target.path) };
     let mut needs_login = exchange.needs_login.clone();
+    let session = exchange.session()?;
+    let mut charge = Charge::new(&session);
     let mut user = None;
     let needs_user = |asked| {
         let Decision { reported_by, refusal, lacks_caller, .. } = asker.preview(asked);
@@ -100,16 +102,16 @@ async fn check_each(
     if exchange.is_session && asker.caller.is_none() && all.iter().any(needs_user) {
         let peer = exchange.client().peer.map(|peer| peer.ip());
         let client = current(|call| call?.forwarded_for).or(peer);
-        match exchange.frontend.lookups.session(asker.gateway, cookie, client).await {
-            Ok(found) => {
-                note(|note| note.principal = Some(Arc::clone(&found.name)));
-                user = Some(found);
-            }
+        let lookups = &exchange.frontend.lookups;
+        let answer = lookups.session(asker.gateway, cookie, client, &mut charge).await?;
+        match &answer {
+            Ok(found) => note(|note| note.principal = Some(Arc::clone(&found.name))),
             // After a 401, a web application ends its session. An outage must not cause that.
-            Err(refusal) => needs_login = Some(refusal).filter(|it| *it == Refusal::Rejected),
+            Err(doubt) => needs_login = (*doubt == SESSION_REJECTED).then_some(Refusal::Rejected),
         }
+        user = Some(answer);
     }
-    asker.session = user.as_deref();
+    asker.session = user.as_ref().map(|user| user.as_deref().map_err(|doubt| *doubt));
     // For any other physical tenant, the gateway would not notice a restore.
     let may_look_up = physical_tenant == &**asker.gateway.physical_tenant()
         && (exchange.is_session || asker.caller.is_some());
@@ -119,7 +121,7 @@ async fn check_each(
     };
     for mut asked in all {
         if may_look_up {
-            asker.name_definition(&mut asked, lookup(exchange, login)).await;
+            asker.name_definition(&mut asked, lookup(exchange, login), &mut charge).await?;
         }
         let Some(denial) = asker.denial(asked) else { continue };
         // Clients log in, or renew their token, only after a 401. That helps only against a doubt.
@@ -127,6 +129,7 @@ async fn check_each(
         let error = denial.record(asker.gateway);
         return Err(login.map_or_else(|| error.into(), Rejection::Unauthenticated));
     }
+    charge.refund();
     Ok(())
 }
 

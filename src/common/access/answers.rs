@@ -15,6 +15,10 @@ const ENTRIES_MAX: usize = 10_000;
 /// in the scope that it was given in.
 pub type Scope = [u8; 32];
 
+/// Why a fact of a call is not known, and what its caller can send instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Doubt(pub &'static str);
+
 /// A process definition.
 #[derive(Debug)]
 pub struct Definition {
@@ -29,10 +33,10 @@ pub struct Definition {
 pub struct SessionUser {
     /// The user's name.
     pub name: Arc<str>,
-    /// `None` if the cluster does not list them.
-    pub groups: Option<Vec<String>>,
-    /// The tenants that it may have.
-    pub tenants: Vec<String>,
+    /// Its groups, or why they are not known.
+    pub groups: Result<Vec<String>, Doubt>,
+    /// The tenants that it may have; `None` if the cluster does not list them.
+    pub tenants: Option<Vec<String>>,
 }
 
 /// A bounded cache whose entries expire.

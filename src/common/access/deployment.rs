@@ -4,7 +4,7 @@
 
 use serde::Deserialize;
 
-use crate::rules::Doubt;
+use crate::answers::Doubt;
 
 const UNREADABLE: Doubt = Doubt(
     "The rules need the ids in this deployment, but the gateway cannot read one of its files. Send \

@@ -6,17 +6,13 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use sha2::{Digest as _, Sha256};
 
-use crate::answers::Answers;
+use crate::answers::{Answers, Doubt};
 use beegate_config::{AccessEffect, AccessRule};
 use beegate_model::text::shortened;
 use beegate_model::{AccessOperation, Millis, NamePattern, RuleIndex, UtcTime};
 
 /// How long the log omits the repetitions of a refused or reported call.
 const QUIET: Millis = Millis(60_000);
-
-/// Why a fact of a call is not known, and what its caller can send instead.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Doubt(pub &'static str);
 
 /// What a call has for one of a rule's lists.
 pub type Names<'a> = Result<Vec<Cow<'a, str>>, Doubt>;

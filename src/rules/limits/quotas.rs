@@ -102,6 +102,13 @@ pub struct AccountCache {
 #[derive(Debug, Default)]
 pub struct Held(Vec<Entered>);
 
+impl Held {
+    /// Gives the quota back, as if the call had not been made.
+    pub fn refund(self) {
+        self.0.into_iter().for_each(Entered::undo);
+    }
+}
+
 /// The accounts of clients, or of tenants.
 #[derive(Debug)]
 struct Side {
@@ -219,7 +226,7 @@ impl Quotas {
             held.0.push(account.enter_anyway(what));
             return Ok(());
         }
-        std::mem::take(held).0.into_iter().for_each(Entered::undo);
+        std::mem::take(held).refund();
         Err(refusal(side.of, account, over))
     }
 

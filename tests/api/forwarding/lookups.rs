@@ -4,8 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use beegate::config::Config;
+use beegate::config::{AuthenticationMode, Config};
 use beegate_model::{ClusterView, Millis};
+use futures::future::join_all;
+use harness::events::Events;
 use harness::views::one_broker;
 use serde_json::{Value, json};
 
@@ -114,6 +116,12 @@ impl Scene {
     }
 }
 
+fn mode_cluster(config: &mut Config) {
+    config.authentication.mode = AuthenticationMode::Cluster;
+    config.authentication.users.clear();
+    config.authentication.physical_tenants.clear();
+}
+
 fn creation(body: &Value) -> Request {
     request("POST /v2/process-instances").json(&body.to_string())
 }
@@ -128,7 +136,7 @@ async fn a_rule_stops_only_the_sessions_that_it_names() {
         "effect = 'deny', operations = ['start'], callers = ['team-*']",
         "effect = 'deny', operations = ['start'], groups = ['guest-group']",
     ];
-    let scene = Scene::with(&rules, |_| {}).await;
+    let scene = Scene::with(&rules, mode_cluster).await;
     assert_eq!(scene.verdict("ann", request("POST /v1/tasks/search")).await, "passes");
     assert_eq!(scene.asked(), [""; 0], "no rule concerns a search");
     for _ in 0..2 {
@@ -151,14 +159,94 @@ async fn a_rule_stops_only_the_sessions_that_it_names() {
 
 #[actix_rt::test]
 async fn a_session_that_the_cluster_does_not_confirm_stays_out() {
-    let uncached = |config: &mut Config| config.authentication.cluster_cache = Duration::ZERO;
+    let uncached = |config: &mut Config| {
+        mode_cluster(config);
+        config.authentication.cluster_cache = Duration::ZERO;
+    };
     let scene = Scene::with(&["effect = 'deny', callers = ['team-*']"], uncached).await;
     assert!(scene.verdict("expired", by_key("1")).await.starts_with("401"));
     assert_eq!(scene.verdict("ann", by_key("1")).await, "passes");
     scene.state.is_down.set(true);
-    scene.refuses("ann", by_key("1"), "/v2/authentication/me").await;
+    scene.refuses("ann", by_key("1"), "/v2/authentication/me does not respond").await;
     scene.state.is_down.set(false);
     assert_eq!(scene.verdict("ann", by_key("1")).await, "passes");
+}
+
+#[actix_rt::test]
+async fn a_session_has_a_name_and_groups_only_where_a_token_gets_them_from_the_cluster() {
+    let by_name = "effect = 'deny', callers = ['u-123']";
+    let by_group = "effect = 'deny', groups = ['contractors']";
+    for rule in [by_name, by_group] {
+        let scene = Scene::with(&[rule], |_| {}).await;
+        scene.refuses("ann", by_key("1"), "`authentication.mode` is `cluster`").await;
+        assert_eq!(scene.asked(), [""; 0]);
+    }
+    let with_claim = |config: &mut Config| {
+        mode_cluster(config);
+        config.authentication.groups_claim = "groups".parse().expect("a path");
+    };
+    let scene = Scene::with(&[by_group], with_claim).await;
+    scene.refuses("ann", by_key("1"), "authentication.groups_claim").await;
+    let scene = Scene::with(&[by_name], with_claim).await;
+    assert_eq!(scene.verdict("ann", by_key("1")).await, "passes");
+}
+
+#[actix_rt::test]
+async fn the_tenants_of_a_session_are_unknown_unless_the_cluster_lists_them() {
+    let scene = Scene::with(&["effect = 'deny', tenants = ['blue']"], mode_cluster).await;
+    scene.refuses("ann", request("POST /v1/tasks/search"), "need the call's tenants").await;
+}
+
+/// Two calls, and a third only after a second.
+fn two_calls(config: &mut Config) {
+    config.quotas.client.rate = 1;
+    config.quotas.client.burst = 2;
+}
+
+#[actix_rt::test]
+async fn a_refused_call_pays_for_its_lookup() {
+    let of_session = ["effect = 'deny', callers = ['team-*']"];
+    for (rules, user) in [(&ONLY_A[..], "bob"), (&of_session[..], "expired")] {
+        let scene = Scene::with(rules, |config| {
+            mode_cluster(config);
+            two_calls(config);
+        })
+        .await;
+        let verdicts = join_all((0..20).map(|_| scene.verdict(user, by_key("1")))).await;
+        let admitted = verdicts.iter().filter(|it| !it.starts_with("429")).count();
+        assert!(admitted < 10, "{verdicts:?}");
+        assert_eq!(scene.asked().len(), admitted);
+    }
+}
+
+#[actix_rt::test]
+async fn a_call_that_runs_after_its_lookup_pays_once() {
+    let scene = Scene::with(&ONLY_A, two_calls).await;
+    for _ in 0..2 {
+        assert_eq!(scene.verdict("ann", by_key("1")).await, "passes");
+    }
+}
+
+#[actix_rt::test]
+async fn an_outage_is_logged_once_for_all_keys() {
+    let events = Events::capture();
+    let scene = Scene::with(&ONLY_A, |_| {}).await;
+    scene.state.is_down.set(true);
+    for key in ["1", "2", "3"] {
+        scene.refuses("ann", by_key(key), "does not respond").await;
+    }
+    let logged = events.with(&format!("_failed address={} ", scene.cluster.base()));
+    assert!(
+        logged.len() == 1 && logged[0].contains("event=definition_lookup_failed"),
+        "{logged:?}"
+    );
+}
+
+#[actix_rt::test]
+async fn a_deletion_waits_only_briefly_for_a_key_that_may_be_no_process() {
+    let scene = Scene::with(&ONLY_A, |_| {}).await;
+    scene.refuses("ann", request("POST /v2/resources/3/deletion"), "the resource's id").await;
+    assert_eq!(scene.asked().len(), 4);
 }
 
 #[actix_rt::test]

@@ -1,5 +1,6 @@
 //! Requests to the cluster's REST API, with failover between the addresses of `rest.reads_from`.
 
+use std::fmt::Display;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -94,7 +95,7 @@ impl Api {
         physical_tenant: Option<&str>,
     ) -> Result<(CurrentUser, Bytes), Refusal> {
         let path = scoped(physical_tenant, "/v2/authentication/me");
-        self.with_failover(&path, |url| self.verify(url, credentials)).await
+        self.with_failover(&path, |url| self.verify(url, credentials), check_failed).await
     }
 
     async fn verify(
@@ -144,14 +145,15 @@ impl Api {
                 other => Err(FetchError::Status(other)),
             }
         };
-        self.with_failover(path, request).await
+        self.with_failover(path, request, check_failed).await
     }
 
-    /// Tries each address in turn until one of them makes a decision.
+    /// Tries each address in turn until one of them makes a decision. `warn` gets those that fail.
     pub(super) async fn with_failover<T, F>(
         &self,
         path: &str,
         request: impl Fn(String) -> F,
+        warn: impl Fn(&str, &dyn Display),
     ) -> Result<T, Refusal>
     where
         F: Future<Output = Result<Result<T, Refusal>, FetchError>>,
@@ -162,20 +164,22 @@ impl Api {
             let address = &self.addresses[index];
             match request(format!("{address}{path}")).await {
                 Ok(Err(refusal)) if refusal.is_no_verdict() => {
-                    event!(Warn, "credential_check_failed", address, cause = quoted(refusal));
+                    warn(address, &refusal);
                     failure = refusal;
                 }
                 Ok(decision) => {
                     self.preferred.store(index, Relaxed);
                     return decision;
                 }
-                Err(error) => {
-                    event!(Warn, "credential_check_failed", address, cause = quoted(error));
-                }
+                Err(error) => warn(address, &error),
             }
         }
         Err(failure)
     }
+}
+
+fn check_failed(address: &str, cause: &dyn Display) {
+    event!(Warn, "credential_check_failed", address, cause = quoted(cause));
 }
 
 pub(super) fn scoped(physical_tenant: Option<&str>, path: &str) -> String {

@@ -2,18 +2,23 @@
 
 use std::fmt;
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::Method;
 use http::header::{COOKIE, HeaderName};
+use parking_lot::Mutex;
 
 use super::api::{Api, scoped};
 use crate::client::{FetchError, is_json_object};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
 use beegate_config::Config;
-use beegate_model::event;
+use beegate_model::{Significance, event};
+use beegate_runtime::clock::instant;
+
+/// How long an outage is not logged again.
+const QUIET: Duration = Duration::from_secs(60);
 
 /// A client of `rest.reads_from`. It caches nothing, and its user limits the concurrent requests.
 pub struct ClusterReader {
@@ -22,6 +27,7 @@ pub struct ClusterReader {
     timeout: Duration,
     /// Created on first use, because it loads certificates, and most gateways never need it.
     api: OnceLock<Option<Api>>,
+    warned_at: Mutex<Option<Instant>>,
 }
 
 impl fmt::Debug for ClusterReader {
@@ -38,6 +44,7 @@ impl ClusterReader {
             ca_file: config.rest.reads_ca_file.clone(),
             timeout: config.authentication.timeout,
             api: OnceLock::new(),
+            warned_at: Mutex::new(None),
         })
     }
 
@@ -84,6 +91,20 @@ impl ClusterReader {
             }
         };
         let path = scoped(physical_tenant, &format!("/v2/process-definitions/{key}"));
-        api.with_failover(&path, request).await
+        api.with_failover(&path, request, |address, cause| self.warn(address, cause)).await
+    }
+
+    fn warn(&self, address: &str, cause: &dyn fmt::Display) {
+        let now = instant();
+        let mut warned_at = self.warned_at.lock();
+        if warned_at.is_none_or(|at| now.saturating_duration_since(at) >= QUIET) {
+            *warned_at = Some(now);
+            event!(
+                Warn as Significance::Reminder,
+                "definition_lookup_failed",
+                address,
+                cause = quoted(cause)
+            );
+        }
     }
 }

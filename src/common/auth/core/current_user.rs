@@ -58,6 +58,11 @@ impl CurrentUser {
         self.is_anonymous.unwrap_or(self.username.as_deref() == Some("anonymous"))
     }
 
+    /// Whether the response has a list of tenants, even an empty one.
+    pub fn lists_tenants(&self) -> bool {
+        self.tenants.is_some()
+    }
+
     /// The ids of the caller's tenants, sorted.
     #[must_use]
     pub fn tenants(&self) -> Vec<String> {
