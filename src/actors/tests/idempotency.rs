@@ -117,17 +117,7 @@ async fn an_expired_key_is_evicted_without_new_keys() {
     eventually("evicted", || keys() == 0).await;
 }
 
-#[tokio::test]
-async fn a_file_of_keys_that_cannot_be_read_is_reported() {
-    let events = harness::events::Events::capture();
-    let (gateway, _shutdown) = gateway(config(), view(1, &[None]));
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join(KEY_FILE), [2]).unwrap();
-    gateway.restore_idempotency_keys(folder.path());
-    events.logged_with("event=idempotency_keys_lost", "does not have version 1").await;
-}
-
-const KEY_FILE: &str = "idempotency-keys-zeebe-cluster-26500.bin";
+pub(super) const KEY_FILE: &str = "idempotency-keys-zeebe-cluster-26500.bin";
 
 /// Writes the file of release 0.2.0, with one key for [`creation`].
 pub(super) fn save_key(folder: &Path, physical_tenant: &str, key: &str, expires: Millis) {
