@@ -22,6 +22,7 @@ use beegate_model::{Backoff, Command, Millis};
 use beegate_routing::failures::Cause;
 use beegate_routing::idempotency::{
     Claim, Deadlines, Finding, Outcome, Query, is_already_claimed, met_backpressure,
+    met_full_memory,
 };
 
 /// The pauses of a command that meets backpressure.
@@ -123,7 +124,7 @@ impl<K: OwnKeys> Attempt<'_, K> {
             (
                 ErrorClass::Unavailable | ErrorClass::ResourceExhausted | ErrorClass::Overloaded,
                 _,
-            ) => {
+            ) if !met_full_memory(&error) => {
                 return error;
             }
             (_, GatewayError::Rejected { .. } | GatewayError::Broker { .. }) => {

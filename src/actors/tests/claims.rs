@@ -90,8 +90,9 @@ async fn a_new_key_asks_no_other_gateway_and_a_known_one_takes_no_claim() {
 #[tokio::test]
 async fn a_claim_that_fails_executes_nothing_and_invites_a_retry() {
     type Fault = fn(Arrived);
-    let faults: [(Fault, u16, bool); 3] = [
+    let faults: [(Fault, u16, bool); 4] = [
         (|claim| claim.fail(ErrorCode::ResourceExhausted, "busy"), 429, false),
+        (|claim| claim.fail(ErrorCode::ResourceExhausted, "`broker.variables_size`"), 503, true),
         (|claim| claim.reject(RejectionType::Forbidden), 503, true),
         (|claim| claim.fail(ErrorCode::InternalError, "broken"), 503, true),
     ];

@@ -6,7 +6,9 @@ use std::time::Duration;
 use super::key::IdempotencyKey;
 use crate::failures::root_cause;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, IDEMPOTENCY_CLAIM, Key, Millis, RejectionType, Route};
+use beegate_model::{
+    Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis, RejectionType, Route,
+};
 use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
 
 /// The most that an attempt's timeouts add to the life of its claim. Clients choose them.
@@ -82,5 +84,12 @@ pub fn is_already_claimed(error: &GatewayError) -> bool {
 
 /// Whether a command was refused for a load that may soon pass.
 pub fn met_backpressure(error: &GatewayError) -> bool {
-    matches!(root_cause(error).exhausted_reason(), Some("BACKPRESSURE" | "GATEWAY_LIMIT"))
+    let reason = root_cause(error).exhausted_reason();
+    matches!(reason, Some("BACKPRESSURE" | "GATEWAY_LIMIT")) && !met_full_memory(error)
+}
+
+/// Whether the embedded broker has refused a command at `broker.variables_size`.
+pub fn met_full_memory(error: &GatewayError) -> bool {
+    matches!(root_cause(error), GatewayError::Broker { message, .. }
+        if EmbeddedError::of(message) == Some(EmbeddedError::VariablesFull))
 }

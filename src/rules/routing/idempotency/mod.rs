@@ -11,6 +11,6 @@ mod key;
 mod tests;
 
 pub use attempts::{Attempts, Bounds, Decision, Finding, Outcome, Query, StoredOutcome};
-pub use claim::{Claim, Deadlines, is_already_claimed, met_backpressure};
+pub use claim::{Claim, Deadlines, is_already_claimed, met_backpressure, met_full_memory};
 pub use fingerprint::Fingerprint;
 pub use key::IdempotencyKey;

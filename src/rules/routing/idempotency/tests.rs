@@ -120,10 +120,12 @@ fn a_timeout_adds_at_most_a_day_to_a_claim() {
 }
 
 #[test]
-fn a_full_disk_is_no_backpressure() {
+fn a_full_disk_or_memory_is_no_backpressure() {
     let busy = broker(ErrorCode::ResourceExhausted, "busy");
     assert!(met_backpressure(&GatewayError::AllPartitionsFailed { attempts: vec![busy] }));
-    assert!(!met_backpressure(&broker(ErrorCode::ResourceExhausted, "out of disk space")));
+    for full in ["out of disk space", "its share of `broker.variables_size`"] {
+        assert!(!met_backpressure(&broker(ErrorCode::ResourceExhausted, full)), "{full}");
+    }
     assert!(!met_backpressure(&GatewayError::AllPartitionsFailed { attempts: Vec::new() }));
 }
 
