@@ -1,5 +1,7 @@
 //! With `broker.authorizations`, each route needs the permission that Camunda documents for it.
 
+use std::collections::BTreeSet;
+
 use harness::{Retry, soon};
 use serde_json::{Value, json};
 
@@ -37,10 +39,13 @@ async fn granted<T>(
     id: Option<&str>,
     work: impl Future<Output = T>,
 ) -> T {
-    let mut keys = Vec::new();
-    for permission in needs.split(',') {
+    let permissions = BTreeSet::from_iter(needs.split(',').map(|permission| {
         let (names, own) = permission.rsplit_once(' ').expect("an id");
-        keys.push(ann.grant("USER", "pat", &format!("{names} {}", id.unwrap_or(own))).await);
+        format!("{names} {}", id.unwrap_or(own))
+    }));
+    let mut keys = Vec::new();
+    for permission in permissions {
+        keys.push(ann.grant("USER", "pat", &permission).await);
     }
     let result = work.await;
     for key in keys {
