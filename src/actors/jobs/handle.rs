@@ -108,7 +108,8 @@ impl Jobs {
 
     /// Counts a stream that gets no jobs. Only a new one can be over the limit.
     pub(crate) fn count_withheld_stream(&self, is_admitted: bool) -> Result<Permit, GatewayError> {
-        if is_admitted { Ok(self.count_paused_stream()) } else { self.streams.open.admit(1) }
+        let withheld = &self.streams.withheld;
+        if is_admitted { Ok(withheld.take_always(1)) } else { withheld.admit(1) }
     }
 
     /// Ends all polls at once and all streams in batches, and unregisters the streams at the

@@ -30,7 +30,7 @@ pub(crate) struct JobCall {
     pub(super) revocation: Option<SpawnHandle>,
     /// Counts it as open, for the session and for the gateway.
     pub(super) counted: Option<[Counted; 2]>,
-    /// The place of a withheld stream in `limits.job_streams`.
+    /// Counts a withheld stream against `limits.job_streams`.
     pub(super) permit: Option<Box<Permit>>,
 }
 

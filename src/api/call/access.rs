@@ -153,7 +153,8 @@ impl<'a> Asker<'a> {
         Ok(())
     }
 
-    /// Like [`Self::denial`], for a command that was `bytes` long in its request.
+    /// Like [`Self::denial`], for a command that was `bytes` long in its request. One that `has_key`
+    /// pays its quota later even if it is denied, when its earlier attempt is searched.
     ///
     /// # Errors
     /// The command is unreadable, its lookup is over a quota, or the gateway stops.
@@ -161,6 +162,7 @@ impl<'a> Asker<'a> {
         self,
         command: &Command,
         bytes: usize,
+        has_key: bool,
         lookup: Lookup<'_>,
         session: &SessionHandle,
     ) -> Result<Option<Denial>, GatewayError> {
@@ -178,7 +180,7 @@ impl<'a> Asker<'a> {
         let mut charge = Charge::new(session);
         self.name_definition(&mut asked, lookup, &mut charge).await?;
         let denial = self.denial(asked);
-        if denial.is_none() {
+        if denial.is_none() || has_key {
             charge.refund();
         }
         Ok(denial)

@@ -123,7 +123,10 @@ async fn check_access(
     call: &Context<'_>,
 ) -> Result<Option<Reply>, GatewayError> {
     let asker = Asker::new(call.gateway, call.caller);
-    match asker.denial_of_command(command, call.size, call.lookup(), call.session).await? {
+    match asker
+        .denial_of_command(command, call.size, key.is_some(), call.lookup(), call.session)
+        .await?
+    {
         Some(denial) => Box::pin(earlier_reply(denial, command, key, call)).await.map(Some),
         None => Ok(None),
     }

@@ -70,7 +70,8 @@ pub(super) async fn check_left_command(
         return asker.check(unread(operation, Ok(body.len() as u64)));
     };
     let lookup = lookup(exchange, Login::Header(exchange.authorization()));
-    let denial = asker.denial_of_command(command, body.len(), lookup, &exchange.session()?).await?;
+    let session = exchange.session()?;
+    let denial = asker.denial_of_command(command, body.len(), false, lookup, &session).await?;
     denial.map_or(Ok(()), |denial| Err(denial.record(asker.gateway)))
 }
 

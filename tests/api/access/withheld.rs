@@ -107,7 +107,7 @@ async fn a_refused_stream_gets_jobs_again_when_the_rule_is_lifted_and_keeps_its_
 }
 
 #[tokio::test]
-async fn a_withheld_stream_keeps_its_place_in_the_limit_and_is_not_denied_once_it_works() {
+async fn withheld_streams_are_limited_and_are_not_denied_once_they_work() {
     let system = two_teams("[limits]\njob_streams = 1").await;
     let mut worker = Worker::of(&system, NODE).await;
     let mut stream = worker.stream().await;
@@ -127,6 +127,18 @@ async fn a_withheld_stream_keeps_its_place_in_the_limit_and_is_not_denied_once_i
         usage().iter().any(|it| (it.denied, it.cancelled) == (1, 1))
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_withheld_stream_keeps_no_permitted_one_out() {
+    let system = two_teams("[limits]\njob_streams = 1").await;
+    system.set_rules(&[DENY]);
+    let mut worker = Worker::of(&system, NODE).await;
+    let _withheld = worker.stream().await;
+    has_refusals(&system, 1).await;
+    let other = authorized(harness::process::stream("a-other", "w"));
+    let _permitted = soon(worker.0.stream_activated_jobs(other)).await.expect("no error");
+    system.has_streams(1).await;
 }
 
 #[tokio::test]

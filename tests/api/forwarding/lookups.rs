@@ -228,6 +228,16 @@ async fn a_call_that_runs_after_its_lookup_pays_once() {
 }
 
 #[actix_rt::test]
+async fn a_refused_call_with_an_idempotency_key_pays_once() {
+    let scene = Scene::with(&ONLY_A, two_calls).await;
+    for key in ["1", "2"] {
+        let request = by_key(key).header("Authorization", DEMO).header("Idempotency-Key", "k");
+        let response = request.send(scene.fixture.rest).await;
+        assert_eq!(response.status, 403, "{response:?}");
+    }
+}
+
+#[actix_rt::test]
 async fn an_outage_is_logged_once_for_all_keys() {
     let events = Events::capture();
     let scene = Scene::with(&ONLY_A, |_| {}).await;

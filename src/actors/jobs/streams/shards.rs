@@ -34,6 +34,8 @@ use beegate_wire::sbe::stream::PushStreamRequest;
 pub struct Shards {
     actors: Arc<[Mailbox<JobStreamActor>]>,
     pub(in crate::jobs) open: Budget,
+    /// Streams that an access rule withholds count apart, so that they keep no permitted worker out.
+    pub(in crate::jobs) withheld: Budget,
 }
 
 impl Shards {
@@ -84,7 +86,7 @@ impl Shards {
         shared.job_rules().subscribe(shared.physical_tenant(), move |changed| {
             followers.iter().for_each(|one| one.send(changed.clone()));
         });
-        Self { actors: actors.into(), open }
+        Self { actors: actors.into(), withheld: open.another(), open }
     }
 
     /// The actor that owns this job type.
