@@ -10,7 +10,7 @@ def start_order(client: CamundaClient, order_id: int) -> str:
     variables = {"orderId": order_id, "beegateIdempotencyKey": order_id}
     creation = ProcessCreationById(
         process_definition_id="order",
-        variables=models.ProcessInstanceCreationInstructionByIdVariables.from_dict(variables),
+        variables=models.ProcessInstanceCreationInstructionBaseVariables.from_dict(variables),
     )
     for _ in range(2):
         try:

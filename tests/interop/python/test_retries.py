@@ -8,6 +8,7 @@ import asyncio
 import json
 import os
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -38,8 +39,10 @@ class LossyRelay:
         to_gateway.close()
 
     async def pass_requests(self, from_client: asyncio.StreamReader, to_gateway: asyncio.StreamWriter) -> None:
-        while data := await from_client.read(65536):
-            to_gateway.write(data)
+        # Java resets its connections when it exits.
+        with suppress(ConnectionResetError):
+            while data := await from_client.read(65536):
+                to_gateway.write(data)
         to_gateway.close()
 
 
@@ -55,7 +58,7 @@ async def run_through(relay: LossyRelay, command: list[str]) -> str:
 def main() -> None:
     for language, command in json.loads(os.environ["BEEGATE_CLIENTS"]).items():
         with gateway("rest.keys=string") as target:
-            subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", "--address", target.rest, ORDER], check=True)
+            subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", "--address", target.grpc, ORDER], check=True)
             relay = LossyRelay(target)
             key = asyncio.run(run_through(relay, command))
             lost = relay.lost or b""
