@@ -4,6 +4,7 @@
 //! can stop the exporter.
 
 use bytes::Bytes;
+use memchr::memchr2_iter;
 
 use super::versioned::is_at_least;
 use beegate_actors::gateway::Gateway;
@@ -12,6 +13,10 @@ use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Release};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
+
+/// MessagePack's markers of a string whose length takes two bytes, or four.
+const STR_16: u8 = 0xda;
+const STR_32: u8 = 0xdb;
 
 /// `limits.name_length`, in UTF-16 code units, which is how the JVM counts.
 #[derive(Clone, Copy, Debug)]
@@ -29,8 +34,7 @@ impl NameLimit {
     pub(crate) fn check(self, command: &Command, gateway: &Gateway) -> Result<(), GatewayError> {
         let stores_nothing =
             matches!(command.kind, CommandKind::EvaluateDecision | CommandKind::EvaluateExpression);
-        // Most records are shorter than the limit.
-        if command.value.len() <= self.0
+        if !self.may_be_exceeded_in(&command.value)
             || stores_nothing
             || !is_at_least(&gateway.view(), Release::V8_9.patch(0))
         {
@@ -43,6 +47,22 @@ impl NameLimit {
             ))),
             Err(error) => Err(GatewayError::Internal(format!("unreadable command: {error}"))),
         }
+    }
+
+    /// Whether some bytes look like the header of a string above the limit. It spares most records
+    /// the walk, which would add a tenth to a call.
+    fn may_be_exceeded_in(self, record: &[u8]) -> bool {
+        let Self(max) = self;
+        let is_long = |at: usize| {
+            let length = match record[at..] {
+                [STR_16, a, b, ..] => u32::from_be_bytes([0, 0, a, b]),
+                [STR_32, a, b, c, d, ..] => u32::from_be_bytes([a, b, c, d]),
+                _ => 0,
+            } as usize;
+            length > max && length < record.len() - at
+        };
+        // Strings of up to 255 bytes have other headers.
+        record.len() > max && (max < 255 || memchr2_iter(STR_16, STR_32, record).any(is_long))
     }
 
     fn violation(self, properties: &mut Reader<'_>) -> Result<Option<String>, DecodeError> {
@@ -89,5 +109,24 @@ impl NameLimit {
     /// The length of a name, if it is too long.
     fn excess(self, name: &str) -> Option<usize> {
         Some(name.encode_utf16().count()).filter(|length| *length > self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use beegate_wire::record::{MessageRecord, Record as _};
+
+    use super::*;
+
+    #[test]
+    fn the_search_for_a_long_string_misses_none_and_spares_short_ones() {
+        let record = |length: usize| {
+            let correlation_key = "k".repeat(length);
+            MessageRecord { correlation_key, ..MessageRecord::default() }.to_bytes()
+        };
+        for max in [10, 254, 255, 256, 32_768, 65_535] {
+            assert!(NameLimit(max).may_be_exceeded_in(&record(max + 1)), "{max}");
+            assert!(max < 255 || !NameLimit(max).may_be_exceeded_in(&record(max)), "{max}");
+        }
     }
 }
