@@ -143,6 +143,8 @@ class Rust(Python):
     def decode(self, model: type, document: Any) -> str:
         # The crate's model of this string is an empty struct, so it cannot read any server's resource keys.
         text = re.sub(r'"resourceKey": "\d+"', '"resourceKey": {}', json.dumps(document))
+        # The crate is older than this member, which Camunda sends, and ignores it.
+        text = re.sub(r'"isAnonymous": (true|false), ', "", text)
         print(model.__name__, text, file=self.models.stdin, flush=True)
         error = self.models.stdout.readline()
         return error.strip() if error else "the program has exited"
