@@ -150,7 +150,7 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpRes
 }
 
 /// `GET /actuator/cluster/changes/{id}`. Each change is a purge, and is announced when it has ended.
-/// It counts only once the gateway has seen that, and so has forgotten the deleted data too.
+/// It counts only once the gateway has seen that, and so has dropped its state of the deleted data.
 pub(super) fn purge_status(view: &ClusterView, id: &str) -> HttpResponse {
     let last = view.configuration.map_or(0, |known| known.last_change);
     match id.parse::<i64>() {

@@ -76,7 +76,7 @@ fn data_files(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The id of a cluster with this data. It changes when the data is gone, so that gateways forget
+/// The id of a cluster with this data. It changes when the data is gone, so that gateways drop
 /// what they remember of it.
 pub(crate) fn cluster_id(name: &str, data: Option<&DataDirectory>) -> Result<String, StoreError> {
     let Some(data) = data else { return Ok(format!("{name}-{}", new_id())) };

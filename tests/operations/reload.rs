@@ -255,7 +255,7 @@ async fn sighup_reopens_rotated_logs() {
 async fn the_cost_of_a_reload_grows_only_with_the_number_of_access_rules() {
     let gateway = Process::embedded("[reload]\ncheck_every = '0s'").await;
     let reload = async |prefix: &str, count: usize| {
-        // No index tells patterns apart that begin with a star.
+        // No index distinguishes patterns that begin with a star.
         let rule = |n| format!("[[access.rules]]\neffect = 'deny'\ntenants = ['*/{prefix}{n}']\n");
         let rules: String = (0..count).map(rule).collect();
         gateway.rewrite(&format!("[reload]\ncheck_every = '0s'\n{rules}"));

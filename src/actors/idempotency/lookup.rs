@@ -19,7 +19,7 @@ const BACKOFF: Backoff =
 pub(super) trait OwnKeys {
     /// What it knows of a key.
     async fn find(&self, query: &Query) -> Finding;
-    /// Tells it what a running attempt has learned of its claim.
+    /// Records what a running attempt has learned of its claim.
     fn set_has_claim(&self, key: IdempotencyKey, has_claim: bool);
 }
 

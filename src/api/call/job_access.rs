@@ -58,11 +58,11 @@ pub(crate) struct JobAccess {
     /// Whether a refusal ends the call with an error.
     fails: bool,
     /// Set if a refusal does not end the call at once.
-    patience: Option<Box<Patience>>,
+    withholding: Option<Box<Withholding>>,
 }
 
 /// How a refused call waits.
-struct Patience {
+struct Withholding {
     shutdown: CancellationToken,
     call: Waiting,
     /// Whether its deliveries are already those of a withheld call.
@@ -104,7 +104,7 @@ impl JobAccess {
             follows_groups: false,
             denial: None,
             fails: !may_be_withheld,
-            patience: None,
+            withholding: None,
         });
         access.check();
         access.confirm()?;
@@ -126,7 +126,7 @@ impl JobAccess {
             .with_max_timeout(whole_millis(settings.max_timeout), whole_millis(settings.timeout));
         let millis = u64::try_from(poll.request_timeout_ms).ok().filter(|_| settings.enabled);
         let call = Waiting::Poll(Duration::from_millis(millis.unwrap_or(0)));
-        self.patience = Some(Box::new(Patience { shutdown, call, is_withheld: true }));
+        self.withholding = Some(Box::new(Withholding { shutdown, call, is_withheld: true }));
         session.withhold_jobs(&poll.job_type, &poll.worker, false)
     }
 
@@ -146,7 +146,7 @@ impl JobAccess {
         let session = session.without_quotas();
         let call = Waiting::Stream { stream: Box::new(stream), library_polls, session };
         let is_withheld = self.denial.is_some();
-        self.patience = Some(Box::new(Patience { shutdown, call, is_withheld }));
+        self.withholding = Some(Box::new(Withholding { shutdown, call, is_withheld }));
         deliveries
     }
 
@@ -223,8 +223,8 @@ impl JobAccess {
     /// Waits for as long as the call is refused. Returns whether it goes on then, with new
     /// `deliveries`. A poll just ends, and its client sends the next.
     async fn withhold(&mut self, deliveries: &mut JobDeliveries) -> Result<bool, GatewayError> {
-        let Some(mut patience) = self.patience.take() else { return Ok(false) };
-        let wait = match &patience.call {
+        let Some(mut withholding) = self.withholding.take() else { return Ok(false) };
+        let wait = match &withholding.call {
             Waiting::Poll(wait) => Some(sleep(*wait)),
             Waiting::Stream { .. } => None,
         };
@@ -232,22 +232,22 @@ impl JobAccess {
         let mut reminder = interval(REMINDER);
         // The refusal has just been shown, and the first tick would come at once.
         reminder.reset();
-        if !std::mem::take(&mut patience.is_withheld) {
-            self.reopen(&patience.call, deliveries);
+        if !std::mem::take(&mut withholding.is_withheld) {
+            self.reopen(&withholding.call, deliveries);
         }
         while self.denial.is_some() {
             tokio::select! {
                 biased;
                 // A stream that has ended may have queued jobs, which dropping them returns.
                 end = deliveries.next() => return end.transpose().map(|_| false),
-                () = patience.shutdown.cancelled() => return Ok(false),
+                () = withholding.shutdown.cancelled() => return Ok(false),
                 Some(()) = &mut timeout => return Ok(false),
                 () = self.outdated() => self.check(),
                 _ = reminder.tick() => self.denial.iter().for_each(|it| it.show(&self.gateway)),
             }
         }
-        let goes_on = self.reopen(&patience.call, deliveries);
-        self.patience = Some(patience);
+        let goes_on = self.reopen(&withholding.call, deliveries);
+        self.withholding = Some(withholding);
         Ok(goes_on)
     }
 

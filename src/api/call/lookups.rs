@@ -261,7 +261,7 @@ impl Lookup<'_> {
         match (self.login, self.caller.id()) {
             (Login::Session(cookie), _) => scope_of_session(self.gateway, cookie),
             (Login::Header(_), Some(id)) => scope(self.gateway, ["caller", ""], id.as_bytes()),
-            // The cluster may tell apart the callers that are all anonymous here.
+            // The cluster may distinguish the callers that are all anonymous here.
             (Login::Header(header), None) => {
                 scope(self.gateway, ["header", ""], header.unwrap_or_default())
             }

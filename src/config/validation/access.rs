@@ -7,7 +7,7 @@ use crate::sections::access::{AccessEffect, AccessRule};
 use crate::sections::authentication::AuthenticationMode;
 
 const RULES_MAX: usize = 10_000;
-/// A rule is compared with about this many earlier ones that the index cannot tell from it, so that
+/// A rule is compared with about this many earlier ones that the index cannot rule out, so that
 /// the cost of the warnings grows only with the number of rules.
 const COMPARED_MAX: usize = 50;
 /// The names of [`AccessRule::lists`].

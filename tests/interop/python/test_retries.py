@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 from checks import check
 from launcher import Gateway, gateway, request
 
-PATIENCE = 120
+TIMEOUT_SECONDS = 120
 ORDER = Path(__file__).parents[3] / "src/cli/arguments/order.bpmn"
 
 
@@ -51,7 +51,7 @@ async def run_through(relay: LossyRelay, command: list[str]) -> str:
         address = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
         environment = {**os.environ, "CAMUNDA_REST_ADDRESS": address, "CAMUNDA_AUTH_STRATEGY": "NONE"}
         program = await asyncio.create_subprocess_exec(*command, env=environment, stdout=subprocess.PIPE)
-        printed, _ = await asyncio.wait_for(program.communicate(), PATIENCE)
+        printed, _ = await asyncio.wait_for(program.communicate(), TIMEOUT_SECONDS)
         return printed.decode().strip().rpartition("\n")[2]
 
 

@@ -17,7 +17,7 @@ use beegate_model::intent::resource_deletion;
 use beegate_model::{Behaviour, Key, PartitionId, RejectionType, ValueType};
 
 /// Deletes a definition at once, or after all partitions have reported that they do not run it.
-/// For one that is already deleted, their reports tell whether it still drains.
+/// For one that is already deleted, their reports show whether it still drains.
 pub fn begin(tx: &mut Transaction<'_>, definition: Key, request: RequestId, value: Bytes) {
     let key = tx.new_key();
     let partitions: BTreeSet<_> = (1..=tx.config.partitions).map(PartitionId).collect();

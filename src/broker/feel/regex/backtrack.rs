@@ -33,7 +33,7 @@ const CHARACTERS_PER_STEP: usize = 64;
 const COMPARED_BYTES_PER_STEP: usize = 16_384;
 const FOLDED_BYTES_PER_STEP: usize = 1_024;
 
-/// What a search must tell.
+/// What a search must return.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Wanted {
     /// The first match, with its groups.

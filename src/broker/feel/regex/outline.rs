@@ -5,7 +5,7 @@
 //! matches wherever the pattern does, so it can rule text out. Most outlines omit nothing, and then
 //! replace the pattern.
 //!
-//! The searches of `regex-automata` can neither be interrupted nor tell their cost, so this module
+//! The searches of `regex-automata` can neither be interrupted nor report their cost, so this module
 //! follows all paths through its automaton itself, one byte at a time (Pike's algorithm).
 
 use std::cell::OnceCell;

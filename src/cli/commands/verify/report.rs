@@ -44,7 +44,7 @@ pub(super) fn fail(cause: impl Into<String>, cure: impl Into<String>) -> Finding
     Finding { status: Verdict::Fail, detail: cause.into(), cure: Some(cure.into()) }
 }
 
-/// Skips a check that an access rule has refused, because the gateway then works as it was told to.
+/// Skips a check that an access rule has refused, because the gateway then works as configured.
 pub(super) fn unless_denied(outcome: Outcome) -> Outcome {
     outcome.or_else(|failure| match failure.detail.find("Access rule ") {
         Some(start) if failure.detail.contains(" denies the operation ") => {

@@ -2,7 +2,7 @@
 //!
 //! This is a sans-IO state machine; the caller supplies the time. Invariants: only one attempt per
 //! key runs at a time; every waiter is returned exactly once; an unused claim is given out at most
-//! once. Forgetting an outcome costs a retry its response, but the brokers still refuse a second
+//! once. Evicting an outcome costs a retry its response, but the brokers still refuse a second
 //! claim. Only the keys of a file from 0.2.0 have no claim.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +51,7 @@ pub struct StoredOutcome {
     pub key: IdempotencyKey,
     /// The fingerprint of its command.
     pub fingerprint: Fingerprint,
-    /// When it is forgotten.
+    /// When it expires.
     pub until: Millis,
     /// The outcome.
     pub outcome: Outcome,

@@ -17,7 +17,7 @@ use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
 const BOUNDS: Bounds = Bounds { ttl: Millis(1_000), keys: 4, bytes: 100 };
 const CLAIM: Claim = Claim { expires: Millis(2_000) };
 /// Two minutes after [`CLAIM`] has expired.
-const FORGOTTEN: Millis = Millis(122_000);
+const EVICTED_AT: Millis = Millis(122_000);
 const CREATE: CommandKind = CommandKind::CreateProcessInstance;
 
 fn fingerprint_of(of: u8) -> Fingerprint {
@@ -139,18 +139,18 @@ fn one_attempt_runs_and_the_others_get_its_response() {
         Decision::Respond('c', Err(GatewayError::IdempotencyKeyReused))
     );
     assert_eq!(attempts.finish(&query("a", 1), Some(CLAIM), &Ok(reply(10)), Millis(3)), ['a', 'b']);
-    let last = FORGOTTEN - Millis(1);
+    let last = EVICTED_AT - Millis(1);
     assert_matches!(attempts.begin(&query("a", 1), 'd', last), Decision::Respond('d', Ok(_)));
     assert_matches!(attempts.begin(&query("a", 2), 'e', last), Decision::Respond('e', Err(_)));
-    assert_matches!(attempts.begin(&query("a", 2), 'f', FORGOTTEN), Decision::Run(None));
+    assert_matches!(attempts.begin(&query("a", 2), 'f', EVICTED_AT), Decision::Run(None));
     assert_eq!((attempts.keys(), attempts.bytes()), (1, 0));
 }
 
 #[test]
 fn a_response_that_outlasts_its_claim_stays_for_the_ttl() {
     let mut attempts = Attempts::<()>::new(BOUNDS);
-    attempts.finish(&query("a", 1), Some(CLAIM), &Ok(reply(1)), FORGOTTEN);
-    assert_eq!(attempts.next_expiry(), Some(FORGOTTEN + BOUNDS.ttl));
+    attempts.finish(&query("a", 1), Some(CLAIM), &Ok(reply(1)), EVICTED_AT);
+    assert_eq!(attempts.next_expiry(), Some(EVICTED_AT + BOUNDS.ttl));
 }
 
 #[test]
