@@ -50,13 +50,11 @@ impl<T, O> Default for RequestTable<T, O> {
 
 impl<T, O> RequestTable<T, O> {
     /// The number of pending requests.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
 
     /// Whether no request is pending.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
@@ -135,7 +133,6 @@ impl<T, O> RequestTable<T, O> {
     }
 
     /// When [`RequestTable::expire`] is next due.
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }

@@ -22,7 +22,6 @@ pub struct Submitter {
 
 impl Submitter {
     /// Submits to these dispatchers.
-    #[must_use]
     pub fn new(shared: Shared, dispatchers: Vec<Mailbox<Dispatcher>>) -> Self {
         Self { shared, dispatchers: dispatchers.into() }
     }

@@ -16,7 +16,6 @@ impl fmt::Debug for AuthMetrics {
 
 impl AuthMetrics {
     /// The metrics of this authenticator.
-    #[must_use]
     pub fn new(authenticator: Option<Authenticator>) -> Self {
         Self(authenticator)
     }

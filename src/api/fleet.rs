@@ -108,7 +108,6 @@ impl FleetQuery {
 
 impl Fleet {
     /// Creates the responder from the configuration.
-    #[must_use]
     pub fn new(config: &Config, gateway: &Gateway) -> Self {
         let fleet = &config.fleet;
         let topology = match config.compatibility.exact {

@@ -30,7 +30,6 @@ pub enum Phase {
 
 impl Phase {
     /// Its name on the admin port.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Starting => "starting",
@@ -41,7 +40,6 @@ impl Phase {
     }
 
     /// Whether the shutdown has begun.
-    #[must_use]
     pub fn is_leaving(self) -> bool {
         self >= Self::Announcing
     }
@@ -79,7 +77,6 @@ impl Default for Lifecycle {
 
 impl Lifecycle {
     /// The lifecycle of a gateway that has not joined until `authenticator` works.
-    #[must_use]
     pub fn new(authenticator: Option<Authenticator>) -> Self {
         let phase = Phase::Starting;
         let life = Life { phase, since: Instant::now(), cause: None, requested_by: None };
@@ -152,25 +149,21 @@ impl Lifecycle {
     }
 
     /// The phase.
-    #[must_use]
     pub fn phase(&self) -> Phase {
         self.0.life.borrow().phase
     }
 
     /// Whether the shutdown has begun.
-    #[must_use]
     pub fn is_leaving(&self) -> bool {
         self.0.leaving.load(Ordering::Acquire)
     }
 
     /// When the phase began.
-    #[must_use]
     pub fn since(&self) -> Instant {
         self.0.life.borrow().since
     }
 
     /// The cause of the shutdown.
-    #[must_use]
     pub fn cause(&self) -> Option<String> {
         self.0.life.borrow().cause.clone()
     }

@@ -43,14 +43,12 @@ pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, 
 
 /// The caller's tenants within this physical tenant. Tenant names are not unique across physical
 /// tenants, so they are granted as `billing/orders`.
-#[must_use]
 pub fn granted(physical_tenant: &str, tenants: &[String]) -> Arc<[String]> {
     let there = tenants.iter().filter_map(|tenant| tenant.strip_prefix(physical_tenant));
     there.filter_map(|rest| rest.strip_prefix('/')).map(str::to_owned).collect()
 }
 
 /// Splits a `/v2` path into its physical tenant, which may be the default one, and the rest.
-#[must_use]
 pub fn split(path: &str) -> (&str, &str) {
     let named = path.strip_prefix(PATH).and_then(|rest| {
         let (tenant, rest) = rest.split_at_checked(rest.find('/')?)?;

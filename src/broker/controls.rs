@@ -41,25 +41,21 @@ pub struct Controls {
 
 impl Controls {
     /// Creates the controls of the broker on the current runtime.
-    #[must_use]
     pub(crate) fn new(context: Arc<Context>, data: Option<Arc<DataDirectory>>) -> Self {
         Self { context, data, runtime: Handle::current(), busy: Arc::default() }
     }
 
     /// The broker's time.
-    #[must_use]
     pub fn now(&self) -> Millis {
         self.context.time.now()
     }
 
     /// If the clock is stopped, says so and how to start it.
-    #[must_use]
     pub fn stopped_clock(&self) -> Option<String> {
         self.context.stopped_clock()
     }
 
     /// Why the broker refuses commands or searches at the moment, if it does.
-    #[must_use]
     pub fn problem(&self) -> Option<String> {
         let refusal = self.context.node.partitions.iter().find_map(|partition| {
             let reason = partition.refusal()?;
@@ -77,7 +73,6 @@ impl Controls {
     }
 
     /// Whether all partitions that it leads refuse commands.
-    #[must_use]
     pub fn refuses_all(&self) -> bool {
         let led =
             self.context.node.partitions.iter().filter(|partition| partition.term().is_some());

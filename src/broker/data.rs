@@ -38,7 +38,6 @@ const LOCK: &str = "directory.lock";
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether a directory holds the data of a broker that has started.
-#[must_use]
 pub fn has_data(path: &Path) -> bool {
     !path.join(INCOMPLETE).exists() && data_files(path).is_ok_and(|files| !files.is_empty())
 }
@@ -157,7 +156,6 @@ impl DataDirectory {
     }
 
     /// The directory.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -193,7 +191,6 @@ impl DataDirectory {
     }
 
     /// Whether a purge has begun and not ended.
-    #[must_use]
     pub fn is_purging(&self) -> bool {
         self.purging.exists()
     }

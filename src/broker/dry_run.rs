@@ -52,13 +52,11 @@ pub fn deploy(
 }
 
 /// Why a text is not valid in Camunda's FEEL.
-#[must_use]
 pub fn feel_error(text: &str) -> Option<String> {
     beegate_feel::Expression::parse_camunda(text).err().map(|error| error.to_string())
 }
 
 /// The line and the warning of each call in a model to a function that the release lacks.
-#[must_use]
 pub fn unknown_functions(xml: &str, release: Release) -> Vec<(u32, String)> {
     let Ok(document) = beegate_xml::parse(xml) else { return Vec::new() };
     let defined = Vec::from_iter(document.descendants().filter_map(function_name));

@@ -42,37 +42,31 @@ impl BrokerHandle {
     }
 
     /// The controls for process tests.
-    #[must_use]
     pub fn controls(&self) -> Controls {
         self.components.controls.clone()
     }
 
     /// The broker as a member of its cluster.
-    #[must_use]
     pub fn node(&self) -> Arc<Node> {
         Arc::clone(&self.components.context.node)
     }
 
     /// The base URL of the HTTP API for searches and lookups, without `/v2`.
-    #[must_use]
     pub fn reads(&self) -> Option<&str> {
         self.reads.as_deref()
     }
 
     /// The address of the command API.
-    #[must_use]
     pub fn command_address(&self) -> &Address {
         &self.command_address
     }
 
     /// The internal address, which is the contact point for gateways.
-    #[must_use]
     pub fn internal_address(&self) -> &Address {
         &self.internal_address
     }
 
     /// The status for the admin endpoint. It never waits for an engine and is at most 100 ms old.
-    #[must_use]
     pub fn observe(&self) -> serde_json::Value {
         status(&self.components)
     }
@@ -123,7 +117,6 @@ impl BrokerHandle {
     }
 
     /// Whether its thread is running. A broker without a thread always counts as running.
-    #[must_use]
     pub fn is_running(&self) -> bool {
         self.thread.as_ref().is_none_or(|thread| !thread.is_finished())
     }

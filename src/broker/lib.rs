@@ -84,9 +84,6 @@ const ENVELOPE_BYTES: usize = 1 << 10;
 
 /// Starts a broker and blocks until it serves, which takes milliseconds. `frame_size` is the largest
 /// frame that its gateways accept.
-///
-/// # Errors
-/// See [`BrokerError`].
 pub fn start(
     config: &config::Broker,
     cluster: &config::Cluster,
@@ -194,9 +191,6 @@ async fn serve_searches(context: &Arc<commands::Context>) -> io::Result<Option<S
 
 /// Starts a broker on the caller's runtime instead of its own thread. It runs until the handle or
 /// the runtime is dropped.
-///
-/// # Errors
-/// See [`BrokerError`].
 pub async fn start_here(
     config: &config::Broker,
     cluster: &config::Cluster,

@@ -49,7 +49,6 @@ pub fn response(partition: PartitionId, response: Response) -> Bytes {
 }
 
 /// The error message for a sender that is not a member (cluster-protocol §1.5).
-#[must_use]
 pub fn unknown_sender(message: &net::Message) -> String {
     format!("Failed to handle message, host {} is not a known cluster member", message.sender)
 }

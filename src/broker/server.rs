@@ -199,9 +199,6 @@ pub struct Server<P> {
 
 impl<P: Processor> Server<P> {
     /// Creates all components. Nothing is served before [`Server::run`].
-    ///
-    /// # Errors
-    /// See [`BrokerError`].
     pub fn new(
         sockets: Sockets,
         config: &config::Broker,
@@ -283,7 +280,6 @@ impl<P: Processor> Server<P> {
     }
 
     /// The components for the broker's handle.
-    #[must_use]
     pub fn components(&self) -> &Components {
         &self.components
     }

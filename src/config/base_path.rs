@@ -9,7 +9,6 @@ pub struct BasePath(String);
 
 impl BasePath {
     /// Strips the prefix from a path; `None` if the path is outside it.
-    #[must_use]
     pub fn within<'p>(&self, path: &'p str) -> Option<&'p str> {
         let rest = path.strip_prefix(self.0.as_str())?;
         (self.0.is_empty() || rest.starts_with('/')).then_some(rest)

@@ -14,14 +14,12 @@ pub struct ClaimPath {
 
 impl ClaimPath {
     /// Whether no claim is configured.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.source.is_empty()
     }
 
     /// The non-null values that it selects. A name with dots that is not itself a claim selects a
     /// nested one, as in `realm_access.roles`.
-    #[must_use]
     pub fn select<'v>(&self, claims: &'v Value) -> Vec<&'v Value> {
         let nested = || self.source.split('.').try_fold(claims, |value, name| value.get(name));
         let mut values = match &self.query {

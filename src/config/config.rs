@@ -72,7 +72,6 @@ pub struct Config {
 
 impl Config {
     /// The built-in defaults.
-    #[must_use]
     pub fn defaults() -> Self {
         let table: toml::Table =
             toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
@@ -85,13 +84,11 @@ impl Config {
     }
 
     /// Whether the embedded broker runs: it is enabled and no contact points are set.
-    #[must_use]
     pub fn embedded_broker(&self) -> bool {
         self.broker.enabled && self.cluster.initial_contact_points.is_empty()
     }
 
     /// Whether `[broker]` describes this gateway's brokers, in this process or in those of `dev`.
-    #[must_use]
     pub fn has_own_brokers(&self) -> bool {
         self.embedded_broker() || self.broker.dev_cluster.is_some()
     }
@@ -105,7 +102,6 @@ impl Config {
     }
 
     /// Whether documents are kept by this gateway, rather than by the cluster or not at all.
-    #[must_use]
     pub fn has_own_documents(&self) -> bool {
         match self.documents.store {
             DocumentStore::Auto if self.has_foreign_api() => false,
@@ -122,7 +118,6 @@ impl Config {
     }
 
     /// Whether there are no searches, because the data is spread over several embedded brokers.
-    #[must_use]
     pub fn has_several_brokers(&self) -> bool {
         self.has_own_brokers() && self.broker.cluster_size > 1
     }
@@ -137,13 +132,11 @@ impl Config {
     }
 
     /// Whether polls and streams end when their token expires.
-    #[must_use]
     pub fn ends_streams_at_expiry(&self) -> bool {
         self.authentication.end_streams_at_expiry && !self.compatibility.exact
     }
 
     /// Whether the embedded broker runs and enforces its authorizations.
-    #[must_use]
     pub fn enforces_authorizations(&self) -> bool {
         self.broker.authorizations && self.embedded_broker()
     }
@@ -179,7 +172,6 @@ impl Config {
     }
 
     /// The TLS sections of the listeners, with their names.
-    #[must_use]
     pub fn server_tls(&self) -> [(&'static str, &ServerTls); 4] {
         [
             ("grpc.tls", &self.grpc.tls),

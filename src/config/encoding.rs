@@ -28,7 +28,6 @@ pub fn decode(bytes: &[u8]) -> Result<String, String> {
 
 /// The text without the bytes that [`decode`] refuses, for callers that look only for ASCII: the
 /// blocks of PEM, or the words that show whether a broken file is meant for beegate.
-#[must_use]
 pub fn legible(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).replace(['\0', '\u{feff}', char::REPLACEMENT_CHARACTER], "")
 }

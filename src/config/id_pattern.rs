@@ -13,7 +13,6 @@ pub struct IdPattern {
 
 impl IdPattern {
     /// Whether the whole id matches.
-    #[must_use]
     pub fn matches(&self, id: &str) -> bool {
         self.anchored.is_match(id)
     }

@@ -13,7 +13,6 @@ use crate::sources::layers::Loaded;
 impl Loaded {
     /// The effective configuration as TOML. A comment on each key names its source and its
     /// environment variable.
-    #[must_use]
     pub fn to_commented_toml(&self) -> String {
         let mut table = Table::try_from(&self.config).expect("a configuration is a table");
         let settings = &self.config.authentication;
@@ -69,7 +68,6 @@ fn masked(path: &str, value: &Value) -> Value {
 
 impl Config {
     /// The environment variable that sets a key.
-    #[must_use]
     pub fn variable(key: &str) -> String {
         format!("BEEGATE_{}", key.replace('.', "_").to_ascii_uppercase())
     }

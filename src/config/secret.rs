@@ -14,19 +14,16 @@ pub struct SecretUrl(String);
 
 impl SecretUrl {
     /// The URL with its credentials, for making a request.
-    #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }
 
     /// Whether no URL is configured.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The scheme and host, for clients and logs. A webhook has its secret in the path.
-    #[must_use]
     pub fn origin(&self) -> String {
         let masked = masked_webhook(&self.0);
         let Some((scheme, rest)) = masked.split_once("://") else { return masked };
@@ -63,7 +60,6 @@ pub struct NamedSecret(String);
 
 impl NamedSecret {
     /// Its name and its value; `None` if the name is invalid or its variable is not set.
-    #[must_use]
     pub fn expose(&self) -> Option<(String, String)> {
         let (name, value) = match self.0.split_once('=') {
             Some((name, value)) => (name, value.to_owned()),

@@ -1,7 +1,6 @@
 //! Durations and sizes as text.
 
 /// The warning for a bare number that is implausibly small in `unit`, which it is read in.
-#[must_use]
 pub fn lacks_unit(text: &str, unit: &str) -> Option<String> {
     let number = text.trim().parse().ok().filter(|number: &u16| (1..1000).contains(number))?;
     Some(format!("{number} means {number}{unit}; write the unit that you mean"))

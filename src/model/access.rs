@@ -31,7 +31,6 @@ impl AccessOperation {
         [Self::Deploy, Self::Start, Self::Work, Self::Message, Self::Read, Self::Operate];
 
     /// Its name in rules and metrics.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Deploy => "deploy",
@@ -44,13 +43,11 @@ impl AccessOperation {
     }
 
     /// Whether its calls name a process, a job type, a message or a signal.
-    #[must_use]
     pub const fn has_names(self) -> bool {
         !matches!(self, Self::Read | Self::Operate)
     }
 
     /// The operation of a command.
-    #[must_use]
     pub const fn of(kind: CommandKind) -> Self {
         use CommandKind::*;
         match kind {
@@ -77,7 +74,6 @@ pub struct NamePattern {
 
 impl NamePattern {
     /// Whether the whole name fits it.
-    #[must_use]
     pub fn matches(&self, name: &str) -> bool {
         let [first, middle @ .., last] = &self.parts[..] else { return self.text == name };
         let rest = name.strip_prefix(first.as_str());

@@ -68,7 +68,6 @@ pub struct ActorSnapshot<Status = serde_json::Value> {
 
 impl<Status> ActorSnapshot<Status> {
     /// The physical tenant that it serves, unless that is the default one.
-    #[must_use]
     pub fn physical_tenant(&self) -> Option<&str> {
         self.labels.get(PHYSICAL_TENANT).map(String::as_str)
     }

@@ -33,19 +33,16 @@ pub struct Subject {
 
 impl Subject {
     /// A caller of a gateway without authentication, or the gateway itself.
-    #[must_use]
     pub fn anonymous() -> Self {
         Self { anonymous: true, ..Self::default() }
     }
 
     /// The user with this name.
-    #[must_use]
     pub fn user(name: &str) -> Self {
         Self { username: Some(name.to_owned()), ..Self::default() }
     }
 
     /// The application with this client id.
-    #[must_use]
     pub fn client(id: &str) -> Self {
         Self { client_id: Some(id.to_owned()), ..Self::default() }
     }
@@ -64,13 +61,11 @@ pub enum Tenants {
 
 impl Tenants {
     /// The tenants in a list.
-    #[must_use]
     pub fn of(listed: Vec<String>) -> Self {
         if listed == [DEFAULT_TENANT] { Self::Default } else { Self::Listed(listed) }
     }
 
     /// Whether `tenant` is one of them.
-    #[must_use]
     pub fn contains(&self, tenant: &str) -> bool {
         match self {
             Self::All => true,
@@ -80,7 +75,6 @@ impl Tenants {
     }
 
     /// The tenants that the caller is assigned to. One that may use all has the default tenant.
-    #[must_use]
     pub fn assigned(&self) -> Vec<String> {
         match self {
             Self::Listed(tenants) => tenants.clone(),
@@ -114,13 +108,11 @@ pub struct Authorization {
 
 impl Authorization {
     /// Combines the encodings for brokers before 8.8 and from 8.8 on.
-    #[must_use]
     pub fn new(legacy: Bytes, claims: Bytes) -> Self {
         Self { legacy, claims, is_own_tool: false, is_for_old_brokers: false }
     }
 
     /// Replaces the encoding for brokers before 8.8.
-    #[must_use]
     pub fn with_legacy(self, legacy: Bytes) -> Self {
         Self { legacy, ..self }
     }
@@ -141,19 +133,16 @@ impl Authorization {
     }
 
     /// Whether the call is kept from brokers of this release.
-    #[must_use]
     pub fn is_too_old_for(&self, release: Release) -> bool {
         self.is_for_old_brokers && release >= Release::V8_8
     }
 
     /// The encoding for a broker of this release.
-    #[must_use]
     pub fn for_release(&self, release: Release) -> &Bytes {
         if release < Release::V8_8 { &self.legacy } else { &self.claims }
     }
 
     /// The length of the longer encoding.
-    #[must_use]
     pub fn size(&self) -> usize {
         self.legacy.len().max(self.claims.len())
     }

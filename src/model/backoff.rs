@@ -13,7 +13,6 @@ pub struct Backoff {
 
 impl Backoff {
     /// The delay after `failures` consecutive failures, counted from 1.
-    #[must_use]
     pub fn delay(&self, failures: u32) -> Duration {
         self.first.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1))).min(self.max)
     }

@@ -26,7 +26,6 @@ impl Class {
     }
 
     /// The part of a limit that commands of this class and lower ones may fill.
-    #[must_use]
     pub fn share(self, limit: usize) -> usize {
         (limit / 8 * self.eighths() + limit % 8 * self.eighths() / 8).max(1)
     }

@@ -42,37 +42,31 @@ macro_rules! command_kinds {
             pub const ALL: &'static [CommandKind] = &[$(CommandKind::$kind,)*];
 
             /// The value type the command carries.
-            #[must_use]
             pub const fn value_type(self) -> ValueType {
                 match self { $(Self::$kind => ValueType::$value_type,)* }
             }
 
             /// The intent's number.
-            #[must_use]
             pub const fn intent(self) -> u8 {
                 match self { $(Self::$kind => intent::$module::$intent,)* }
             }
 
             /// The intent's name, as clients see it in rejection messages.
-            #[must_use]
             pub const fn intent_name(self) -> &'static str {
                 match self { $(Self::$kind => stringify!($intent),)* }
             }
 
             /// Whether the command's record names its tenant.
-            #[must_use]
             pub const fn names_tenant(self) -> bool {
                 match self { $(Self::$kind => matches!(Naming::$naming, Naming::Tenant),)* }
             }
 
             /// Whether the command may start process instances.
-            #[must_use]
             pub const fn starts_instances(self) -> bool {
                 match self { $(Self::$kind => matches!(Starting::$starting, Starting::Start),)* }
             }
 
             /// The first release that supports the command; `None` if all do.
-            #[must_use]
             pub fn since(self) -> Option<Release> {
                 match self { $(Self::$kind => [$(Release::$since)?].first().copied(),)* }
             }
@@ -80,7 +74,6 @@ macro_rules! command_kinds {
 
         impl Class {
             /// The class of a command.
-            #[must_use]
             pub const fn of(kind: CommandKind) -> Self {
                 match kind { $(CommandKind::$kind => Self::$class,)* }
             }
@@ -246,7 +239,6 @@ command_kinds! {
 
 impl CommandKind {
     /// The value type a success reply must have (command-api §1.5).
-    #[must_use]
     pub const fn reply_value_type(self) -> ValueType {
         match self {
             Self::CreateProcessInstanceWithResult => ValueType::ProcessInstanceResult,
@@ -300,7 +292,6 @@ pub struct Command {
 impl Command {
     /// Sets the client's operation reference, whose 64 bits are copied unchanged (gateway-behaviour
     /// §3).
-    #[must_use]
     pub fn with_reference(self, reference: Option<u64>) -> Self {
         Self { operation_reference: reference.map(u64::cast_signed), ..self }
     }

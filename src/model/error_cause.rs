@@ -25,7 +25,6 @@ impl ErrorCause {
     pub const HEADER: &str = "beegate-cause";
 
     /// Reads the header's value. An unknown cause is none.
-    #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
         if let Some(("brokers_too_old", release)) = value.split_once('=') {
             let release = Release::of(release);
@@ -65,7 +64,6 @@ pub enum EmbeddedError {
 
 impl EmbeddedError {
     /// The error in a broker's message, if any.
-    #[must_use]
     pub fn of(message: &str) -> Option<Self> {
         // A client's names may occur in a rejection, but not at its start.
         if message.starts_with(Self::ResultCancelled.marker()) {
@@ -75,7 +73,6 @@ impl EmbeddedError {
     }
 
     /// The words that stand for it in a message.
-    #[must_use]
     pub const fn marker(self) -> &'static str {
         match self {
             Self::VariablesFull => "`broker.variables_size`",

@@ -33,7 +33,6 @@ impl Key {
     const COUNTER_BITS: u32 = 51;
 
     /// The key of `partition` with the given counter; bits of `counter` above 51 are dropped.
-    #[must_use]
     pub const fn new(partition: PartitionId, counter: u64) -> Key {
         let local = counter & ((1 << Self::COUNTER_BITS) - 1);
         Key(((partition.0 as i64) << Self::COUNTER_BITS) | local as i64)
@@ -41,13 +40,11 @@ impl Key {
 
     /// The partition number in the key, by arithmetic shift: 0 for small keys, negative for
     /// negative ones. The router checks whether that partition exists.
-    #[must_use]
     pub const fn partition_number(self) -> i64 {
         self.0 >> Self::COUNTER_BITS
     }
 
     /// The counter within the partition.
-    #[must_use]
     pub const fn counter(self) -> u64 {
         (self.0 as u64) & ((1 << Self::COUNTER_BITS) - 1)
     }
@@ -70,7 +67,6 @@ impl BrokerId {
     pub const NODES: i32 = 1 << 16;
 
     /// Its node id.
-    #[must_use]
     pub const fn node(self) -> i32 {
         self.0 % Self::NODES
     }
@@ -94,19 +90,16 @@ pub struct MemberId(pub Arc<str>);
 
 impl MemberId {
     /// Whether it has the form of a broker's id: `N`, or `zone_N` from 8.10 on.
-    #[must_use]
     pub fn is_of_broker(&self) -> bool {
         self.as_str().rsplit('_').next().is_some_and(|node| node.parse::<u32>().is_ok())
     }
 
     /// Wraps a string.
-    #[must_use]
     pub fn new(id: impl Into<Arc<str>>) -> Self {
         Self(id.into())
     }
 
     /// The id as a string.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -26,7 +26,6 @@ pub struct JavaTime<'a> {
 impl<'a> JavaTime<'a> {
     /// Reads `2030-01-31T10:00:00+01:00[Europe/Berlin]`. The seconds, the offset's minutes and the
     /// zone are optional.
-    #[must_use]
     pub fn parse(text: &'a str) -> Option<Self> {
         let (without_zone, zone) = match text.split_once('[') {
             Some((time, zone)) => (time, Some(zone.strip_suffix(']').filter(|it| is_zone(it))?)),
@@ -39,13 +38,11 @@ impl<'a> JavaTime<'a> {
     }
 
     /// Reads a time without a zone, as `OffsetDateTime.parse` does.
-    #[must_use]
     pub fn parse_without_zone(text: &'a str) -> Option<Self> {
         Self::parse(text).filter(|time| time.zone.is_none())
     }
 
     /// The instant.
-    #[must_use]
     pub fn utc(self) -> UtcTime {
         UtcTime::new(self.local, self.offset)
     }

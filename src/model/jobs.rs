@@ -60,7 +60,6 @@ pub struct ActivateJobs {
 
 impl ActivateJobs {
     /// Limits the long-polling timeout to `max_ms`. A timeout of 0 stands for `default_ms`.
-    #[must_use]
     pub fn with_max_timeout(self, max_ms: i64, default_ms: i64) -> Self {
         let requested = match self.request_timeout_ms {
             0 => default_ms,

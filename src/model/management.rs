@@ -92,7 +92,6 @@ pub enum ConfigurationRequest {
 
 impl ManagementOperation {
     /// Its name in logs.
-    #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
             Self::Configuration(request) => request.name(),
@@ -111,7 +110,6 @@ impl ManagementOperation {
     }
 
     /// Whether it changes the cluster.
-    #[must_use]
     pub fn changes(&self) -> bool {
         !matches!(
             self,
@@ -125,7 +123,6 @@ impl ManagementOperation {
 
 impl ConfigurationRequest {
     /// Its name in logs.
-    #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
             Self::Query => "cluster_configuration",

@@ -28,7 +28,6 @@ pub enum PrincipalSource {
 
 impl PrincipalSource {
     /// The name in logs and JSON.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Uri => "uri",

@@ -14,19 +14,16 @@ macro_rules! wire_enum {
 
         impl $name {
             /// The value with this number on the wire.
-            #[must_use]
             pub const fn from_wire(number: u8) -> Self {
                 match number { $($number => Self::$variant,)* other => Self::Unknown(other) }
             }
 
             /// The number on the wire.
-            #[must_use]
             pub const fn to_wire(self) -> u8 {
                 match self { $(Self::$variant => $number,)* Self::Unknown(other) => other }
             }
 
             /// The protocol's name for the value.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* Self::Unknown(_) => "SBE_UNKNOWN" }
             }

@@ -55,7 +55,6 @@ releases! {
 
 impl CamundaVersion {
     /// Whether it is a release without authorizations, whose commands name no caller.
-    #[must_use]
     pub const fn is_before_8_8(self) -> bool {
         matches!(self, Self::V8_6 | Self::V8_7)
     }
@@ -87,7 +86,6 @@ impl Release {
     }
 
     /// The release of a version string such as `8.6.0` or `8.10.0-SNAPSHOT`.
-    #[must_use]
     pub fn of(version: &str) -> Self {
         let mut numbers = version.split('.').map(str::parse);
         match (numbers.next(), numbers.next()) {
@@ -132,7 +130,6 @@ pub enum Requirement {
 
 impl Requirement {
     /// The first version that meets it.
-    #[must_use]
     pub fn since(self) -> Version {
         match self {
             Self::Field(_, since) => since,

@@ -24,13 +24,11 @@ impl Significance {
     pub const KEY: &'static str = "significance";
 
     /// Its value in that pair.
-    #[must_use]
     pub const fn code(self) -> u64 {
         self as u64
     }
 
     /// The reverse of [`Self::code`].
-    #[must_use]
     pub fn from_code(code: u64) -> Option<Self> {
         let all = [
             Self::ByLevel,

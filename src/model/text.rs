@@ -6,7 +6,6 @@ const NAME_CHARS: usize = 100;
 pub const NAME_MAX: usize = 256;
 
 /// A name that a client chose, cut off at [`NAME_MAX`].
-#[must_use]
 pub fn shortened(name: &str) -> String {
     match name.len() {
         ..=NAME_MAX => name.to_owned(),
@@ -19,7 +18,6 @@ pub fn shortened(name: &str) -> String {
 
 /// Whether a terminal or log viewer would act on this character instead of showing it: control
 /// characters, line separators, and the characters that reorder bidirectional text.
-#[must_use]
 pub fn controls_terminal(c: char) -> bool {
     let bidi = matches!(
         c,
@@ -37,7 +35,6 @@ pub fn similar<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Opt
 }
 
 /// The number of typing errors between two names.
-#[must_use]
 pub fn distance(left: &str, right: &str) -> usize {
     let fold = |text: &str| text.chars().take(NAME_CHARS).collect::<String>().to_lowercase();
     strsim::osa_distance(&fold(left), &fold(right))

@@ -13,7 +13,6 @@ pub struct Rate {
 
 impl Rate {
     /// Both numbers count as at least 1.
-    #[must_use]
     pub fn new(per_second: u32, burst: u32) -> Self {
         // Rounded up, so that the rate is never exceeded.
         let cost = 1_000_000_000_u64.div_ceil(per_second.max(1).into());

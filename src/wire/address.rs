@@ -17,7 +17,6 @@ pub struct Address {
 
 impl Address {
     /// Creates an address.
-    #[must_use]
     pub fn new(host: impl Into<Arc<str>>, port: u16) -> Self {
         Self { host: host.into(), port }
     }

@@ -29,7 +29,6 @@ const TERM_BYTES: u16 = 12;
 const GROUP_MAX: usize = 254;
 
 /// Name of the property that carries the broker info for this partition group.
-#[must_use]
 pub fn property_of(group: &str) -> String {
     if group == DEFAULT_PHYSICAL_TENANT {
         PROPERTY.to_owned()
@@ -39,7 +38,6 @@ pub fn property_of(group: &str) -> String {
 }
 
 /// The partition group that a broker info property belongs to, unless it is the default group.
-#[must_use]
 pub fn other_group(property: &str) -> Option<&str> {
     let group = property.strip_prefix(PROPERTY)?.strip_prefix(':')?;
     (!group.is_empty() && group != DEFAULT_PHYSICAL_TENANT).then_some(group)
@@ -91,21 +89,18 @@ pub enum PropertyError {
 
 impl BrokerInfo {
     /// The command API address, if it names one.
-    #[must_use]
     pub fn command_address(&self) -> Option<&str> {
         let found = self.addresses.iter().find(|(name, _)| name == COMMAND_API);
         found.map(|(_, address)| address.as_str())
     }
 
     /// Term of a partition it leads.
-    #[must_use]
     pub fn leader_term(&self, partition: PartitionId) -> Option<i64> {
         let found = self.leader_terms.iter().find(|(id, _)| *id == partition);
         found.map(|(_, term)| *term)
     }
 
     /// Health of its replica of the partition; unhealthy if none is reported.
-    #[must_use]
     pub fn health_of(&self, partition: PartitionId) -> PartitionHealth {
         let found = self.health.iter().find(|(id, _)| *id == partition);
         found.map_or(PartitionHealth::Unhealthy, |(_, health)| *health)

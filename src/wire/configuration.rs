@@ -84,7 +84,6 @@ pub enum RequestPartitions {
 
 impl RequestPartitions {
     /// Whether the partition accepts such commands.
-    #[must_use]
     pub fn accepts(&self, partition: PartitionId) -> bool {
         use request_handling::Strategy;
 
@@ -132,7 +131,6 @@ fn partition_list(mut bytes: &[u8]) -> Result<Vec<i32>, ConfigurationError> {
 }
 
 /// Encodes a configuration. The payload is empty for `None`.
-#[must_use]
 pub fn encode(topology: Option<&ClusterTopology>) -> Vec<u8> {
     GossipState { cluster_topology: topology.cloned(), ..Default::default() }.encode_to_vec()
 }
@@ -203,7 +201,6 @@ impl ClusterTopology {
     /// The newer of two configurations, or their combination if both derive from the same version
     /// (cluster-protocol §5.2). In 8.10 a member or a plan can change without a new version, so
     /// `other`, which arrived later, wins a tie.
-    #[must_use]
     pub fn merge(&self, other: &Self) -> Self {
         if self.version != other.version {
             let newer = if other.version > self.version { other } else { self };
@@ -231,7 +228,6 @@ impl ClusterTopology {
     }
 
     /// Number of brokers that belong to the cluster (cluster-protocol §5.1).
-    #[must_use]
     pub fn cluster_size(&self) -> usize {
         let gone = [State::Left as i32, State::Unknown as i32];
         self.members.values().filter(|member| !gone.contains(&member.state)).count()
@@ -247,19 +243,16 @@ impl ClusterTopology {
     }
 
     /// Number of distinct partitions.
-    #[must_use]
     pub fn partitions_count(&self) -> usize {
         self.replicas().len()
     }
 
     /// The smallest replica count of any partition; 0 without partitions.
-    #[must_use]
     pub fn replication_factor(&self) -> usize {
         self.replicas().into_values().min().unwrap_or(0)
     }
 
     /// Partition count of the correlation-key hash, when the configuration names one.
-    #[must_use]
     pub fn correlation_partitions(&self) -> Option<u32> {
         let correlation = self.routing_state.as_ref()?.message_correlation.as_ref()?;
         match correlation.correlation.as_ref()? {
@@ -270,7 +263,6 @@ impl ClusterTopology {
     }
 
     /// The member ids in lexicographic order.
-    #[must_use]
     pub fn member_ids(&self) -> Vec<MemberId> {
         self.members.keys().map(|id| MemberId::new(id.as_str())).collect()
     }

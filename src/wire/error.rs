@@ -87,7 +87,6 @@ pub enum DecodeError {
 
 impl DecodeError {
     /// The error without the properties that it is attributed to.
-    #[must_use]
     pub fn root_cause(&self) -> &Self {
         match self {
             Self::InProperty { cause, .. } => cause.root_cause(),
@@ -96,7 +95,6 @@ impl DecodeError {
     }
 
     /// Attributes the error to a property.
-    #[must_use]
     pub fn in_property(self, property: &'static str) -> Self {
         Self::InProperty { property, cause: Box::new(self) }
     }

@@ -17,7 +17,6 @@ pub const JOBS_AVAILABLE: &str = "jobsAvailable";
 const TOPICS_MAX: u32 = 1024;
 
 /// The property value that lists these topics.
-#[must_use]
 pub fn topics_to_property(topics: &BTreeSet<String>) -> String {
     STANDARD.encode(encode_topics(topics))
 }
@@ -28,7 +27,6 @@ pub fn topics_from_property(value: &str) -> Result<BTreeSet<String>, PropertyErr
 }
 
 /// Encodes a set of topics.
-#[must_use]
 pub fn encode_topics(topics: &BTreeSet<String>) -> Vec<u8> {
     let mut writer = Writer::new();
     writer.class(class::HASH_SET);
@@ -66,7 +64,6 @@ pub fn decode_topics(bytes: &[u8]) -> Result<BTreeSet<String>, DecodeError> {
 }
 
 /// Payload of [`JOBS_AVAILABLE`]: jobs of this type became available.
-#[must_use]
 pub fn encode_jobs_available(job_type: &str) -> Vec<u8> {
     Basic::String(Some(job_type.to_owned())).encode()
 }

@@ -72,7 +72,6 @@ pub struct Heartbeat {
 
 impl Heartbeat {
     /// Starts the timers of a new connection.
-    #[must_use]
     pub fn new(role: Role, now: Millis) -> Self {
         Self {
             role,
@@ -144,7 +143,6 @@ impl Heartbeat {
     }
 
     /// The action that is due now, or the time of the next check.
-    #[must_use]
     pub fn due(&self, now: Millis) -> Due {
         if let Some(give_up) = self.negotiated_timeout.map(|timeout| self.last_read + timeout) {
             return if now >= give_up { Due::Close } else { Due::At(Some(give_up)) };
@@ -213,7 +211,6 @@ pub enum Message {
 
 impl Message {
     /// Encodes the payload.
-    #[must_use]
     pub fn encode(self) -> Vec<u8> {
         let mut out = Vec::with_capacity(16);
         let mut header = |block: u16, template: u16| {

@@ -50,7 +50,6 @@ pub fn read_u32(bytes: &[u8]) -> Result<Option<(u32, usize)>, Overlong> {
 
 /// Reads a 64-bit varint from the front of `bytes`. Returns its value and length, or `None` if it
 /// is truncated.
-#[must_use]
 pub fn read_u64(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0u64;
     for index in 0..8 {
@@ -65,13 +64,11 @@ pub fn read_u64(bytes: &[u8]) -> Option<(u64, usize)> {
 }
 
 /// Maps a signed number to an unsigned one so that small magnitudes stay small.
-#[must_use]
 pub const fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
 /// Undoes [`zigzag`].
-#[must_use]
 pub const fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }

@@ -40,7 +40,6 @@ pub struct Events {
 
 impl Events {
     /// Captures what is logged from now on, from level INFO upwards.
-    #[must_use]
     pub fn capture() -> Self {
         static LOGGER: Once = Once::new();
         LOGGER.call_once(|| {
@@ -51,7 +50,6 @@ impl Events {
     }
 
     /// The lines so far that contain `text`.
-    #[must_use]
     pub fn with(&self, text: &str) -> Vec<String> {
         lines()[self.earlier..].iter().filter(|line| line.contains(text)).cloned().collect()
     }

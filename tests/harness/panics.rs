@@ -30,7 +30,6 @@ pub struct PanicCheck {
 
 impl PanicCheck {
     /// Start the gateway first, because its own hook does not pass on the panic of an actor.
-    #[must_use]
     pub fn start() -> Self {
         static HOOK: Once = Once::new();
         HOOK.call_once(|| {

@@ -47,37 +47,31 @@ impl FleetHandle {
     }
 
     /// The current view of the fleet.
-    #[must_use]
     pub fn view(&self) -> Arc<FleetView> {
         self.board.view()
     }
 
     /// Subscribes to the view of the fleet.
-    #[must_use]
     pub fn changes(&self) -> watch::Receiver<Arc<FleetView>> {
         self.board.view.subscribe()
     }
 
     /// This gateway's connections to a frontend that are not closing.
-    #[must_use]
     pub fn connections(&self, frontend: Frontend) -> u32 {
         self.shared.usage().connections(frontend).staying()
     }
 
     /// The clock that the view's timestamps use.
-    #[must_use]
     pub fn now(&self) -> Millis {
         self.shared.clock().now()
     }
 
     /// The number of announcements made.
-    #[must_use]
     pub fn announced(&self) -> u64 {
         self.board.announced.load(Relaxed)
     }
 
     /// The number of rejected announcements from other gateways.
-    #[must_use]
     pub fn refused(&self) -> u64 {
         self.board.refused.load(Relaxed)
     }
@@ -123,21 +117,18 @@ impl FleetHandle {
     }
 
     /// A broker's rack according to `fleet.broker_racks`.
-    #[must_use]
     pub fn rack_of(&self, broker: &BrokerView) -> Option<&str> {
         let host = broker.command_address.rsplit_once(':').map_or("", |(host, _)| host);
         self.racks.rack_of(broker.id.0, host)
     }
 
     /// The best gateway for each partition, for this client.
-    #[must_use]
     pub fn mapping(&self, client: &str, rack: Option<&str>) -> Vec<PartitionMapping> {
         let cluster = self.shared.view();
         fleet::partitions(&self.view(), &cluster, &|broker| self.rack_of(broker), client, rack)
     }
 
     /// The best gateway for each broker, for this client.
-    #[must_use]
     pub fn broker_mapping(&self, client: &str) -> Vec<(BrokerId, String)> {
         let cluster = self.shared.view();
         fleet::brokers(&self.view(), &cluster, &|broker| self.rack_of(broker), client)

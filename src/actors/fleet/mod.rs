@@ -76,7 +76,6 @@ pub struct FleetActor {
 
 /// Starts the actor. Until [`FleetHandle::serve`] is called, the view contains only other gateways.
 /// `advertised_host` is our host as the cluster knows it.
-#[must_use]
 pub fn start(
     shared: &Shared,
     membership: Option<Membership>,

@@ -22,7 +22,6 @@ pub struct RequestTag(Bytes);
 
 impl RequestTag {
     /// Extracts it from an encoded request.
-    #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         let end = bytes.len().saturating_sub(SEAL);
         Self(Bytes::copy_from_slice(bytes.get(end..).unwrap_or_default()))
@@ -35,7 +34,6 @@ fn about(subject: &str, to: &Address) -> Vec<u8> {
 
 impl MessageAuth {
     /// `own` is the address at which other gateways reach this one.
-    #[must_use]
     pub fn new(shared: &Shared, own: Address) -> Self {
         Self { secret: crate::fleet::secret(&shared.config().fleet), own }
     }
@@ -47,29 +45,21 @@ impl MessageAuth {
     }
 
     /// Signs a request to the gateway at `to`.
-    #[must_use]
     pub fn sign_request(&self, subject: &str, to: &Address, bytes: Bytes) -> Bytes {
         self.sealed(&about(subject, to), bytes)
     }
 
     /// Verifies that a request comes from the fleet and is addressed to us.
-    ///
-    /// # Errors
-    /// [`SealError`].
     pub fn check(&self, message: &Message) -> Result<(), SealError> {
         self.secret.verify(&about(message.subject.as_str(), &self.own), &message.payload, wall())
     }
 
     /// Signs the response to a request.
-    #[must_use]
     pub fn sign_response(&self, tag: &RequestTag, bytes: Bytes) -> Bytes {
         self.sealed(&tag.0, bytes)
     }
 
     /// Verifies that a response comes from the fleet and belongs to this request.
-    ///
-    /// # Errors
-    /// [`SealError`].
     pub fn check_response(&self, tag: &RequestTag, bytes: &[u8]) -> Result<(), SealError> {
         self.secret.verify(&tag.0, bytes, wall())
     }

@@ -25,7 +25,6 @@ pub struct Jobs {
 
 impl Jobs {
     /// Starts the job actors. They follow the cluster view on their own.
-    #[must_use]
     pub fn start(shared: &Shared, submitter: Submitter, messenger: Messenger) -> Self {
         let returner = JobReturner::new(submitter.clone());
         let activation = polling::Shards::start(shared, &submitter, &returner);
@@ -91,7 +90,6 @@ impl Jobs {
     }
 
     /// The number of open job streams. It lags slightly while streams are being opened.
-    #[must_use]
     pub fn open_streams(&self) -> usize {
         self.streams.open()
     }

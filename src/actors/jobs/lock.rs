@@ -15,21 +15,18 @@ pub struct JobLock {
 impl JobLock {
     /// The last moment at which a worker may get a job that `arrived` here at that time. The wait
     /// for the broker does not count, because the lock may have begun only at its end.
-    #[must_use]
     pub fn deliver_by(self, arrived: Millis) -> Millis {
         arrived + Millis(self.timeout.0 / 4 * 3).max(DELIVERY_MIN)
     }
 
     /// For how long the gateway may try to return the job; `None` if the command could arrive when
     /// another worker holds it.
-    #[must_use]
     pub fn time_to_return(self, now: Millis) -> Option<Millis> {
         self.time_left(RETURN_TRANSIT, now)
     }
 
     /// Like [`Self::time_to_return`], for a job that does not fit into a message. Leaving it to a
     /// short timeout would only repeat the activation for ever.
-    #[must_use]
     pub fn time_to_reject(self, now: Millis) -> Option<Millis> {
         self.time_left(RETURN_TRANSIT.min(Millis(self.timeout.0 / 2)), now)
     }

@@ -179,7 +179,6 @@ impl JobCaller {
     }
 
     /// How many deliveries the queue holds.
-    #[must_use]
     pub fn capacity(&self) -> usize {
         self.capacity
     }
@@ -213,7 +212,6 @@ impl JobCaller {
     }
 
     /// Whether the client or its session has cancelled the call.
-    #[must_use]
     pub fn is_gone(&self) -> bool {
         self.queue.is_cancelled()
     }

@@ -90,7 +90,6 @@ pub(super) enum ConnectionState {
 
 impl LeaderStatus {
     /// Whether there is a connection to the leader.
-    #[must_use]
     pub fn is_connected(&self) -> bool {
         self.connection
             .as_ref()
@@ -98,13 +97,11 @@ impl LeaderStatus {
     }
 
     /// Why the last attempt to connect failed, unless there is a connection.
-    #[must_use]
     pub fn connection_error(&self) -> Option<&str> {
         self.connection.as_ref()?.error.as_deref()
     }
 
     /// Whether there is a connection on which responses have not been overdue for long.
-    #[must_use]
     pub fn is_reachable(&self, now: Millis) -> bool {
         let silent_since = self.ejected_since.filter(|_| self.health == Fault::Silent.name());
         self.is_connected() && silent_since.is_none_or(|since| now - since <= SILENCE_MAX)

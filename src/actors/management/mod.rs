@@ -142,7 +142,6 @@ pub struct Management {
 }
 
 /// Starts the actor.
-#[must_use]
 pub fn start(shared: &Shared, messenger: Messenger) -> Mailbox<Management> {
     let state = Arc::new(State::default());
     let cell = shared.register(KIND, &[], Arc::<State>::clone(&state));

@@ -124,19 +124,16 @@ impl ActorCell {
     }
 
     /// Kind and labels: `leader-connection[partition=3]`.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// The kind of actor.
-    #[must_use]
     pub fn kind(&self) -> &'static str {
         self.kind
     }
 
     /// Its lifecycle state.
-    #[must_use]
     pub fn state(&self) -> ActorState {
         match self.state.load(Relaxed) {
             0 => ActorState::Starting,
@@ -159,7 +156,6 @@ impl ActorCell {
 
     /// Whether the actor has had work for [`STALL_TIME`] without running, because it or another
     /// actor on its thread blocks.
-    #[must_use]
     pub fn stalled(&self) -> bool {
         if !self.has_work() || self.state() != ActorState::Running {
             self.seen_waiting.store(0, Relaxed);
@@ -181,7 +177,6 @@ impl ActorCell {
     }
 
     /// A snapshot of the actor.
-    #[must_use]
     pub fn snapshot(&self) -> ActorSnapshot {
         self.snapshot_with(self.observed.to_json())
     }
@@ -299,7 +294,6 @@ pub struct WeakRegistry {
 
 impl WeakRegistry {
     /// The registry, unless all its users are gone.
-    #[must_use]
     pub fn upgrade(&self) -> Option<Registry> {
         Some(Registry { clock: self.clock, cells: self.cells.upgrade()? })
     }
@@ -307,19 +301,16 @@ impl WeakRegistry {
 
 impl Registry {
     /// An empty registry.
-    #[must_use]
     pub fn new(clock: Clock) -> Self {
         Self { clock, cells: Arc::default() }
     }
 
     /// A handle that does not keep it alive.
-    #[must_use]
     pub fn downgrade(&self) -> WeakRegistry {
         WeakRegistry { clock: self.clock, cells: Arc::downgrade(&self.cells) }
     }
 
     /// Registers an actor that is about to start.
-    #[must_use]
     pub fn register(
         &self,
         kind: &'static str,
@@ -380,26 +371,22 @@ impl Registry {
     }
 
     /// All actors' cells, by name.
-    #[must_use]
     pub fn cells(&self) -> Vec<Arc<ActorCell>> {
         let cells = self.cells.read();
         cells.values().cloned().collect()
     }
 
     /// Snapshots of all actors, by name. Never waits for an actor.
-    #[must_use]
     pub fn snapshots(&self) -> Vec<ActorSnapshot> {
         self.cells().iter().map(|cell| cell.snapshot()).collect()
     }
 
     /// Snapshots of the actors of some kinds, by name. There may be thousands of sessions.
-    #[must_use]
     pub fn snapshots_of(&self, wanted: impl Fn(&str) -> bool) -> Vec<ActorSnapshot> {
         self.cells().iter().filter(|cell| wanted(cell.kind())).map(|cell| cell.snapshot()).collect()
     }
 
     /// Snapshots of the actors that publish a `Status`, by name.
-    #[must_use]
     pub fn statuses<Status: 'static>(&self) -> Vec<ActorSnapshot<Status>> {
         self.cells().iter().filter_map(|cell| cell.status()).collect()
     }

@@ -9,7 +9,6 @@ pub struct Counted(Arc<AtomicU64>);
 
 impl Counted {
     /// Increments `count`.
-    #[must_use]
     pub fn count(count: &Arc<AtomicU64>) -> Self {
         count.fetch_add(1, Relaxed);
         Self(Arc::clone(count))

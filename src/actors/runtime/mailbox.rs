@@ -30,7 +30,6 @@ impl<M> Mail<M> {
     }
 
     /// Takes the message and counts it as received.
-    #[must_use]
     pub fn open(mut self) -> M {
         self.cell.received();
         self.message.take().expect("a mail is opened by value, so only once")
@@ -79,13 +78,11 @@ impl<A: Actor<Context = Context<A>>> Mailbox<A> {
     }
 
     /// The receiver's published state.
-    #[must_use]
     pub fn cell(&self) -> &Arc<ActorCell> {
         &self.cell
     }
 
     /// Whether the actor still accepts messages.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         self.addr.connected()
     }

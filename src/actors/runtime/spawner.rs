@@ -118,13 +118,11 @@ struct Threads {
 }
 
 /// The labels that distinguish an actor from its counterpart on the first data thread.
-#[must_use]
 pub fn of_thread(thread: usize) -> Vec<(&'static str, String)> {
     if thread == 0 { Vec::new() } else { vec![("thread", thread.to_string())] }
 }
 
 /// The shard that owns `name`.
-#[must_use]
 pub fn by_name<'a, T>(shards: &'a [T], name: &str) -> &'a T {
     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
     &shards[hash as usize % shards.len()]
@@ -158,7 +156,6 @@ impl Spawner {
 
     /// Starts no threads: all actors run on the caller's [`LocalSet`](tokio::task::LocalSet), and
     /// must be started there. It stands for `data` (at least one) data threads.
-    #[must_use]
     pub fn here(data: usize) -> Self {
         let here = Executor::Here(CancellationToken::new());
         Self::new(vec![here.clone()], here.clone(), vec![here; data.max(1)], None)
@@ -177,19 +174,16 @@ impl Spawner {
     }
 
     /// The number of data arbiters if none is configured.
-    #[must_use]
     pub fn default_data_arbiters(cores: usize) -> usize {
         cores.min(DEFAULT_DATA_MAX)
     }
 
     /// The control arbiter.
-    #[must_use]
     pub fn control(&self) -> &Executor {
         &self.inner.cluster[0]
     }
 
     /// The cluster arbiters.
-    #[must_use]
     pub fn cluster(&self) -> &[Executor] {
         &self.inner.cluster
     }
@@ -207,32 +201,27 @@ impl Spawner {
     }
 
     /// The arbiter for admin and monitoring requests, which must not delay commands or gossip.
-    #[must_use]
     pub fn for_operator(&self) -> ServingThread {
         let executor = self.inner.operators.clone();
         ServingThread { number: 0, executor, _client: Counted::count(&Arc::default()) }
     }
 
     /// The data arbiter for singleton tasks.
-    #[must_use]
     pub fn first(&self) -> &Executor {
         self.nth(0)
     }
 
     /// How many data arbiters there are.
-    #[must_use]
     pub fn data_threads(&self) -> usize {
         self.inner.data.len()
     }
 
     /// The index of the next data arbiter, round-robin.
-    #[must_use]
     pub fn next(&self) -> usize {
         self.inner.next.fetch_add(1, Relaxed) % self.data_threads()
     }
 
     /// Assigns a connection to the least loaded of the first `max` data arbiters.
-    #[must_use]
     pub fn for_client(&self, max: usize) -> ServingThread {
         let clients = self.inner.clients.iter().take(max.max(1)).enumerate();
         let fewest = clients.min_by_key(|(_, clients)| clients.load(Relaxed));
@@ -245,7 +234,6 @@ impl Spawner {
     }
 
     /// The data arbiter for the `n`-th of a fixed set of actors.
-    #[must_use]
     pub fn nth(&self, n: usize) -> &Executor {
         let data = &self.inner.data;
         data.get(n % data.len()).expect("there is at least one data arbiter")
@@ -262,7 +250,6 @@ impl Spawner {
     }
 
     /// Whether [`Spawner::stop`] waits for threads.
-    #[must_use]
     pub fn has_threads(&self) -> bool {
         self.inner.threads.is_some()
     }

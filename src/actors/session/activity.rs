@@ -29,7 +29,6 @@ pub struct Activity {
 
 impl Activity {
     /// Creates the counters of a new connection, which has yet to send its preface.
-    #[must_use]
     pub fn new() -> Arc<Self> {
         Arc::new(Self {
             opened: instant(),
@@ -43,7 +42,6 @@ impl Activity {
     }
 
     /// Time since the connection was opened.
-    #[must_use]
     pub fn age(&self) -> Duration {
         instant().saturating_duration_since(self.opened)
     }
@@ -53,14 +51,12 @@ impl Activity {
     }
 
     /// Counts a call until the returned guard is dropped.
-    #[must_use]
     pub fn begin(self: &Arc<Self>) -> ActiveCall {
         let others = self.calls.fetch_add(1, Relaxed);
         ActiveCall { activity: Arc::clone(self), others }
     }
 
     /// The number of open calls.
-    #[must_use]
     pub fn calls(&self) -> usize {
         self.calls.load(Relaxed)
     }
@@ -104,7 +100,6 @@ pub struct ActiveCall {
 
 impl ActiveCall {
     /// The number of the connection's calls that were open when this one began.
-    #[must_use]
     pub fn others(&self) -> usize {
         self.others
     }

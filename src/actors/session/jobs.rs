@@ -25,13 +25,11 @@ use beegate_request_log::current;
 
 impl SessionHandle {
     /// Returns a handle whose polls and job streams count against the quotas of `tenants`.
-    #[must_use]
     pub fn with_job_quotas(self, tenants: Vec<String>) -> Self {
         Self { job_tenants: tenants, ..self }
     }
 
     /// Polls for jobs. The deliveries end when the poll is complete.
-    #[must_use]
     pub fn activate_jobs(&self, mut poll: ActivateJobs) -> JobDeliveries {
         let held =
             self.quota(QuotaUse::Work(Use::Poll), self.job_tenants.iter().map(String::as_str));
@@ -42,13 +40,11 @@ impl SessionHandle {
     }
 
     /// Opens a job stream.
-    #[must_use]
     pub fn stream_jobs(&self, stream: StreamJobs) -> JobDeliveries {
         self.stream_jobs_for(stream, false)
     }
 
     /// Opens a job stream for a library whose workers do or do not poll beside their streams.
-    #[must_use]
     pub fn stream_jobs_for(&self, mut stream: StreamJobs, library_polls: bool) -> JobDeliveries {
         let held =
             self.quota(QuotaUse::Work(Use::Stream), self.job_tenants.iter().map(String::as_str));
@@ -154,7 +150,6 @@ pub struct JobDeliveries {
 impl JobDeliveries {
     /// Has the session end the call when `revoked` resolves, for credentials that can become
     /// invalid before they expire.
-    #[must_use]
     pub fn end_when(self, revoked: Option<BoxFuture<'static, EndReason>>) -> Self {
         if let Some(revoked) = revoked {
             self.session.mailbox.send(Message::EndWhen(self.id, revoked));
@@ -173,7 +168,6 @@ impl JobDeliveries {
     }
 
     /// The counters of the call's connection.
-    #[must_use]
     pub fn activity(&self) -> &Activity {
         &self.session.state.activity
     }
@@ -207,7 +201,6 @@ impl JobDeliveries {
 
     /// Why the session ended the call, if it did. A stream reports this to its client. A poll just
     /// ends, because clients drop the jobs of a failed poll, and the next one gets the error.
-    #[must_use]
     pub fn end_reason(&self) -> Option<EndReason> {
         self.queue.end_reason()
     }

@@ -36,7 +36,6 @@ pub struct ConnectionLimits {
 
 impl ConnectionLimits {
     /// The limits of a gRPC connection.
-    #[must_use]
     pub fn grpc(grpc: &Grpc, abuse: &Abuse) -> Self {
         Self {
             age: grpc.max_connection_age,
@@ -47,7 +46,6 @@ impl ConnectionLimits {
     }
 
     /// The limits of a REST connection.
-    #[must_use]
     pub fn rest(rest: &Rest, abuse: &Abuse) -> Self {
         Self {
             age: rest.max_connection_age,
@@ -58,7 +56,6 @@ impl ConnectionLimits {
     }
 
     /// Disables the idle limit, for protocols whose library enforces it.
-    #[must_use]
     pub fn without_idle(self) -> Self {
         Self { idle: Duration::ZERO, ..self }
     }

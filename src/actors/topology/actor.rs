@@ -66,7 +66,6 @@ pub struct Topology {
 
 /// Starts the topology actor. It publishes the view of the default physical tenant to `shared`, and
 /// those of the other physical tenants to `paths`.
-#[must_use]
 pub(crate) fn start(
     shared: &Shared,
     membership: Membership,

@@ -29,7 +29,6 @@ pub struct HealthService {
 impl HealthService {
     /// A service that reports `serving`, unless the gateway is cut off, lacks an authentication
     /// mode for its brokers, or has never been able to check credentials.
-    #[must_use]
     pub fn new(
         serving: watch::Receiver<bool>,
         cut_off: watch::Receiver<bool>,

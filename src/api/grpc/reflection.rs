@@ -56,7 +56,6 @@ impl Reflection {
     }
 
     /// Whether the path belongs to a reflection service.
-    #[must_use]
     pub fn serves(path: &str) -> bool {
         path.starts_with(V1) || path.starts_with(V1ALPHA)
     }

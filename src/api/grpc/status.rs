@@ -40,7 +40,6 @@ const DOMAIN: &str = "beegate";
 
 /// The status of an error, with its code and message repeated in `grpc-status-details-bin`
 /// (gateway-behaviour §2).
-#[must_use]
 pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
     explained_status(error, None, compatibility)
 }
@@ -85,7 +84,6 @@ pub(super) fn explained_status(
 
 /// The status of a message over the size limit; `size` is unknown for compressed ones. The JVM
 /// gateway sends no details with it (gateway-behaviour §2).
-#[must_use]
 pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility) -> Status {
     note(|note| {
         note.blame = Blame::Size;

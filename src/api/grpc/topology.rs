@@ -11,7 +11,6 @@ use beegate_proto::gateway as pb;
 use pb::partition::{PartitionBrokerHealth, PartitionBrokerRole};
 
 /// The cluster as clients see it. Never fails; it is nearly empty until a broker is known.
-#[must_use]
 pub fn topology(
     view: &ClusterView,
     Compatibility { exact: is_exact }: Compatibility,

@@ -24,7 +24,6 @@ fn limit_and_reserve() -> (usize, usize) {
 }
 
 /// The sessions that fit below the reserve, beside as many descriptors again for the gateway.
-#[must_use]
 pub fn sessions_max() -> usize {
     let (limit, reserve) = limit_and_reserve();
     limit - 2 * reserve

@@ -180,7 +180,6 @@ impl Server {
     }
 
     /// Returns a handle that stops the server.
-    #[must_use]
     pub fn handle(&self) -> ServerHandle {
         self.handle.clone()
     }

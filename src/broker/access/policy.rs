@@ -14,7 +14,6 @@ pub struct Memberships(BTreeSet<Entity>);
 
 impl Memberships {
     /// The memberships of a caller. Groups from its token replace the stored ones.
-    #[must_use]
     pub fn of(directory: &Directory, subject: &Subject) -> Self {
         let client = subject.client_id.as_ref().map(|id| EntityType::Client.with_id(id));
         let user = subject.username.as_ref().map(|name| EntityType::User.with_id(name));
@@ -38,13 +37,11 @@ impl Memberships {
     }
 
     /// The ids of one type, sorted.
-    #[must_use]
     pub fn ids(&self, kind: EntityType) -> Vec<String> {
         self.0.iter().filter(|entity| entity.kind == kind).map(|entity| entity.id.clone()).collect()
     }
 
     /// The authorizations of the caller that has these memberships.
-    #[must_use]
     pub fn grants(&self, directory: &Directory, subject: &Subject) -> Grants {
         Grants {
             subject: subject.clone(),

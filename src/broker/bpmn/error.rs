@@ -93,7 +93,6 @@ impl Findings {
     }
 
     /// Whether there are no findings.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }

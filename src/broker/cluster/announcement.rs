@@ -6,7 +6,6 @@ use beegate_wire::address::Address;
 use beegate_wire::broker_info::{BrokerInfo, COMMAND_API};
 
 /// Builds the announcement. This broker is the only replica of the partitions that it leads.
-#[must_use]
 pub fn broker_info(
     leadership: &Leadership,
     command_address: &Address,

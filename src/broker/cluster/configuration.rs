@@ -45,7 +45,6 @@ const CHANGES: [&str; 13] = [
 ];
 
 /// The current configuration of this broker's cluster.
-#[must_use]
 pub fn current(node: &Node) -> ClusterTopology {
     let partitions = node.partitions.iter().map(Partition::id);
     let topology = build(&node.leadership, partitions, node.last_change.load(Ordering::Relaxed));

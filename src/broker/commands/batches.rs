@@ -214,7 +214,6 @@ async fn send(
 }
 
 /// The action of a batch operation lifecycle command; `None` for other commands.
-#[must_use]
 pub fn action(value_type: ValueType, intent: u8) -> Option<BatchAction> {
     match (value_type, intent) {
         (ValueType::BatchOperationLifecycleManagement, intents::CANCEL) => {

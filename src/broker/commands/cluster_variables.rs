@@ -19,7 +19,6 @@ use beegate_wire::record::{ClusterVariableRecord, Record as _, property_bytes, w
 pub type Operation = fn(Item) -> Change;
 
 /// The operation of a cluster variable command; `None` for other commands.
-#[must_use]
 pub fn operation(value_type: ValueType, intent: u8) -> Option<Operation> {
     match (value_type, intent) {
         (ValueType::ClusterVariable, intents::CREATE) => Some(Change::Create),

@@ -39,14 +39,12 @@ pub struct Context {
 
 impl Context {
     /// The time at which a command holds the partitions' clocks.
-    #[must_use]
     pub fn pinned_clock(&self) -> Option<Millis> {
         self.node.partitions.iter().find_map(Partition::pinned_clock)
     }
 
     /// If the clock is stopped, says so and how to start it. The partitions' clocks and the broker's
     /// are stopped through different APIs, and the former take precedence.
-    #[must_use]
     pub fn stopped_clock(&self) -> Option<String> {
         let (at, reset) = match self.pinned_clock() {
             Some(at) => (at, "`beegate clock reset`"),

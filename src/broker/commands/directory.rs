@@ -33,7 +33,6 @@ pub struct DirectoryCommand {
 }
 
 /// The directory command with this type and intent; `None` for other commands.
-#[must_use]
 pub fn command(value_type: ValueType, intent: u8) -> Option<DirectoryCommand> {
     use CommandKind as Kind;
     let collection = match value_type {

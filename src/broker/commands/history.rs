@@ -35,7 +35,6 @@ pub async fn run(context: Arc<Context>) {
 }
 
 /// Whether a command is a resource deletion with `deleteHistory`.
-#[must_use]
 pub fn is_requested(value_type: ValueType, record: &Bytes) -> bool {
     value_type == ValueType::ResourceDeletion && flag(record).unwrap_or(false)
 }

@@ -16,7 +16,6 @@ impl Default for CurrentMode {
 
 impl CurrentMode {
     /// The mode's name.
-    #[must_use]
     pub fn name(&self) -> &'static str {
         match *self.0.lock() {
             ExportingMode::Resumed => "EXPORTING",
@@ -26,7 +25,6 @@ impl CurrentMode {
     }
 
     /// Whether exporting is paused.
-    #[must_use]
     pub fn is_paused(&self) -> bool {
         *self.0.lock() == ExportingMode::Paused
     }

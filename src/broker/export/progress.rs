@@ -52,7 +52,6 @@ struct Partition {
 
 impl Progress {
     /// Starts without progress.
-    #[must_use]
     pub fn new(now: Millis) -> Self {
         Self { first: first_position(now), partitions: BTreeMap::new() }
     }
@@ -80,14 +79,12 @@ impl Progress {
     }
 
     /// The engine position up to which each partition was exported.
-    #[must_use]
     pub fn positions(&self) -> BTreeMap<PartitionId, u64> {
         self.partitions.iter().map(|(id, progress)| (PartitionId(*id), progress.taken)).collect()
     }
 
     /// Loads the progress of the exporter with this name. Starts over if there is none, with a
     /// warning if the file is unreadable.
-    #[must_use]
     pub fn load(dir: &Path, number: usize, name: &str, now: Millis) -> Self {
         let own = path(dir, number);
         // Its number changes when an earlier entry of the configuration is added or removed.

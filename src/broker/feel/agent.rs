@@ -14,13 +14,11 @@ const DETAILS: [&str; 4] = ["description", "type", "schema", "options"];
 
 impl Expression {
     /// Returns a context for each `fromAi` call, with the parameter's name and details.
-    #[must_use]
     pub fn agent_parameters(&self) -> Vec<Value> {
         self.agent_calls().into_iter().filter_map(parameter).collect()
     }
 
     /// The first `fromAi` argument that cannot be read from the model, as an error message.
-    #[must_use]
     pub fn agent_parameter_problem(&self) -> Option<String> {
         let (name, expected) = self.agent_calls().into_iter().find_map(invalid_argument)?;
         Some(format!("Expected fromAi() parameter '{name}' to be {expected}."))

@@ -9,7 +9,6 @@ use crate::parse::{parser, unary_tests};
 
 /// A warning for each call, in an expression or in unary tests, that matches no function of the
 /// release. Names that the text binds, or that are `defined` around it, may be functions.
-#[must_use]
 pub fn unknown_calls(text: &str, release: Release, defined: &[&str]) -> Vec<String> {
     let roots = roots(text);
     let mut pending = Vec::from_iter(&roots);

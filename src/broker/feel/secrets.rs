@@ -29,7 +29,6 @@ pub struct CamundaPath<'a> {
 
 impl<'a> CamundaPath<'a> {
     /// The name of the secret that it refers to, if it does.
-    #[must_use]
     pub fn secret(&self) -> Option<&'a str> {
         if let ["secrets", name] = self.names[..] { Some(name) } else { None }
     }
@@ -48,7 +47,6 @@ enum Role {
 
 impl Expression {
     /// Its paths into the `camunda` context.
-    #[must_use]
     pub fn camunda_paths(&self) -> Vec<CamundaPath<'_>> {
         let mut found = Vec::new();
         if let Some(expr) = self.0.expr.as_ref().filter(|_| self.text().contains("camunda")) {
@@ -58,7 +56,6 @@ impl Expression {
     }
 
     /// The secrets that it names in a string, where they are not references.
-    #[must_use]
     pub fn quoted_secrets(&self) -> Vec<&str> {
         let mut texts = Vec::from_iter(self.static_text());
         let mut open = Vec::from_iter(&self.0.expr);

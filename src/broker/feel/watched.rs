@@ -23,14 +23,12 @@ impl<'a> Watched<'a> {
     pub const SHOWN_CHARS: usize = 8191;
 
     /// Watches `scope`.
-    #[must_use]
     pub fn new(scope: &'a dyn Scope) -> Self {
         Self { scope, reads: RefCell::default() }
     }
 
     /// The names that were read, in order, each with its value if there is such a variable. A value
     /// is cut off somewhere after [`Self::SHOWN_CHARS`], so that its size adds no cost.
-    #[must_use]
     pub fn into_reads(self) -> Vec<(String, Option<Value>)> {
         self.reads.into_inner()
     }

@@ -66,7 +66,6 @@ enum PushError {
 
 impl Jobs {
     /// Creates it without registrations.
-    #[must_use]
     pub fn new(
         partitions: Partitions,
         membership: Membership,
@@ -86,19 +85,16 @@ impl Jobs {
     }
 
     /// Number of registrations.
-    #[must_use]
     pub fn registrations(&self) -> usize {
         self.streams.lock().registrations()
     }
 
     /// All job streams, in the JSON of a JVM broker.
-    #[must_use]
     pub fn describe_streams(&self) -> Vec<serde_json::Value> {
         self.streams.lock().describe()
     }
 
     /// All job streams, as the engines see them.
-    #[must_use]
     pub fn list_streams(&self) -> Vec<JobStream> {
         self.streams.lock().list(|caller| self.authority.access(caller))
     }

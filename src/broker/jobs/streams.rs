@@ -56,7 +56,6 @@ struct Registered {
 
 /// Whether the set of logical streams changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[must_use]
 pub enum Change {
     /// It changed, so the engines must be updated.
     Set,
@@ -66,7 +65,6 @@ pub enum Change {
 
 impl Streams {
     /// Creates an empty registry with a capacity of `limit` registrations.
-    #[must_use]
     pub const fn new(limit: usize) -> Self {
         Self { logical: BTreeMap::new(), next_id: 1, registrations: 0, limit }
     }
@@ -128,7 +126,6 @@ impl Streams {
     }
 
     /// The logical streams, each with the access that `access_of` gives its caller.
-    #[must_use]
     pub fn list(&self, access_of: impl Fn(&BrokerCaller) -> Access) -> Vec<JobStream> {
         let resolve = |(id, logical): (&StreamId, &Logical)| {
             let Registered { stream, caller, assigned } = &logical.registered;
@@ -141,13 +138,11 @@ impl Streams {
     }
 
     /// The consumers of a logical stream, in order of registration.
-    #[must_use]
     pub fn consumers(&self, id: StreamId) -> Vec<Consumer> {
         self.logical.get(&id).map(|logical| logical.consumers.clone()).unwrap_or_default()
     }
 
     /// The logical streams with their consumers, in the JSON of a JVM broker.
-    #[must_use]
     pub fn describe(&self) -> Vec<Value> {
         let consumer = |consumer: &Consumer| json!({"id": consumer.id.to_string(), "receiver": consumer.member.to_string()});
         let describe = |logical: &Logical| {
@@ -168,7 +163,6 @@ impl Streams {
     }
 
     /// Number of registrations.
-    #[must_use]
     pub const fn registrations(&self) -> usize {
         self.registrations
     }

@@ -23,7 +23,6 @@ pub struct ClusterVariable {
 
 impl ClusterVariable {
     /// The id of a variable's entry.
-    #[must_use]
     pub fn id(tenant: Option<&str>, name: &str) -> String {
         json!([tenant, name]).to_string()
     }

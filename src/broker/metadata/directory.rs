@@ -47,13 +47,11 @@ fn grant_position(authorization: &Authorization) -> (String, Scope, Key) {
 
 impl Directory {
     /// Whether an entry belongs to the directory.
-    #[must_use]
     pub fn holds(entry: &Entry) -> bool {
         Collection::of_entry(entry).is_some()
     }
 
     /// Its whole content.
-    #[must_use]
     pub fn to_entries(&self) -> Vec<Entry> {
         self.items.values().flat_map(BTreeMap::values).map(Item::to_entry).collect()
     }
@@ -64,13 +62,11 @@ impl Directory {
     }
 
     /// The item of a collection with this id.
-    #[must_use]
     pub fn get(&self, collection: Collection, id: &str) -> Option<&Item> {
         self.items.get(&collection)?.get(id)
     }
 
     /// The stored item that has the collection and the id of `item`.
-    #[must_use]
     pub fn stored(&self, item: &Item) -> Option<&Item> {
         self.get(item.collection(), &item.id())
     }
@@ -80,13 +76,11 @@ impl Directory {
     }
 
     /// Whether an identity is stored.
-    #[must_use]
     pub fn contains(&self, entity: &Entity) -> bool {
         self.identity(entity).is_some()
     }
 
     /// A user.
-    #[must_use]
     pub fn user(&self, name: &str) -> Option<&User> {
         match self.get(Collection::Users, name)? {
             Item::User(user) => Some(user),
@@ -95,7 +89,6 @@ impl Directory {
     }
 
     /// A group, a role or a tenant.
-    #[must_use]
     pub fn container(&self, entity: &Entity) -> Option<&Container> {
         match self.identity(entity)? {
             Item::Container(container) => Some(container),
@@ -112,7 +105,6 @@ impl Directory {
     }
 
     /// A number that grows whenever the users change.
-    #[must_use]
     pub const fn users_revision(&self) -> u64 {
         self.users_revision
     }

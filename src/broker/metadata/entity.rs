@@ -25,7 +25,6 @@ pub enum EntityType {
 
 impl EntityType {
     /// Its name in the API and in stored entries.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Client => "CLIENT",
@@ -45,7 +44,6 @@ impl EntityType {
     }
 
     /// The identity of this type with an id.
-    #[must_use]
     pub fn with_id(self, id: impl Into<String>) -> Entity {
         Entity { kind: self, id: id.into() }
     }
@@ -63,13 +61,11 @@ pub struct Entity {
 
 impl Entity {
     /// The owner that an authorization or a stored membership names.
-    #[must_use]
     pub fn owner_in(fields: &Fields) -> Self {
         EntityType::parse(text(fields, "ownerType")).with_id(text(fields, "ownerId"))
     }
 
     /// The member that a command or a stored membership names.
-    #[must_use]
     pub fn member_in(fields: &Fields) -> Self {
         EntityType::parse(text(fields, "entityType")).with_id(text(fields, "entityId"))
     }
@@ -86,14 +82,12 @@ pub struct Membership {
 
 impl Membership {
     /// Whether it gives this role to a user.
-    #[must_use]
     pub fn is_user_in_role(&self, role: &str) -> bool {
         let Self { owner, member } = self;
         member.kind == EntityType::User && owner.kind == EntityType::Role && owner.id == role
     }
 
     /// The id of its entry.
-    #[must_use]
     pub fn id(&self) -> String {
         let Self { owner, member } = self;
         json!([owner.kind.name(), owner.id, member.kind.name(), member.id]).to_string()

@@ -45,7 +45,6 @@ impl fmt::Debug for Metadata {
 
 impl Metadata {
     /// Starts with the entries of a log.
-    #[must_use]
     pub fn new(log: Option<Partition>, entries: &[Entry]) -> Arc<Self> {
         let mut directory = Directory::default();
         directory.apply(entries);
@@ -67,19 +66,16 @@ impl Metadata {
 
     /// The directory, with every acknowledged change. A change copies it while somebody holds it, so
     /// do not keep it across an `await`.
-    #[must_use]
     pub fn current(&self) -> Arc<Directory> {
         Arc::clone(&self.directory.borrow())
     }
 
     /// Watches the directory.
-    #[must_use]
     pub fn subscribe(&self) -> watch::Receiver<Arc<Directory>> {
         self.directory.subscribe()
     }
 
     /// The global task listeners, in call order.
-    #[must_use]
     pub fn task_listeners(&self) -> Vec<TaskListener> {
         task_listeners::all(&self.current())
     }
@@ -102,7 +98,6 @@ impl Metadata {
     }
 
     /// All cluster variables, as engines need them.
-    #[must_use]
     pub fn cluster_variables(&self) -> ClusterVariables {
         let mut variables = ClusterVariables::default();
         for item in self.current().items(Collection::Variables) {
@@ -114,7 +109,6 @@ impl Metadata {
     }
 
     /// The present value of one cluster variable, as engines need it.
-    #[must_use]
     pub fn cluster_variable(&self, tenant: Option<String>, name: String) -> VariableChange {
         let id = ClusterVariable::id(tenant.as_deref(), &name);
         let (value, has_secrets) = match self.current().get(Collection::Variables, &id) {
@@ -138,9 +132,6 @@ impl Metadata {
     }
 
     /// Makes a change to the directory, and returns the key of a new authorization.
-    ///
-    /// # Errors
-    /// See [`DirectoryError`].
     pub async fn change(self: &Arc<Self>, mut change: Change) -> Result<Key, DirectoryError> {
         let mut transaction = self.begin().await?;
         let mut key = Key::NONE;

@@ -56,7 +56,6 @@ pub struct Container {
 
 impl Container {
     /// One without a description.
-    #[must_use]
     pub fn new(entity: Entity, name: &str) -> Self {
         Self { entity, name: Some(name.to_owned()), description: None }
     }
@@ -105,7 +104,6 @@ impl MappingRule {
     }
 
     /// Whether the claim of a token is the value, or a list that contains it.
-    #[must_use]
     pub fn matches(&self, token: &Json) -> bool {
         let mut selected = self.claim.iter().flat_map(|claim| claim.select(token));
         selected.any(|claim| match claim {

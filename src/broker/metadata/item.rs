@@ -46,7 +46,6 @@ impl Collection {
     ];
 
     /// The name under which its entries are stored.
-    #[must_use]
     pub const fn table(self) -> &'static str {
         match self {
             Self::Users => "users",
@@ -63,13 +62,11 @@ impl Collection {
     }
 
     /// The collection of an entry; `None` if the directory does not hold it.
-    #[must_use]
     pub fn of_entry(entry: &Entry) -> Option<Self> {
         Self::ALL.into_iter().find(|collection| collection.table() == entry.table)
     }
 
     /// The collection of the identities of a type; `None` if they are not stored.
-    #[must_use]
     pub const fn of_entity(kind: EntityType) -> Option<Self> {
         match kind {
             EntityType::User => Some(Self::Users),
@@ -105,7 +102,6 @@ pub enum Item {
 
 impl Item {
     /// Reads the fields of an entry, or those of a command's record, which have the same names.
-    #[must_use]
     pub fn from_fields(collection: Collection, fields: &Fields) -> Self {
         let container = |kind| Self::Container(Container::from_fields(kind, fields));
         match collection {
@@ -123,7 +119,6 @@ impl Item {
     }
 
     /// The fields of its entry.
-    #[must_use]
     pub fn to_fields(&self) -> Fields {
         match self {
             Self::User(user) => user.to_fields(),
@@ -140,7 +135,6 @@ impl Item {
     }
 
     /// Its collection.
-    #[must_use]
     pub const fn collection(&self) -> Collection {
         match self {
             Self::User(_) => Collection::Users,
@@ -159,7 +153,6 @@ impl Item {
     }
 
     /// Its id in its collection.
-    #[must_use]
     pub fn id(&self) -> String {
         match self {
             Self::User(user) => user.username.clone(),
@@ -176,19 +169,16 @@ impl Item {
     }
 
     /// Its id among the items of all collections.
-    #[must_use]
     pub fn address(&self) -> String {
         format!("{}/{}", self.collection().table(), self.id())
     }
 
     /// The mark that it goes when the configuration no longer has it.
-    #[must_use]
     pub fn seeded_mark(&self) -> Self {
         Self::Provisioned(format!("seeded/{}", self.address()))
     }
 
     /// The identity that it is, if it is one.
-    #[must_use]
     pub fn entity(&self) -> Option<Entity> {
         match self {
             Self::User(user) => Some(EntityType::User.with_id(&user.username)),
@@ -199,13 +189,11 @@ impl Item {
     }
 
     /// The entry that stores it.
-    #[must_use]
     pub fn to_entry(&self) -> Entry {
         Entry::put(self.collection().table(), self.id(), self.to_fields())
     }
 
     /// The entry that deletes it.
-    #[must_use]
     pub fn to_deletion(&self) -> Entry {
         Entry::delete(self.collection().table(), self.id())
     }

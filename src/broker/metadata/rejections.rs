@@ -9,7 +9,6 @@ use beegate_model::RejectionType;
 
 impl DirectoryError {
     /// The type and the reason with which a change is rejected.
-    #[must_use]
     pub fn rejection(&self, change: &Change) -> (RejectionType, String) {
         let rejection = match self {
             Self::AlreadyExists | Self::ClaimTaken => RejectionType::AlreadyExists,

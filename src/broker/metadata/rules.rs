@@ -23,7 +23,6 @@ pub enum Change {
 
 impl Change {
     /// What it does, for messages.
-    #[must_use]
     pub const fn verb(&self) -> &'static str {
         match self {
             Self::Create(_) => "create",

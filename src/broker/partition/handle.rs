@@ -118,13 +118,11 @@ impl Partition {
     }
 
     /// The partition's id.
-    #[must_use]
     pub const fn id(&self) -> PartitionId {
         self.id
     }
 
     /// Dead if its engine has failed, and unhealthy while it refuses all commands.
-    #[must_use]
     pub fn health(&self) -> PartitionHealth {
         if self.shared.dead.load(Ordering::Relaxed) {
             PartitionHealth::Dead
@@ -136,7 +134,6 @@ impl Partition {
     }
 
     /// Why it refuses all commands at the moment, if it does.
-    #[must_use]
     pub fn refusal(&self) -> Option<String> {
         self.shared.stats().refusal.clone()
     }
@@ -156,19 +153,16 @@ impl Partition {
     }
 
     /// The term in which this broker leads it, if it does.
-    #[must_use]
     pub fn term(&self) -> Option<i64> {
         Some(self.shared.term.load(Ordering::Relaxed)).filter(|term| *term > 0)
     }
 
     /// The number of queued commands.
-    #[must_use]
     pub fn queued_commands(&self) -> usize {
         self.shared.queued_commands.load(Ordering::Relaxed)
     }
 
     /// When it next has work without a new input. The earliest time of all while it is at work.
-    #[must_use]
     pub fn next_due(&self) -> Option<Millis> {
         let messages = self.shared.queued_messages.load(Ordering::Relaxed);
         let is_busy = self.queued_commands() + messages > 0;
@@ -178,13 +172,11 @@ impl Partition {
     }
 
     /// The time at which a command has stopped its clock.
-    #[must_use]
     pub fn pinned_clock(&self) -> Option<Millis> {
         *self.shared.pinned_clock.lock()
     }
 
     /// The maximum number of queued commands.
-    #[must_use]
     pub fn command_limit(&self) -> usize {
         self.shared.command_limit.load(Ordering::Relaxed)
     }
@@ -196,7 +188,6 @@ impl Partition {
     }
 
     /// Its statistics.
-    #[must_use]
     pub fn stats(&self) -> PartitionStats {
         self.shared.stats().clone()
     }

@@ -74,9 +74,6 @@ pub struct Recovered<P> {
 
 impl<P: Processor> Recovered<P> {
     /// Recovers the partition from its log if this broker is the leader; otherwise returns `None`.
-    ///
-    /// # Errors
-    /// See [`LeadError`].
     pub fn read(
         partition: PartitionId,
         mut processor: P,
@@ -119,9 +116,6 @@ impl<P: Processor> Recovered<P> {
     }
 
     /// Converts a log of format 1, with these first entries.
-    ///
-    /// # Errors
-    /// The write failed.
     pub fn upgrade(&mut self, entries: Vec<Entry>) -> Result<(), StoreError> {
         let Some(store) = self.store.as_mut().filter(|store| store.is_outdated()) else {
             return Ok(());
@@ -132,9 +126,6 @@ impl<P: Processor> Recovered<P> {
     }
 
     /// Completes a purge that was interrupted.
-    ///
-    /// # Errors
-    /// The write failed.
     pub fn purge(&mut self) -> Result<(), StoreError> {
         let Some(store) = &mut self.store else { return Ok(()) };
         let path = store.path().to_owned();
@@ -175,9 +166,6 @@ impl<P: Processor> Recovered<P> {
     }
 
     /// Starts the log writer, which asks for a snapshot when the events exceed `log_bytes`.
-    ///
-    /// # Errors
-    /// See [`LeadError`].
     pub fn start(mut self, now: Millis, log_bytes: usize) -> Result<LeaderState<P>, LeadError> {
         self.upgrade(Vec::new())?;
         let Self { partition, mut processor, term, store, .. } = self;

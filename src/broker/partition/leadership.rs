@@ -32,7 +32,6 @@ pub struct Leadership {
 
 impl Leadership {
     /// Creates it from this broker's configuration.
-    #[must_use]
     pub fn new(config: &config::Broker) -> Self {
         Self {
             node: BrokerId(config.node_id),
@@ -43,19 +42,16 @@ impl Leadership {
     }
 
     /// This broker.
-    #[must_use]
     pub const fn node(&self) -> BrokerId {
         self.node
     }
 
     /// The number of brokers.
-    #[must_use]
     pub const fn cluster_size(&self) -> u16 {
         self.cluster_size
     }
 
     /// The number of partitions.
-    #[must_use]
     pub const fn partitions(&self) -> u16 {
         self.partitions
     }
@@ -71,7 +67,6 @@ impl Leadership {
     }
 
     /// The broker that leads a partition unless it was handed over.
-    #[must_use]
     pub fn primary(&self, partition: PartitionId) -> BrokerId {
         if self.is_alone() {
             return self.node;
@@ -113,7 +108,6 @@ impl Leadership {
     }
 
     /// The path of a partition's log; `None` without a data directory.
-    #[must_use]
     pub fn store(&self, partition: PartitionId) -> Option<PathBuf> {
         Some(self.data.as_ref()?.join(format!("partition-{partition}.db")))
     }

@@ -79,13 +79,11 @@ impl LogWriter {
     }
 
     /// The current write error, if any.
-    #[must_use]
     pub fn failure(&self) -> Option<String> {
         self.shared.failure().clone()
     }
 
     /// Whether a snapshot is due.
-    #[must_use]
     pub fn wants_snapshot(&self) -> bool {
         self.shared.wants_snapshot.load(Ordering::Relaxed)
     }

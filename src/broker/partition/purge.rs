@@ -8,7 +8,6 @@ pub struct PurgeBarrier(Barrier);
 
 impl PurgeBarrier {
     /// A barrier for this many partitions and one coordinator.
-    #[must_use]
     pub fn new(partitions: usize) -> Self {
         Self(Barrier::new(partitions + 1))
     }

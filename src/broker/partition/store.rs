@@ -173,9 +173,6 @@ impl Store {
     }
 
     /// Opens the file and reads it. Its content stays as it is, also in an earlier format.
-    ///
-    /// # Errors
-    /// See [`StoreError`].
     pub fn open(
         path: &Path,
         partition: PartitionId,
@@ -240,21 +237,16 @@ impl Store {
     }
 
     /// The file.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// Whether it has format 1, which cannot be written before [`Store::upgrade`].
-    #[must_use]
     pub const fn is_outdated(&self) -> bool {
         self.format < 2
     }
 
     /// Converts format 1 to the current one, atomically with these first entries.
-    ///
-    /// # Errors
-    /// The write failed.
     pub fn upgrade(&mut self, entries: &[Entry]) -> Result<(), StoreError> {
         let mut upgrade = || {
             let change = self.database.transaction()?;
@@ -339,7 +331,6 @@ impl Store {
 
     /// Whether the events exceed both `bytes` and twice the snapshot, so that a new snapshot would
     /// make the next start much faster.
-    #[must_use]
     pub fn is_longer_than(&self, bytes: usize) -> bool {
         self.history_bytes > bytes.max(2 * self.snapshot_bytes)
     }

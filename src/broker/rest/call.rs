@@ -27,19 +27,16 @@ pub struct Call {
 
 impl Call {
     /// The value of a variable of the path.
-    #[must_use]
     pub fn variable(&self, name: &str) -> Option<&str> {
         self.variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
     }
 
     /// The name of the path's last variable; empty if it has none.
-    #[must_use]
     pub fn id_name(&self) -> &'static str {
         self.variables.last().map_or("", |(name, _)| name)
     }
 
     /// The value of the path's last variable; empty if it has none.
-    #[must_use]
     pub fn id(&self) -> &str {
         self.variables.last().map_or("", |(_, value)| value)
     }

@@ -64,7 +64,6 @@ impl Entity {
     }
 
     /// A 404, such as "User Task with key '1' not found".
-    #[must_use]
     pub fn not_found(&self) -> ApiError {
         let singular = match self.table.name {
             name if name == CLUSTER_VARIABLES.name => return ApiError::NoSuchPath,

@@ -117,7 +117,6 @@ pub const DELETE_DOCUMENT: Rule = needs!("DOCUMENT", "DELETE");
 
 impl Rule {
     /// The rule for a path that addresses one entity of `table`.
-    #[must_use]
     pub const fn on(self, table: &'static Table) -> Self {
         Self { entity: Some(table), ..self }
     }

@@ -36,13 +36,11 @@ pub struct ApiRequest {
 
 impl ApiRequest {
     /// The value of a query parameter.
-    #[must_use]
     pub fn parameter(&self, name: &str) -> Option<&str> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
     /// A boolean query parameter. Like Camunda, this ignores case.
-    #[must_use]
     pub fn flag(&self, name: &str) -> Option<bool> {
         self.parameter(name)?.to_ascii_lowercase().parse().ok()
     }
@@ -96,7 +94,6 @@ pub type ApiResult<T = ApiResponse> = Result<T, ApiError>;
 impl ApiError {
     /// The response to a request for `path`. Logs a database error, of which clients learn only the
     /// kind.
-    #[must_use]
     pub fn into_response(self, path: &str) -> ApiResponse {
         let (status, title, detail) = match self {
             Self::Invalid(detail) => (400, "INVALID_ARGUMENT", detail),

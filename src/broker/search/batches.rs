@@ -36,7 +36,6 @@ impl Change {
     }
 
     /// The table that its filter applies to.
-    #[must_use]
     pub const fn table(&self) -> &'static Table {
         match self {
             Self::UpdateJob(_) => &JOBS,
@@ -46,7 +45,6 @@ impl Change {
     }
 
     /// The states of the running process instances that it can change, if it changes those.
-    #[must_use]
     pub const fn instance_states(&self) -> Option<&'static [&'static str]> {
         match self {
             Self::Cancel => Some(&["ACTIVE", "SUSPENDED"]),
@@ -130,9 +128,6 @@ pub struct StartedBatch {
 
 /// Selects the finished instances of a deleted process or decision graph. The definition goes with
 /// them, unless it still runs. `None` for another resource, or if the caller may not delete it.
-///
-/// # Errors
-/// A database error.
 pub fn delete_history(
     database: &Connection,
     now: Millis,
@@ -166,9 +161,6 @@ pub fn delete_history(
 }
 
 /// Selects the eligible items that meet a condition, for a batch operation that a caller starts.
-///
-/// # Errors
-/// A database error.
 pub fn select(
     database: &Connection,
     now: Millis,

@@ -126,37 +126,31 @@ pub const fn json(name: &'static str) -> Column {
 
 impl Column {
     /// Whether a request can sort by it.
-    #[must_use]
     pub fn is_sortable(&self) -> bool {
         !matches!(self.visibility, Visibility::Never | Visibility::Private)
     }
 
     /// Sets the visibility.
-    #[must_use]
     pub const fn visibility(self, visibility: Visibility) -> Self {
         Self { visibility, ..self }
     }
 
     /// Makes it a computed column. In `sql`, `t` is the row.
-    #[must_use]
     pub const fn computed(self, sql: &'static str) -> Self {
         Self { computed: Some(sql), is_stored: false, ..self }
     }
 
     /// Makes queries read it through `sql`, because the stored column has only a part.
-    #[must_use]
     pub const fn completed(self, sql: &'static str) -> Self {
         Self { computed: Some(sql), ..self }
     }
 
     /// Stores the rows in its order, for a table that is only read by this column.
-    #[must_use]
     pub const fn clustered(self) -> Self {
         Self { is_clustered: true, ..self }
     }
 
     /// Its definition in `CREATE TABLE`.
-    #[must_use]
     pub fn schema(&self) -> String {
         let kind = match self.kind {
             Kind::Text | Kind::Constant(_) | Kind::Json => "TEXT",
@@ -166,7 +160,6 @@ impl Column {
     }
 
     /// Its expression in a query.
-    #[must_use]
     pub fn sql(&self) -> String {
         self.computed.map_or_else(|| format!("t.\"{}\"", self.name), |sql| format!("({sql})"))
     }
@@ -187,13 +180,11 @@ pub struct Table {
 
 impl Table {
     /// The column with this name.
-    #[must_use]
     pub fn column(&self, name: &str) -> Option<&'static Column> {
         self.columns.iter().find(|column| column.name == name)
     }
 
     /// The column for a sort field, which requests may write in any case. `key` is the table's key.
-    #[must_use]
     pub fn sortable(&self, field: &str) -> Option<&'static Column> {
         let field = if field.eq_ignore_ascii_case("key") { self.key } else { field };
         let mut columns = self.columns.iter().filter(|column| column.is_sortable());
@@ -201,7 +192,6 @@ impl Table {
     }
 
     /// Whether the database has it. Otherwise it is [`derived`].
-    #[must_use]
     pub const fn is_stored(&self) -> bool {
         !self.name.is_empty()
     }
@@ -212,7 +202,6 @@ impl Table {
     }
 
     /// The SQL that creates it if it is missing.
-    #[must_use]
     pub fn schema(&self) -> String {
         let Self { name, key, .. } = self;
         let columns = self.stored_columns().map(Column::schema).collect::<Vec<_>>().join(", ");

@@ -38,9 +38,6 @@ impl Search {
     }
 
     /// Starts deleting the history of the noted processes that have drained.
-    ///
-    /// # Errors
-    /// The reason why batch operations cannot be read or written.
     pub async fn delete_drained(&self, now: Millis) -> Result<(), Unavailable> {
         let keys = BTreeSet::clone(&self.draining.borrow());
         for key in keys {

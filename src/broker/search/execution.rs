@@ -43,9 +43,6 @@ impl Search {
 
     /// The next items of batch operations, at most `limit`. If there are none, it prunes the old
     /// operations.
-    ///
-    /// # Errors
-    /// The reason why batch operations cannot be read or written.
     pub async fn next_items(&self, limit: usize) -> Result<Vec<Item>, Unavailable> {
         let retained = self.retention.finished;
         self.update(move |database| match progress::pending(database, limit)? {
@@ -56,9 +53,6 @@ impl Search {
     }
 
     /// Stores the outcomes of items.
-    ///
-    /// # Errors
-    /// The reason why batch operations cannot be read or written.
     pub async fn store_outcomes(
         &self,
         now: Millis,
@@ -69,9 +63,6 @@ impl Search {
 
     /// Starts a batch operation that deletes the history of a resource's finished instances; `None`
     /// for a resource without instances, or one that the caller may not delete.
-    ///
-    /// # Errors
-    /// The reason why batch operations cannot be read or written.
     pub async fn delete_history(
         &self,
         now: Millis,
@@ -87,9 +78,6 @@ impl Search {
     }
 
     /// Cancels, suspends or resumes a batch operation within the caller's tenants.
-    ///
-    /// # Errors
-    /// See [`ActionError`].
     pub async fn apply_action(
         &self,
         now: Millis,

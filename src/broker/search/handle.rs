@@ -110,19 +110,16 @@ impl Search {
     }
 
     /// The metadata that it mirrors.
-    #[must_use]
     pub const fn metadata(&self) -> &Arc<Metadata> {
         &self.metadata
     }
 
     /// The records that are not committed yet.
-    #[must_use]
     pub fn backlog(&self) -> &Backlog {
         &self.shared.backlog
     }
 
     /// Why the database cannot be written at the moment, if that is so.
-    #[must_use]
     pub fn failure(&self) -> Option<String> {
         let is_damaged = *self.shared.is_damaged.borrow();
         is_damaged.then(|| DAMAGED.to_owned()).or_else(|| self.shared.failure().clone())

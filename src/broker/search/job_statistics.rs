@@ -150,9 +150,6 @@ fn resolution(given: Option<Json>, range: i64) -> Result<i64, Invalid> {
 }
 
 /// The totals of all jobs, or of one type, in a time range.
-///
-/// # Errors
-/// A database error.
 pub fn all(
     database: &Connection,
     [from, to]: [i64; 2],

@@ -20,7 +20,6 @@ const MEMBER_IDS: &str =
     "SELECT entityId FROM members WHERE ownerType = ? AND ownerId = ? AND entityType = ?";
 
 /// The members of one type that the owner with this id has.
-#[must_use]
 pub fn rows(owner: EntityType, id: &str, member: EntityType) -> Rows<'static> {
     let values = || [owner.name(), id, member.name()].map(|text| Value::Text(text.to_owned()));
     let ids = |table: &'static Table| {

@@ -46,7 +46,6 @@ pub struct Rows<'a> {
 
 impl<'a> Rows<'a> {
     /// The rows of a table that match a condition.
-    #[must_use]
     pub fn of(table: &'a Table, within: Condition) -> Self {
         Self { table, from: Condition::new(format!("\"{}\"", table.name), []), within }
     }
@@ -111,7 +110,6 @@ pub fn search(
 }
 
 /// An empty search result.
-#[must_use]
 pub fn empty() -> Json {
     let page = json!({
         "totalItems": 0,
@@ -123,9 +121,6 @@ pub fn empty() -> Json {
 }
 
 /// The item with this key, with all its fields.
-///
-/// # Errors
-/// A database error.
 pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Option<Json>> {
     let own = Condition::new(format!("t.\"{}\" = ?", table.key), [key]);
     let order = SearchRequest::default().order(table)?;
@@ -134,9 +129,6 @@ pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Opti
 }
 
 /// All items that match a condition.
-///
-/// # Errors
-/// A database error.
 pub fn items(database: &Connection, table: &Table, within: Condition) -> QueryResult<Vec<Json>> {
     let order = SearchRequest::default().order(table)?.unlimited();
     let found = page(database, &Rows::of(table, within), &order, false, Detail::Whole)?;

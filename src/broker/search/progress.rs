@@ -48,9 +48,6 @@ pub enum Outcome {
 }
 
 /// Up to `limit` pending items.
-///
-/// # Errors
-/// A database error.
 pub fn pending(database: &Connection, limit: usize) -> rusqlite::Result<Vec<Item>> {
     let sql = "SELECT i.place, i.itemKey, o.change, o.operationReference, (SELECT j.jobKey FROM incidents n \
         JOIN jobs j ON j.jobKey = n.jobKey WHERE n.incidentKey = i.itemKey AND j.retries < 1), o.creator, \
@@ -80,9 +77,6 @@ fn parse<T: DeserializeOwned>(row: &Row<'_>, index: usize) -> rusqlite::Result<T
 }
 
 /// The entries that store the outcomes of items, and complete the operations that have no others.
-///
-/// # Errors
-/// A database error.
 pub fn finish(
     database: &Connection,
     now: Millis,
@@ -134,7 +128,6 @@ fn is_running(database: &Connection, instance: i64) -> rusqlite::Result<bool> {
 }
 
 /// The reason why an instance that has not ended is not deleted.
-#[must_use]
 pub fn still_active(instance: i64) -> String {
     format!(
         "Expected to delete history for process instance with key '{instance}', but it is still active."
@@ -185,9 +178,6 @@ pub enum ActionError {
 }
 
 /// The entries that apply an action to a batch operation.
-///
-/// # Errors
-/// A database error.
 pub fn apply_action(
     database: &Connection,
     now: Millis,

@@ -83,7 +83,6 @@ pub struct Condition {
 
 impl Condition {
     /// Creates a condition.
-    #[must_use]
     pub fn new(sql: impl Into<String>, values: impl IntoIterator<Item = Value>) -> Self {
         Self { sql: sql.into(), values: values.into_iter().collect() }
     }
@@ -103,19 +102,16 @@ impl Condition {
     }
 
     /// The conjunction of conditions.
-    #[must_use]
     pub fn and(conditions: impl IntoIterator<Item = Self>) -> Self {
         Self::all(conditions, " AND ", "1")
     }
 
     /// The same condition, for which SQLite uses no index.
-    #[must_use]
     pub fn unindexed(self) -> Self {
         Self::new(format!("+({})", self.sql), self.values)
     }
 
     /// The disjunction of conditions.
-    #[must_use]
     pub fn or(conditions: impl IntoIterator<Item = Self>) -> Self {
         Self::all(conditions, " OR ", "0")
     }
@@ -267,7 +263,6 @@ impl SearchRequest {
 
 impl Order {
     /// Removes the page limit.
-    #[must_use]
     pub fn unlimited(mut self) -> Self {
         // SQLite treats a negative limit as none.
         self.page.limit = Some(-1);
@@ -275,13 +270,11 @@ impl Order {
     }
 
     /// The limit and offset of the page.
-    #[must_use]
     pub fn window(&self) -> (i64, i64) {
         (self.page.limit.unwrap_or(PAGE), self.page.from.unwrap_or(0))
     }
 
     /// Whether the page ends at a cursor, so that its rows are selected in reverse order.
-    #[must_use]
     pub fn is_backwards(&self) -> bool {
         self.page.before.is_some()
     }
@@ -292,7 +285,6 @@ impl Order {
     }
 
     /// The `ORDER BY` clause. As in Elasticsearch, missing values come last in both directions.
-    #[must_use]
     pub fn sql(&self) -> String {
         let nulls = if self.is_backwards() { "NULLS FIRST" } else { "NULLS LAST" };
         let one = |(at, (sql, descending)): (usize, &(String, bool))| {
@@ -308,14 +300,12 @@ impl Order {
     }
 
     /// Whether a page with this many items has all matches.
-    #[must_use]
     pub fn is_complete(&self, items: i64) -> bool {
         let (limit, skipped) = self.window();
         self.cursor().is_none() && skipped == 0 && items < limit
     }
 
     /// Whether the page begins at a cursor that an index can find.
-    #[must_use]
     pub fn can_seek(&self) -> bool {
         self.is_indexed && self.cursor().is_some()
     }
@@ -374,7 +364,6 @@ impl Order {
 }
 
 /// Encodes an item's sort values as a cursor.
-#[must_use]
 pub fn cursor(values: &[Value]) -> String {
     let json = values.iter().map(|value| match value {
         Value::Integer(number) => Json::from(*number),

@@ -24,9 +24,6 @@ pub(super) fn schema() -> String {
 }
 
 /// Makes the condition of a valid filter begin at the index, if the filter asks for exact values.
-///
-/// # Errors
-/// A database error.
 pub fn narrow(
     database: &Connection,
     table: &Table,

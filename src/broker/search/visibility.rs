@@ -42,9 +42,6 @@ pub enum Hidden {
 }
 
 /// Whether a batch operation is within the tenants of a caller.
-///
-/// # Errors
-/// A database error.
 pub fn shows_batch(database: &Connection, access: &Access, key: Key) -> rusqlite::Result<bool> {
     let visible = Visible::new(access, RowFilter::Everything);
     let Some(condition) = visible.by_tenant(&BATCH_OPERATIONS) else { return Ok(true) };
@@ -84,7 +81,6 @@ impl Visible {
     pub const ALL: Self = Self { access: Access::UNRESTRICTED, filter: RowFilter::Everything };
 
     /// The rows that `filter` and the tenants of a caller let through.
-    #[must_use]
     pub fn new(access: &Access, filter: RowFilter) -> Self {
         Self { access: access.clone(), filter }
     }
@@ -115,9 +111,6 @@ impl Visible {
     }
 
     /// Why the row with `id` in `column` is hidden; `None` if it is visible or does not exist.
-    ///
-    /// # Errors
-    /// A database error.
     pub fn hides(
         &self,
         database: &Connection,

@@ -56,16 +56,12 @@ const ALL: &str = "\
     FROM awaited a JOIN \"element-instances\" e ON e.elementInstanceKey = a.elementInstanceKey";
 
 /// The searchable wait states.
-#[must_use]
 pub fn rows() -> Rows<'static> {
     let from = Condition::new(format!("({ALL})"), []);
     Rows { table: &WAIT_STATES, from, within: Condition::new("1", []) }
 }
 
 /// The number of waiting instances of each element of a process instance.
-///
-/// # Errors
-/// A database error.
 pub fn counts(database: &Connection, process_instance: i64) -> QueryResult<Json> {
     let sql = format!(
         "SELECT elementId, count(DISTINCT elementInstanceKey) FROM ({ALL}) WHERE processInstanceKey = ? \
@@ -79,9 +75,6 @@ pub fn counts(database: &Connection, process_instance: i64) -> QueryResult<Json>
 }
 
 /// Stores the wait state of a catch event.
-///
-/// # Errors
-/// A database error.
 pub fn insert(
     database: &Connection,
     element_ref: &ElementRef,
@@ -103,9 +96,6 @@ pub fn insert(
 }
 
 /// Removes the wait state of a catch event.
-///
-/// # Errors
-/// A database error.
 pub fn remove(database: &Connection, element_instance: Key) -> rusqlite::Result<()> {
     let sql = "DELETE FROM awaited WHERE elementInstanceKey = ?";
     database.prepare_cached(sql)?.execute(params![element_instance.0]).map(drop)

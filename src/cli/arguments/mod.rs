@@ -198,7 +198,6 @@ pub enum Task {
 
 impl Task {
     /// Runs the command. Returns `None` for those that need a valid configuration of the gateway.
-    #[must_use]
     pub fn run(&self, loader: &Loader) -> Option<ExitCode> {
         Some(match self {
             Self::Run(args) => args.gateway.run(loader, (args, loader), run::run),
@@ -288,7 +287,6 @@ impl Arguments {
     }
 
     /// The arguments of `beegate dev`, if that is the command.
-    #[must_use]
     pub fn dev(&self) -> Option<&dev::DevArguments> {
         match &self.task {
             Some(Task::Dev(dev)) => Some(dev),
@@ -311,7 +309,6 @@ impl Arguments {
     }
 
     /// Loads the configuration that these arguments describe.
-    #[must_use]
     pub fn loader(&self) -> Loader {
         let camunda = match &self.task {
             Some(Task::Dev(dev)) => dev.camunda.clone(),

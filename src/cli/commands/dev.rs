@@ -111,7 +111,6 @@ pub struct Urls {
 
 impl Urls {
     /// The URLs of a gateway's listeners.
-    #[must_use]
     pub fn new(config: &Config, addresses: Addresses) -> Self {
         let url = |address: Option<SocketAddr>, tls: bool, base_path: &str| {
             let scheme = if tls { "https" } else { "http" };
@@ -134,13 +133,11 @@ impl Urls {
 
 impl DevArguments {
     /// Whether this process starts the members of a cluster, instead of serving.
-    #[must_use]
     pub const fn is_supervisor(&self) -> bool {
         (self.brokers.is_some() || self.gateways.is_some()) && !self.is_member()
     }
 
     /// Whether a supervisor has started this process.
-    #[must_use]
     pub const fn is_member(&self) -> bool {
         !self.member.is_empty()
     }
@@ -223,7 +220,6 @@ impl DevArguments {
     }
 
     /// The banner, or the line of JSON.
-    #[must_use]
     pub fn announcement(
         &self,
         config: &Config,

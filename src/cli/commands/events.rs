@@ -118,7 +118,6 @@ fn render(
 }
 
 /// Describes a record in the exporters' format if it is a new incident.
-#[must_use]
 pub fn describe_incident(record: &str) -> Option<String> {
     // Most records are not, and need no parsing.
     if !record.contains("\"INCIDENT\"") {

@@ -74,7 +74,6 @@ pub(crate) fn printable(string: &str) -> String {
 }
 
 /// Makes JSON or TOML printable without changing its values: both have `\uXXXX` in strings.
-#[must_use]
 pub fn escaped(document: &str) -> String {
     let mut out = String::with_capacity(document.len());
     for c in document.chars() {

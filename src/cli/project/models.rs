@@ -96,7 +96,6 @@ pub struct Deployed {
 
 impl Deployed {
     /// Describes one entry of a deployment.
-    #[must_use]
     pub fn new(kind: &'static str, id: &str, version: i32, key: i64) -> Self {
         Self { kind, id: id.to_owned(), version, key: key.to_string() }
     }
@@ -110,9 +109,6 @@ impl fmt::Display for Deployed {
 }
 
 /// Finds and reads the models, and reports folders that are left out and files that are no models.
-///
-/// # Errors
-/// [`ModelError`].
 pub fn load(paths: &[PathBuf]) -> Result<Vec<Model>, ModelError> {
     let found = find(paths)?;
     report_skipped(paths);
@@ -261,7 +257,6 @@ fn is_file(entry: &DirEntry) -> bool {
 }
 
 /// Whether the name is that of a process, decision, form or RPA script.
-#[must_use]
 pub fn has_model_ending(path: &Path) -> bool {
     ending(&path.to_string_lossy()).is_some()
 }
@@ -280,7 +275,6 @@ fn resource_name(path: &Path) -> String {
 }
 
 /// Rewrites a broker's rejection: resource names become paths, and elements get line numbers.
-#[must_use]
 pub fn locate(reason: &str, models: &[Model]) -> String {
     let mut current: Option<&Model> = None;
     let mut lines = Vec::new();

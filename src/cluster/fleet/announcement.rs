@@ -304,7 +304,6 @@ fn is_plain(value: &str, max: usize) -> bool {
 }
 
 /// Whether a string is a `host:port` that a client can connect to, with IPv6 hosts in brackets.
-#[must_use]
 pub fn is_listener(value: &str) -> bool {
     let Some((host, port)) = value.rsplit_once(':') else { return false };
     let port = port.bytes().all(|b| b.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|p| p > 0);

@@ -28,7 +28,6 @@ impl Pace {
     pub const STALE_AFTER: Millis = Millis(3 * SILENCE_MAX.0);
 
     /// Starts with nothing announced.
-    #[must_use]
     pub fn new(interval: Millis) -> Self {
         Self { interval, members: 0, last: None }
     }

@@ -49,20 +49,17 @@ impl Secret {
 
     /// An empty `secret` means none. `admit_unauthenticated` admits members without a valid MAC
     /// while the secret is being rolled out.
-    #[must_use]
     pub fn new(secret: &str, admit_unauthenticated: bool) -> Self {
         Self { keys: key(secret).into_iter().collect(), admit_unauthenticated }
     }
 
     /// Also authenticates to and accepts gateways that have only `previous`, unless that is empty.
-    #[must_use]
     pub fn replacing(mut self, previous: &str) -> Self {
         self.keys.extend(key(previous));
         self
     }
 
     /// No secret: every peer is admitted and none is authenticated.
-    #[must_use]
     pub fn none() -> Self {
         Self::new("", true)
     }
@@ -77,7 +74,6 @@ impl Secret {
     }
 
     /// Whether peers without a valid MAC may be members.
-    #[must_use]
     pub fn admits_unauthenticated(&self) -> bool {
         self.keys.is_empty() || self.admit_unauthenticated
     }

@@ -4,7 +4,6 @@ use super::view::{FleetMember, FleetView, Ignored};
 
 /// Whether a retry gets the first response at whichever gateway of the fleet it arrives. Any gateway
 /// that is stopping, silent or not understood may have a response that the others cannot get.
-#[must_use]
 pub fn all_share_keys(view: &FleetView) -> bool {
     let shares =
         |one: &FleetMember| one.authenticated && one.is_usable() && one.announcement.shares_keys;

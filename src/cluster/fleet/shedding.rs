@@ -33,7 +33,6 @@ pub struct Shedding {
 
 impl Shedding {
     /// Sheds when connections exceed the mean by more than the fraction `margin`.
-    #[must_use]
     pub fn new(frontend: Frontend, margin: f64, interval: Millis) -> Self {
         Self { frontend, margin, interval, next: Millis(0), serving: Vec::new(), active: false }
     }

@@ -34,7 +34,6 @@ pub struct Peer<'a> {
 
 impl<'a> Peer<'a> {
     /// A member with these properties.
-    #[must_use]
     pub fn new(
         id: &'a MemberId,
         state: Option<MemberState>,
@@ -45,7 +44,6 @@ impl<'a> Peer<'a> {
     }
 
     /// Sets its gossip address.
-    #[must_use]
     pub fn at(self, address: &Address) -> Self {
         Self { address: Some(address.clone()), ..self }
     }
@@ -53,7 +51,6 @@ impl<'a> Peer<'a> {
 
 /// The context that the MAC of a gateway's announcement covers, so that another member cannot
 /// replay it.
-#[must_use]
 pub fn seal_context(id: &MemberId, address: &impl std::fmt::Display) -> String {
     format!("{}@{address}", id.as_str())
 }
@@ -79,13 +76,11 @@ pub struct FleetMember {
 
 impl FleetMember {
     /// Whether clients should be sent to it.
-    #[must_use]
     pub fn is_usable(&self) -> bool {
         !self.suspect && !self.announcement.draining
     }
 
     /// Whether its load is too old to base decisions on.
-    #[must_use]
     pub fn is_stale(&self, now: Millis) -> bool {
         !self.own && now - self.updated_at > Pace::STALE_AFTER
     }
@@ -178,13 +173,11 @@ pub struct FleetView {
 
 impl FleetView {
     /// This gateway.
-    #[must_use]
     pub fn own(&self) -> Option<&FleetMember> {
         self.members.iter().find(|member| member.own)
     }
 
     /// The gateway with this member id.
-    #[must_use]
     pub fn member(&self, member_id: &str) -> Option<&FleetMember> {
         self.members.iter().find(|member| member.announcement.member_id == member_id)
     }
@@ -220,7 +213,6 @@ pub struct Fleet {
 
 impl Fleet {
     /// An empty fleet that authenticates its members with `secret`.
-    #[must_use]
     pub fn new(cluster_id: &str, secret: Secret) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
         let known = BTreeMap::new();
@@ -236,13 +228,11 @@ impl Fleet {
     }
 
     /// The view as of the last update.
-    #[must_use]
     pub fn view(&self) -> &Arc<FleetView> {
         &self.view
     }
 
     /// The number of distinct invalid values received so far.
-    #[must_use]
     pub fn refused(&self) -> u64 {
         self.refused
     }

@@ -122,7 +122,6 @@ impl PhysicalTenants {
     }
 
     /// The earliest timeout of any directory.
-    #[must_use]
     pub fn poll_timeout(&self) -> Option<Millis> {
         self.by_name
             .values()

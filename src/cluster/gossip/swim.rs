@@ -53,7 +53,6 @@ pub struct Swim {
 impl Swim {
     /// Creates a member. `now` is the wall clock time and becomes the first incarnation, so that a
     /// restarted member has a higher one. The first probes are due immediately.
-    #[must_use]
     pub fn new(
         config: SwimConfig,
         identity: SwimIdentity,
@@ -101,13 +100,11 @@ impl Swim {
     }
 
     /// The local member, as advertised to others.
-    #[must_use]
     pub fn own(&self) -> &Member {
         &self.own
     }
 
     /// A request that its recipient probes us.
-    #[must_use]
     pub fn invitation(&self) -> Request {
         Request::ProbeFor(Box::new(Member { incarnation: INVITED, ..self.own.clone() }))
     }
@@ -118,13 +115,11 @@ impl Swim {
     }
 
     /// Looks up another member.
-    #[must_use]
     pub fn member(&self, id: &MemberId) -> Option<&KnownMember> {
         self.members.get(id)
     }
 
     /// Event counts since startup.
-    #[must_use]
     pub fn counters(&self) -> Counters {
         self.members.counters
     }
@@ -135,7 +130,6 @@ impl Swim {
     }
 
     /// When the next [`Input::Tick`] is due, unless another input arrives first.
-    #[must_use]
     pub fn poll_timeout(&self) -> Millis {
         // Do not wake up to gossip when there are no updates.
         let gossip = self.has_updates().then_some(self.next_gossip);

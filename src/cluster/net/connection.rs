@@ -82,7 +82,6 @@ pub struct FramedReader<R> {
 
 impl<R: AsyncRead + Unpin> FramedReader<R> {
     /// A reader after the handshake; `buffer` holds what was received beyond it.
-    #[must_use]
     pub fn new(io: R, buffer: BytesMut, decoder: FrameDecoder, compression: Compression) -> Self {
         let decompressor = Decompressor::new(compression).map(|new| (new, BytesMut::new()));
         Self { io, buffer, unchecked: Some(compression), decompressor, decoder, expected: 0 }
@@ -130,7 +129,6 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
     }
 
     /// The peer's advertised address, once its first frame began to arrive.
-    #[must_use]
     pub fn sender(&self) -> Option<&Address> {
         self.decoder.sender()
     }
@@ -165,7 +163,6 @@ pub struct FramedWriter<W> {
 
 impl<W: AsyncWrite + Unpin> FramedWriter<W> {
     /// A writer after the handshake.
-    #[must_use]
     pub fn new(io: W, encoder: FrameEncoder, compression: Compression) -> Self {
         let compressor = Compressor::new(compression);
         Self { io, buffer: BytesMut::new(), encoder, compressor, compressed: 0 }
@@ -202,7 +199,6 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
     }
 
     /// Number of bytes not yet written to the socket.
-    #[must_use]
     pub fn buffered(&self) -> usize {
         self.buffer.len()
     }

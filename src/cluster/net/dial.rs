@@ -88,9 +88,6 @@ pub enum DialError {
 impl Endpoint {
     /// Opens a connection to `address` within the endpoint's connect timeout. The addresses of a
     /// name are tried in order. After a failure, the next attempt resolves the name again.
-    ///
-    /// # Errors
-    /// See [`DialError`].
     pub async fn dial(&self, address: &Address) -> Result<Connection<Stream>, DialError> {
         let began = instant();
         let after = self.options().connect_timeout;
@@ -135,9 +132,6 @@ impl Endpoint {
 
     /// Runs the initiator's side of the handshake over an open stream; `address` is only named in
     /// errors.
-    ///
-    /// # Errors
-    /// See [`DialError`].
     pub async fn initiate<S: Transport>(
         &self,
         stream: S,

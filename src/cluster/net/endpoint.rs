@@ -66,7 +66,6 @@ impl Endpoint {
     /// Creates an endpoint in the named cluster. `advertised` is sent as a string before the first
     /// frame of every connection. Peers look up the sender by it (cluster-protocol §3.9), so it
     /// must match the address announced in gossip.
-    #[must_use]
     pub fn new(cluster_name: &str, advertised: Address, options: EndpointOptions) -> Self {
         let preamble = cluster_preamble(cluster_name);
         let next_id = AtomicI64::new(1);
@@ -89,13 +88,11 @@ impl Endpoint {
     }
 
     /// Enables TLS on all outbound and inbound connections.
-    #[must_use]
     pub fn with_tls(self, tls: Option<ClusterTls>) -> Self {
         Self { tls, ..self }
     }
 
     /// Compresses all outbound and inbound connections.
-    #[must_use]
     pub fn with_compression(self, compression: Compression) -> Self {
         Self { compression, ..self }
     }
@@ -110,19 +107,16 @@ impl Endpoint {
     }
 
     /// The address advertised to peers.
-    #[must_use]
     pub fn advertised(&self) -> &Address {
         &self.inner.advertised
     }
 
     /// The hash of the cluster's name, used in handshakes and datagrams.
-    #[must_use]
     pub fn preamble(&self) -> i32 {
         self.inner.preamble
     }
 
     /// Limits of its connections.
-    #[must_use]
     pub fn options(&self) -> EndpointOptions {
         self.inner.options
     }
@@ -133,7 +127,6 @@ impl Endpoint {
     }
 
     /// Counters of outgoing traffic.
-    #[must_use]
     pub fn traffic(&self) -> &Arc<Traffic> {
         &self.inner.traffic
     }
@@ -188,7 +181,6 @@ impl Endpoint {
     }
 
     /// If no member could reach this endpoint until recently: how long ago that began.
-    #[must_use]
     pub fn recent_stall(&self) -> Option<Duration> {
         let now = instant();
         Some(now - self.inner.silence.lock().recent_stall(now)?)
@@ -196,7 +188,6 @@ impl Endpoint {
 
     /// Returns the next message id, counted across all connections (cluster-protocol §1.4). Command
     /// connections have their own counters.
-    #[must_use]
     pub fn next_message_id(&self) -> i64 {
         self.inner.next_id.fetch_add(1, Ordering::Relaxed)
     }

@@ -63,7 +63,6 @@ pub struct Handlers {
 
 impl Handlers {
     /// Creates an empty set, which replies to every request with status 1.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
@@ -91,7 +90,6 @@ impl Handlers {
     }
 
     /// The handler of a subject.
-    #[must_use]
     pub fn get(&self, subject: &str) -> Option<&Arc<dyn Handler>> {
         self.by_subject.get(subject).or(self.others.as_ref())
     }
@@ -161,7 +159,6 @@ impl Responder {
     }
 
     /// Whether the connection is closed, so that a reply would be dropped.
-    #[must_use]
     pub fn is_closed(&self) -> bool {
         self.replies.is_closed()
     }

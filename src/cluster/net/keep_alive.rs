@@ -34,7 +34,6 @@ pub struct KeepAlive {
 
 impl KeepAlive {
     /// Starts the timers of a new connection.
-    #[must_use]
     pub fn new(role: Role, now: Instant) -> Self {
         Self { timers: Heartbeat::new(role, Millis(0)), start: now, last_sent: None }
     }
@@ -89,7 +88,6 @@ impl KeepAlive {
     }
 
     /// What to do at time `now`.
-    #[must_use]
     pub fn due(&self, now: Instant) -> Due {
         match self.timers.due(self.millis(now)) {
             heartbeat::Due::At(None) => Due::At(None),

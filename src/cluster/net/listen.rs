@@ -88,7 +88,6 @@ impl Listener {
     }
 
     /// Distributes connections round-robin over these runtimes and the listener's own.
-    #[must_use]
     pub fn with_runtimes(self, helpers: Vec<Handle>) -> Self {
         Self { helpers, ..self }
     }

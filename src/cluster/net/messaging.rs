@@ -44,7 +44,6 @@ type Queue = mpsc::Sender<Outgoing>;
 
 impl Messenger {
     /// A messenger without any connection yet.
-    #[must_use]
     pub fn new(endpoint: Endpoint, options: MessengerOptions) -> Self {
         Self { inner: Arc::new(Pool { endpoint, options, peers: Mutex::default() }) }
     }
@@ -55,16 +54,12 @@ impl Messenger {
     }
 
     /// The local endpoint.
-    #[must_use]
     pub fn endpoint(&self) -> &Endpoint {
         &self.inner.endpoint
     }
 
     /// Sends a request over the pooled connection. `timeout` includes connecting. Dropping the
     /// future abandons the request, but the peer may still handle it.
-    ///
-    /// # Errors
-    /// See [`RequestError`].
     pub async fn request(
         &self,
         address: &Address,
@@ -80,9 +75,6 @@ impl Messenger {
     /// Like [`Messenger::request`], but after a timeout the next request gets a new connection,
     /// because this one may be dead without either side knowing. Later messages can then overtake
     /// earlier ones.
-    ///
-    /// # Errors
-    /// See [`RequestError`].
     pub(crate) async fn request_or_reconnect(
         &self,
         address: &Address,
@@ -111,9 +103,6 @@ impl Messenger {
     }
 
     /// Sends a request over a new connection and then closes it. `timeout` covers all steps.
-    ///
-    /// # Errors
-    /// See [`RequestError`].
     pub async fn request_fresh(
         &self,
         address: &Address,

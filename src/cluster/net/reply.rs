@@ -60,7 +60,6 @@ pub enum RequestError {
 }
 
 /// The metrics outcome of a reply status.
-#[must_use]
 pub fn counted_as(status: Status) -> Outcome {
     match status {
         Status::Ok => Outcome::Success,

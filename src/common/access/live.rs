@@ -25,7 +25,6 @@ pub struct LiveRules {
 
 impl LiveRules {
     /// Puts these rules into effect.
-    #[must_use]
     pub fn new(rules: &[AccessRule]) -> Self {
         Self {
             current: ArcSwap::from_pointee(RuleSet::default().replaced_by(rules)),

@@ -77,7 +77,6 @@ pub struct RuleSet {
 
 impl RuleSet {
     /// Prepares other rules. One that is unchanged and keeps its number also keeps its count.
-    #[must_use]
     pub fn replaced_by(&self, rules: &[AccessRule]) -> Self {
         let mut new = Self { rules: rules.to_vec(), digest: digest(rules), ..Self::default() };
         for (index, rule) in rules.iter().enumerate() {
@@ -102,7 +101,6 @@ impl RuleSet {
     }
 
     /// Applies the rules to a call at this wall-clock time.
-    #[must_use]
     pub fn decide(&self, request: &Request<'_>, now: Millis) -> Decision {
         let Request { caller, groups, names, tenants, .. } = request;
         let values = [caller, groups, names, tenants].map(|names| names.as_deref().ok());
@@ -197,7 +195,6 @@ impl RuleSet {
     }
 
     /// The rules, as they were configured.
-    #[must_use]
     pub fn rules(&self) -> &[AccessRule] {
         &self.rules
     }
@@ -225,25 +222,21 @@ impl RuleSet {
     }
 
     /// The next time at which an open poll or stream may be judged differently.
-    #[must_use]
     pub fn next_change_for_work(&self, now: Millis) -> Option<Millis> {
         self.work_changes.get(self.work_changes.partition_point(|at| *at <= now)).copied()
     }
 
     /// Whether a rule has `groups`.
-    #[must_use]
     pub fn has_groups(&self) -> bool {
         self.has_groups
     }
 
     /// Whether a rule depends on who calls.
-    #[must_use]
     pub fn needs_caller(&self) -> bool {
         self.needs_caller
     }
 
     /// Whether a rule depends on what the files of a deployment contain.
-    #[must_use]
     pub fn needs_deployed_ids(&self) -> bool {
         self.needs_deployed_ids
     }
@@ -254,7 +247,6 @@ impl RuleSet {
     }
 
     /// Equal for gateways with the same rules, and 0 without any.
-    #[must_use]
     pub fn digest(&self) -> u64 {
         self.digest
     }

@@ -142,7 +142,6 @@ impl Authenticator {
 
     /// Watches what the configuration and the identity provider grant these credentials; `None` if
     /// that cannot change. Call it before [`Self::authenticate`], so that no change is missed.
-    #[must_use]
     pub fn grant(
         &self,
         authorization: Option<&[u8]>,
@@ -171,9 +170,6 @@ impl Authenticator {
 
     /// Authenticates a call by its `authorization` header or its connection's client certificate.
     /// `last` is the connection's previous token. `physical_tenant` is `None` for the default one.
-    ///
-    /// # Errors
-    /// The reason for refusing the call.
     pub async fn authenticate(
         &self,
         last: Option<&LastToken>,
@@ -215,7 +211,6 @@ impl Authenticator {
     }
 
     /// Whose credentials a refused `authorization` header claims to have.
-    #[must_use]
     pub fn claimant(&self, authorization: &[u8]) -> Option<Claimant> {
         let principal = match &self.shared.method {
             Method::Tokens(tokens) => Some(&tokens.rules.principal),
@@ -241,13 +236,11 @@ impl Authenticator {
     }
 
     /// Whether it leaves credentials to a REST API that verifies none.
-    #[must_use]
     pub fn relies_on_open_api(&self) -> bool {
         self.protection() == Some(Protection::Open)
     }
 
     /// Why it has never been able to check credentials. A later outage does not count.
-    #[must_use]
     pub fn obstacle(&self) -> Option<String> {
         match &self.shared.method {
             // Callers with a certificate need no keys.
@@ -263,20 +256,17 @@ impl Authenticator {
     }
 
     /// Whether it refuses all tokens, because it has never had the identity provider's keys.
-    #[must_use]
     pub fn awaits_keys(&self) -> bool {
         matches!(&self.shared.method, Method::Tokens(tokens) if !tokens.keys.were_fetched())
     }
 
     /// Why the latest fetch of the identity provider's keys failed.
-    #[must_use]
     pub fn provider_error(&self) -> Option<String> {
         let Method::Tokens(tokens) = &self.shared.method else { return None };
         tokens.keys.error.lock().clone()
     }
 
     /// What the probes of the cluster's REST API have found; `None` if there has been none.
-    #[must_use]
     pub fn protection(&self) -> Option<Protection> {
         match &self.shared.method {
             Method::Cluster(cluster) => cluster.protection(),
@@ -286,14 +276,12 @@ impl Authenticator {
 
     /// The `www-authenticate` header of a 401. The JVM gateway sends none for tokens (rest-v2 §4),
     /// and a cluster sends no Basic challenge, so that browsers do not prompt for a password.
-    #[must_use]
     pub fn challenge(&self) -> Option<&'static str> {
         let basic = self.shared.stored_users || matches!(self.shared.method, Method::Passwords(_));
         basic.then_some("Basic realm=\"Zeebe\", charset=\"UTF-8\"")
     }
 
     /// The number of accepted calls, and the number of refused calls by reason.
-    #[must_use]
     pub fn decisions(&self) -> (u64, Vec<(&'static str, u64)>) {
         let Decisions { accepted, refused } = &self.shared.decisions;
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);

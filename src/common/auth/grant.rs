@@ -92,7 +92,6 @@ impl Grant {
     }
 
     /// Notes the tenants with which the caller was accepted.
-    #[must_use]
     pub fn with_tenants(self, identity: &Identity) -> Self {
         Self { tenants: identity.tenants.clone(), ..self }
     }

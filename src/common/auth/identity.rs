@@ -43,7 +43,6 @@ pub struct Identity {
 
 impl Identity {
     /// Whether its token has expired. A cluster tolerates that for a while.
-    #[must_use]
     pub fn has_expired(&self) -> bool {
         self.expires.is_some_and(|at| at <= clock::wall())
     }

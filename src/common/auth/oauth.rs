@@ -25,7 +25,6 @@ pub struct ClientCredentials<'a> {
 
 impl ClientCredentials<'_> {
     /// The body of a [`token_request`].
-    #[must_use]
     pub fn form(&self) -> String {
         let pairs = [
             ("grant_type", "client_credentials"),

@@ -194,17 +194,11 @@ impl Passwords {
     }
 
     /// The name of the user in an `authorization` header.
-    ///
-    /// # Errors
-    /// The reason for refusing the call.
     pub async fn user_name(&self, value: Option<&[u8]>) -> Result<Arc<str>, Refusal> {
         Ok(Arc::clone(&self.identify(value, None).await?.name))
     }
 
     /// Identifies the caller by an `authorization` header.
-    ///
-    /// # Errors
-    /// The reason for refusing the call.
     pub(super) async fn identify(
         &self,
         value: Option<&[u8]>,

@@ -29,13 +29,11 @@ struct Encoded {
 
 impl SharedSubject {
     /// Its [`caller_name`].
-    #[must_use]
     pub fn name(&self) -> Option<&Arc<str>> {
         self.0.name.as_ref()
     }
 
     /// The authorization of its commands, with access to `tenants`.
-    #[must_use]
     pub fn authorization<T: AsRef<str>>(&self, tenants: &[T]) -> Authorization {
         let names = || tenants.iter().map(AsRef::as_ref);
         if let Some(encoded) = &*self.0.encoded.load()

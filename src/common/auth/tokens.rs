@@ -202,9 +202,6 @@ impl Tokens {
 
     /// Identifies the caller by an `authorization` header. The prefix `Bearer ` is optional and
     /// case-insensitive (gateway-behaviour §6).
-    ///
-    /// # Errors
-    /// The reason for refusing the call.
     pub(super) async fn identify(
         &self,
         value: Option<&[u8]>,

@@ -327,7 +327,6 @@ impl ErrorClass {
     }
 
     /// The gRPC code.
-    #[must_use]
     pub fn grpc_code(self) -> Code {
         self.row().0
     }
@@ -335,7 +334,6 @@ impl ErrorClass {
 
 impl GatewayError {
     /// The error's class.
-    #[must_use]
     pub fn class(&self) -> ErrorClass {
         match self {
             Self::Rejected { rejection, .. } => match rejection {
@@ -394,13 +392,11 @@ impl GatewayError {
     }
 
     /// The gRPC code.
-    #[must_use]
     pub fn grpc_code(&self) -> Code {
         self.class().grpc_code()
     }
 
     /// The message of the gRPC status.
-    #[must_use]
     pub fn grpc_message(&self) -> String {
         match self {
             Self::Broker { code, message } if self.class() == ErrorClass::Internal => format!(
@@ -413,14 +409,12 @@ impl GatewayError {
     }
 
     /// The HTTP status.
-    #[must_use]
     pub fn http_status(&self) -> u16 {
         self.class().row().1
     }
 
     /// The title of the HTTP problem document (rest-v2 §3.1). Some are Java class names, because
     /// clients compare them.
-    #[must_use]
     pub fn http_title(&self) -> &'static str {
         match self {
             _ if self.class() == ErrorClass::TooLarge => "MESSAGE_TOO_LARGE",
@@ -471,7 +465,6 @@ impl GatewayError {
 
     /// The detail of the HTTP problem document. It starts with the JVM gateway's message, which
     /// names neither the partition nor the cause.
-    #[must_use]
     pub fn http_detail(&self) -> String {
         match self {
             Self::Broker { .. } if self.http_status() == 500 => self.unexpected(),
@@ -510,7 +503,6 @@ impl GatewayError {
     }
 
     /// The message of 8.6 for an error that has no status of its own there.
-    #[must_use]
     pub fn unexpected(&self) -> String {
         let Self::Broker { code, .. } = self else {
             return format!("Unexpected error occurred during the request processing: {self}");
@@ -521,7 +513,6 @@ impl GatewayError {
 
     /// The machine-readable reason for RESOURCE_EXHAUSTED: `BACKPRESSURE`, `DISK_FULL`,
     /// `GATEWAY_LIMIT`, `QUOTA_EXCEEDED` or `NO_PARTITION`. `None` for every other status.
-    #[must_use]
     pub fn exhausted_reason(&self) -> Option<&'static str> {
         match self {
             Self::Broker { code: ErrorCode::ResourceExhausted, message } => {
@@ -544,7 +535,6 @@ impl GatewayError {
     }
 
     /// The retry delay, if the status is RESOURCE_EXHAUSTED.
-    #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::QuotaExceeded { retry_after, .. } => Some(*retry_after),
@@ -553,7 +543,6 @@ impl GatewayError {
     }
 
     /// Whether the command provably was not executed, so that it may be sent again elsewhere.
-    #[must_use]
     pub fn provably_not_executed(&self) -> bool {
         match self {
             Self::Connect { .. } | Self::ConnectTimeout { .. } | Self::NoRemoteHandler { .. } => {

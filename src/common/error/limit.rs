@@ -86,13 +86,11 @@ pub enum Unit {
 
 impl Limit {
     /// Its description.
-    #[must_use]
     pub const fn row(self) -> &'static LimitRow {
         &LIMITS[self as usize]
     }
 
     /// The configuration key that sets it.
-    #[must_use]
     pub fn key(self) -> &'static str {
         let name = self.row().name;
         name.split_once('/').map_or(name, |(key, _)| key)

@@ -182,7 +182,6 @@ pub struct Definition {
 impl Definition {
     /// Whether it can no longer be started. Searches keep such a version, even as the latest. Only
     /// a release that reports the state can filter by it.
-    #[must_use]
     pub fn is_deleted(&self) -> bool {
         matches!(self.state.as_deref(), Some("DRAINING" | "DELETED"))
     }

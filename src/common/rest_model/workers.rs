@@ -51,13 +51,11 @@ pub struct JobTypeName {
 
 impl JobTypeName {
     /// Whether it belongs to a run of `beegate verify`, which abandons its jobs on purpose.
-    #[must_use]
     pub fn is_of_verify(&self) -> bool {
         self.job_type.starts_with(VERIFY)
     }
 
     /// Whether people complete these jobs in a task list, which does not activate them.
-    #[must_use]
     pub fn is_user_task(&self) -> bool {
         self.job_type == crate::items::USER_TASK_JOB
     }
@@ -257,7 +255,6 @@ fn is_without_worker(
 
 impl Report {
     /// Adds up reports. A job type or worker that occurs several times becomes one entry.
-    #[must_use]
     pub fn merge(reports: impl IntoIterator<Item = Self>) -> Self {
         let mut types = BTreeMap::<JobTypeName, JobTypeReport>::new();
         let mut truncated = false;
@@ -284,7 +281,6 @@ impl Report {
 
 impl JobTypeReport {
     /// Whether it needs a worker, and none asks for jobs, has one, or has just finished one.
-    #[must_use]
     pub fn is_unserved(&self) -> bool {
         match self.asked_ms_ago.into_iter().chain(self.finished_ms_ago).min() {
             Some(age) => age >= POLL_GAP_MS && self.jobs.in_progress == 0,
@@ -298,7 +294,6 @@ impl JobTypeReport {
     }
 
     /// Adds its workers' jobs to its own, and joins the entries that have the same name.
-    #[must_use]
     pub fn summed(mut self) -> Self {
         Retrying::add_up(&mut self.retrying);
         self.without_worker =

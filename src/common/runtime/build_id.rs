@@ -11,7 +11,6 @@ pub fn set(version_text: &str) {
 }
 
 /// The version, with `+` and the commit if that is known.
-#[must_use]
 pub fn get() -> &'static str {
     BUILD.get().map_or(env!("CARGO_PKG_VERSION"), String::as_str)
 }

@@ -21,19 +21,16 @@ pub struct Clock {
 
 impl Clock {
     /// A clock anchored at the system's wall clock.
-    #[must_use]
     pub fn system() -> Self {
         Self { origin: instant(), origin_ms: whole_millis(since_epoch()) }
     }
 
     /// Milliseconds since the Unix epoch.
-    #[must_use]
     pub fn now(&self) -> Millis {
         self.at(instant())
     }
 
     /// The clock's time at `instant`, or its start time for an earlier instant.
-    #[must_use]
     pub fn at(&self, instant: Instant) -> Millis {
         let since = whole_millis(instant.saturating_duration_since(self.origin));
         Millis(self.origin_ms.saturating_add(since))
@@ -41,7 +38,6 @@ impl Clock {
 
     /// How far this clock is behind the wall clock, because it stops while a laptop sleeps. Add this
     /// to one of its times to show that as a date. A time from before the sleep then comes out late.
-    #[must_use]
     pub fn slept(&self) -> Millis {
         let wall = wall();
         // Not the timers' time, which a test may have paused.
@@ -50,14 +46,12 @@ impl Clock {
     }
 
     /// The start of the current second, counted from this clock's start.
-    #[must_use]
     pub fn start_of_second(&self) -> Instant {
         self.origin
             + Duration::from_secs(instant().saturating_duration_since(self.origin).as_secs())
     }
 
     /// The time remaining until `at`, or zero if it has passed.
-    #[must_use]
     pub fn until(&self, at: Millis) -> Duration {
         // Add one, because `now` is truncated to milliseconds and a timer must not fire early.
         let millis = (at - self.now()).0;
@@ -66,13 +60,11 @@ impl Clock {
 }
 
 /// The current instant on the timers' clock.
-#[must_use]
 pub fn instant() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
 /// The system's wall clock, which can jump. Use it to compare with external timestamps.
-#[must_use]
 pub fn wall() -> Millis {
     Millis(whole_millis(since_epoch()))
 }
@@ -103,14 +95,12 @@ fn since_epoch() -> Duration {
 }
 
 /// A duration in whole milliseconds, saturating at `i64::MAX`.
-#[must_use]
 pub fn whole_millis(duration: Duration) -> i64 {
     Millis::from(duration).0
 }
 
 /// Formats a duration as Java does (`PT15S`, `PT0.3S`, `PT1M30S`), for error messages that clients
 /// parse (gateway-behaviour §2.1).
-#[must_use]
 pub fn iso_duration(duration: Duration) -> String {
     jiff::fmt::temporal::SpanPrinter::new().unsigned_duration_to_string(&duration)
 }

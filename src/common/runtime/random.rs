@@ -39,7 +39,6 @@ mod simulated {
     pub struct Simulated;
 
     /// The generator of this thread.
-    #[must_use]
     pub fn rng() -> Simulated {
         Simulated
     }

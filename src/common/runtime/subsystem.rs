@@ -78,7 +78,6 @@ impl Subsystem {
 }
 
 /// The text of a panic.
-#[must_use]
 pub fn panic_message(payload: &(dyn Any + Send)) -> String {
     let message = payload.downcast_ref::<&str>().copied();
     let message = message.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
@@ -102,7 +101,6 @@ impl Fatal {
 
     /// Tells all [`Failures`] of the process. It is for the authentication and the embedded broker,
     /// which start without a gateway.
-    #[must_use]
     pub fn of_process() -> Self {
         Self::sending_to(OF_PROCESS.clone())
     }
@@ -137,14 +135,12 @@ pub struct Failures {
 
 impl Failures {
     /// Watches for failures from now on.
-    #[must_use]
     pub fn watch() -> Self {
         let (own_sender, own) = broadcast::channel(CAUSES_MAX);
         Self { own_sender, own, of_process: OF_PROCESS.subscribe() }
     }
 
     /// The callback for the gateway. It stops no other gateway of the process.
-    #[must_use]
     pub fn fatal(&self) -> Fatal {
         Fatal::sending_to(self.own_sender.clone())
     }

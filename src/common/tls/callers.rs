@@ -28,7 +28,6 @@ pub enum Withdrawal {
 
 impl Withdrawal {
     /// Its name in the log.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Revoked => "revoked",

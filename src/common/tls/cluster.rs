@@ -61,13 +61,11 @@ impl ClusterTls {
 
     /// Presents a renewed certificate at once. That suits an embedded broker, because all its peers
     /// reload their files, and a new one has only the renewed certificate.
-    #[must_use]
     pub fn presenting_newest(self) -> Self {
         Self { presents_newest: true, ..self }
     }
 
     /// The settings for outgoing connections. They reflect reloads.
-    #[must_use]
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.client)
     }
@@ -95,7 +93,6 @@ impl ClusterTls {
     }
 
     /// When the certificate that most members get is valid, in seconds since the epoch.
-    #[must_use]
     pub fn validity(&self) -> Range<i64> {
         let newest = self.reloading.current();
         let renewal = self.renewal.lock();
@@ -103,13 +100,11 @@ impl ClusterTls {
     }
 
     /// Likewise, for the certificate that the files hold now.
-    #[must_use]
     pub fn newest_validity(&self) -> Range<i64> {
         self.reloading.current().material.validity()
     }
 
     /// Likewise, for a certificate that members still use, if it expires before the newest.
-    #[must_use]
     pub fn older_validity(&self) -> Option<Range<i64>> {
         let first = self.renewal.lock().first_to_expire(UnixTime::now())?;
         if first.end < self.newest_validity().end { Some(first) } else { None }

@@ -132,9 +132,6 @@ pub fn revocation_lists(
 }
 
 /// The first private key of a file. Its content decides the format, because programs mix up the labels.
-///
-/// # Errors
-/// [`PemError`].
 pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
     for block in blocks(text)? {
         // PKCS#8 marks encryption in its label, the older formats in a header.

@@ -12,7 +12,6 @@ const NAME_MAX: usize = 2048;
 /// The name in a verified certificate: its first URI, else its first DNS name, else the common name
 /// of its subject, else its SHA-256. Names that are empty, too long or contain control characters
 /// are skipped.
-#[must_use]
 pub fn principal(certificate: &CertificateDer<'_>) -> Principal {
     let parsed = X509Certificate::from_der(certificate);
     parsed.ok().and_then(|(_, parsed)| named(&parsed)).unwrap_or_else(|| Principal {

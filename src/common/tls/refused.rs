@@ -17,7 +17,6 @@ pub enum Refused {
 
 /// Classifies a handshake error. Returns `None` if the client simply closed the connection, as load
 /// balancers do in health checks.
-#[must_use]
 pub fn refused(error: &io::Error) -> Option<Refused> {
     let Some(cause) = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>())
     else {

@@ -123,7 +123,6 @@ impl ServerTls {
     }
 
     /// When the current certificate is valid, in seconds since the epoch.
-    #[must_use]
     pub fn validity(&self) -> std::ops::Range<i64> {
         self.reloading.current().material.validity()
     }

@@ -18,7 +18,6 @@ static NAMES: LazyLock<Names> = LazyLock::new(|| Names::new(dns::lookup));
 pub type TcpConnector = HttpConnector<BoxCloneSyncService<Name, IntoIter<SocketAddr>, io::Error>>;
 
 /// A connector for `http` and `https` URLs, without a timeout.
-#[must_use]
 pub fn tcp_connector() -> TcpConnector {
     let mut tcp = HttpConnector::new_with_resolver(BoxCloneSyncService::new(service_fn(resolve)));
     tcp.enforce_http(false);

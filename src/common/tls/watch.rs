@@ -176,9 +176,6 @@ impl<T> fmt::Debug for Reloading<T> {
 
 impl<T: Loaded> Reloading<T> {
     /// Reads the files, and starts to watch them unless `interval` is zero.
-    ///
-    /// # Errors
-    /// [`TlsError`].
     pub fn start(
         files: Files,
         interval: Duration,

@@ -20,7 +20,6 @@ pub struct WriteTimeout {
 
 impl WriteTimeout {
     /// A timeout that starts when a write has to wait.
-    #[must_use]
     pub fn new(limit: Duration) -> Self {
         Self { limit, timer: None }
     }

@@ -53,7 +53,6 @@ pub fn decode(xml: &[u8]) -> Result<Cow<'_, str>, XmlError> {
 
 /// A resource as text that may be saved or served as UTF-8: another encoding is converted, and
 /// replaced in the XML declaration. Invalid bytes become U+FFFD.
-#[must_use]
 pub fn to_utf8(xml: &[u8]) -> Cow<'_, str> {
     let Ok(Cow::Owned(mut text)) = decode(xml) else { return String::from_utf8_lossy(xml) };
     if let Some(name) = encoding_name(&text).filter(|name| !name.is_empty()) {
@@ -63,7 +62,6 @@ pub fn to_utf8(xml: &[u8]) -> Cow<'_, str> {
 }
 
 /// The encoding that the XML declaration names.
-#[must_use]
 pub fn encoding_name(text: &str) -> Option<&str> {
     let (_, value) = text.strip_prefix("<?xml")?.split('>').next()?.split_once("encoding")?;
     Some(value.split(['"', '\'']).nth(1).unwrap_or_default())

@@ -34,7 +34,6 @@ pub fn check_limits(text: &str) -> Result<(), XmlError> {
 
 /// The finding for a text that is too long for Camunda. `kind` is `id`, `name` or
 /// `worker-type`, as in Camunda's settings.
-#[must_use]
 pub fn excess_length(subject: &str, kind: &str, text: &str) -> Option<String> {
     (text.encode_utf16().count() > MAX_NAME_LENGTH).then(|| {
         format!(

@@ -88,7 +88,6 @@ impl Schema {
     ///
     /// # Panics
     /// If a line has no colon, or its base is not defined above it.
-    #[must_use]
     pub fn new(namespace: &'static str, table: &'static str) -> Schema {
         let mut types: HashMap<&str, Type> = HashMap::new();
         let mut lines = table.lines().filter(|line| !line.is_empty()).peekable();

@@ -64,13 +64,11 @@ pub enum AccessEffect {
 
 impl AccessRule {
     /// Its `callers`, `groups`, `names` and `tenants`, in that order.
-    #[must_use]
     pub fn lists(&self) -> [Option<&[NamePattern]>; 4] {
         [&self.callers, &self.groups, &self.names, &self.tenants].map(Option::as_deref)
     }
 
     /// Whether it applies to calls of this operation.
-    #[must_use]
     pub fn concerns(&self, operation: AccessOperation) -> bool {
         self.operations.as_ref().is_none_or(|listed| listed.contains(&operation))
     }

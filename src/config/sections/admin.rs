@@ -25,7 +25,6 @@ impl Admin {
     pub(crate) const TOKEN_MIN: usize = 16;
 
     /// Whether the admin port is reachable only from this machine.
-    #[must_use]
     pub fn is_local(&self) -> bool {
         is_loopback(&self.host)
     }

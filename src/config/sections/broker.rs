@@ -87,19 +87,16 @@ pub enum MappingMode {
 
 impl Broker {
     /// Whether searches are available. They need a single broker that has all the data.
-    #[must_use]
     pub const fn has_search(&self) -> bool {
         self.finished_instances > 0 && self.cluster_size == 1
     }
 
     /// Whether it leads every partition at startup, because it is the only broker or the first.
-    #[must_use]
     pub const fn starts_alone(&self) -> bool {
         self.cluster_size == 1 || (self.failover && self.contact_points.is_empty())
     }
 
     /// Whether the broker records events for searches, exporters and subscribers.
-    #[must_use]
     pub fn records_events(&self) -> bool {
         self.finished_instances > 0 || !self.export_to.is_empty()
     }

@@ -45,7 +45,6 @@ pub enum Compression {
 
 impl Compression {
     /// Its value in the configuration.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::None => "none",

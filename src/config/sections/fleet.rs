@@ -95,7 +95,6 @@ impl Advertised {
     }
 
     /// Formats it as `host:port`, using `port` if it has none of its own.
-    #[must_use]
     pub fn with_port(&self, port: u16) -> String {
         let host = &self.host;
         let port = self.port.unwrap_or(port);
@@ -105,7 +104,6 @@ impl Advertised {
 
 impl Fleet {
     /// The address advertised to gRPC clients, if configured.
-    #[must_use]
     pub fn advertised_grpc(&self) -> Option<Advertised> {
         Advertised::parse(&self.advertised_grpc)
             .or_else(|| Advertised::parse(&self.advertised_listener))
@@ -113,7 +111,6 @@ impl Fleet {
 
     /// The address advertised to REST clients, if configured. A port in `advertised_listener`
     /// applies to gRPC only.
-    #[must_use]
     pub fn advertised_rest(&self) -> Option<Advertised> {
         Advertised::parse(&self.advertised_rest).or_else(|| {
             let both = Advertised::parse(&self.advertised_listener)?;
@@ -122,7 +119,6 @@ impl Fleet {
     }
 
     /// The parsed `broker_racks`. Validation has already rejected invalid rules.
-    #[must_use]
     pub fn racks(&self) -> BrokerRacks {
         let rules = self.broker_racks.iter().filter_map(|rule| Rule::parse(rule).ok());
         BrokerRacks { rules: rules.collect() }
@@ -227,7 +223,6 @@ enum Brokers {
 
 impl BrokerRacks {
     /// The rack of the broker with this node id and command API host.
-    #[must_use]
     pub fn rack_of(&self, id: i32, host: &str) -> Option<&str> {
         let rule = self.rules.iter().find(|rule| rule.brokers.include(id, host))?;
         Some(&rule.rack)

@@ -38,7 +38,6 @@ pub enum ForwardedHeader {
 
 impl ForwardedHeader {
     /// The header's name.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::XForwardedFor => "x-forwarded-for",

@@ -58,7 +58,6 @@ pub enum RejectUnknownFields {
 
 impl RejectUnknownFields {
     /// The setting's value.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Auto => "auto",

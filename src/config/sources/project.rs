@@ -74,14 +74,12 @@ pub struct ProjectRelease {
 
 impl ProjectRelease {
     /// Whether a file in this folder or above it names a release, or is meant to.
-    #[must_use]
     pub fn is_named_for(folder: &Path) -> bool {
         let found = find(&[folder.to_owned()], &mut BTreeSet::new());
         !found.is_ok_and(|found| !found.names_release())
     }
 
     /// Whether both have the same release and settings.
-    #[must_use]
     pub fn agrees_with(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|it| {
             (it.version, Vec::from_iter(it.settings.iter().filter(|(key, _)| key != RELEASE)))

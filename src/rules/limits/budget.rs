@@ -36,7 +36,6 @@ pub enum Purpose {
 
 impl Purpose {
     /// The purpose of a command.
-    #[must_use]
     pub fn of(kind: CommandKind) -> Self {
         match kind {
             CommandKind::CreateProcessInstanceWithResult => Self::Waiting,
@@ -110,14 +109,12 @@ pub struct LimitUsage {
 
 impl Budget {
     /// Creates a budget of `limit` units.
-    #[must_use]
     pub fn new(of: Limit, limit: usize) -> Self {
         let (refused, waiting, failures) = Default::default();
         Self::with(Arc::new(Meter { of, limit: limit.into(), refused, waiting, failures }))
     }
 
     /// Creates a budget with the same limit and metrics, and a count of its own.
-    #[must_use]
     pub fn another(&self) -> Self {
         Self::with(Arc::clone(self.meter()))
     }
@@ -134,7 +131,6 @@ impl Budget {
 
     /// Returns a handle to this budget with a new cache, for one thread. The cache is never
     /// removed.
-    #[must_use]
     pub fn with_cache(&self) -> Self {
         let pool = Arc::clone(&self.handle.pool);
         let cache = Local::default();
@@ -145,7 +141,6 @@ impl Budget {
     }
 
     /// Whether a payload of this size may use the reserve.
-    #[must_use]
     pub fn is_small(&self, bytes: usize) -> bool {
         bytes <= SMALL_BYTES.min(self.limit() / 64)
     }
@@ -169,7 +164,6 @@ impl Budget {
     }
 
     /// The units that are left for calls of this size.
-    #[must_use]
     pub fn free(&self, size: usize, purpose: Purpose) -> usize {
         self.threshold(size, purpose).saturating_sub(self.used())
     }
@@ -281,7 +275,6 @@ impl Budget {
     }
 
     /// Counts a call as waiting. Releases wake nobody while none is counted.
-    #[must_use]
     pub fn waiter(&self) -> Waiter {
         self.meter().waiting.fetch_add(1, SeqCst);
         fence(SeqCst);
@@ -303,14 +296,12 @@ impl Budget {
     }
 
     /// Units in use. While other threads acquire and release, it may be too high but never too low.
-    #[must_use]
     pub fn used(&self) -> usize {
         self.handle.pool.reclaim_caches();
         self.handle.pool.taken.load(Acquire)
     }
 
     /// The limit.
-    #[must_use]
     pub fn limit(&self) -> usize {
         self.meter().limit.load(Relaxed)
     }
@@ -322,7 +313,6 @@ impl Budget {
     }
 
     /// Its usage.
-    #[must_use]
     pub fn usage(&self) -> LimitUsage {
         let meter = self.meter();
         let limit = self.limit();

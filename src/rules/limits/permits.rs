@@ -130,7 +130,6 @@ pub struct Admission {
 
 impl Admission {
     /// Creates the budgets, with nothing in use.
-    #[must_use]
     pub fn new(limits: &Limits, compatibility: Compatibility) -> Self {
         let budgets: Vec<_> =
             LIMITS.iter().map(|row| Budget::new(row.limit, size(row.limit, limits))).collect();
@@ -148,7 +147,6 @@ impl Admission {
     }
 
     /// The budget of a limit. If its scope is [`Scope::Each`], use [`Budget::another`].
-    #[must_use]
     pub fn budget(&self, limit: Limit) -> &Budget {
         &self.budgets[limit as usize]
     }
@@ -169,14 +167,12 @@ impl Admission {
     }
 
     /// The budgets of a new session.
-    #[must_use]
     pub fn sender(&self, session: u64) -> Arc<Sender> {
         let in_flight = self.budget(Limit::PerSession).another();
         Arc::new(Sender { session, chunks: 0.into(), in_flight, shares: Default::default() })
     }
 
     /// Starts counting a request's bytes, at zero. With a `timeout`, it may borrow and wait.
-    #[must_use]
     pub fn request(
         &self,
         purpose: Purpose,
@@ -232,7 +228,6 @@ impl Admission {
 
     /// Admits one of the gateway's own commands regardless of the limits. Their number is bounded
     /// by the polls and deliveries that were admitted before.
-    #[must_use]
     pub fn admit_internal(&self, bytes: usize) -> Permits {
         let budgets = self.local();
         budgets.in_flight.claim_always(1);
@@ -292,32 +287,27 @@ impl Admission {
     }
 
     /// The upper bound of a partition's adaptive concurrency limit; `None` if that is disabled.
-    #[must_use]
     pub fn adaptive_max(&self) -> Option<usize> {
         self.adaptive.then(|| self.budget(Limit::PerPartition).limit())
     }
 
     /// The usage of all budgets.
-    #[must_use]
     pub fn limits(&self) -> Vec<LimitUsage> {
         let budgets = LIMITS.iter().filter(|row| row.scope != Scope::Apart);
         budgets.map(|row| self.budget(row.limit).usage()).collect()
     }
 
     /// Commands in flight.
-    #[must_use]
     pub fn in_flight(&self) -> usize {
         self.budget(Limit::InFlight).used()
     }
 
     /// Bytes of the requests and commands in flight.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.budget(Limit::RequestBytes).used() + self.budget(Limit::CommandBytes).used()
     }
 
     /// Open sessions.
-    #[must_use]
     pub fn sessions(&self) -> usize {
         self.budget(Limit::Sessions).used()
     }
@@ -328,7 +318,6 @@ impl Admission {
     }
 
     /// Whether everything is rejected.
-    #[must_use]
     pub fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }

@@ -133,7 +133,6 @@ pub struct Quotas {
 
 impl Quotas {
     /// The configured quotas, with nothing in use.
-    #[must_use]
     pub fn new(config: &Config) -> Self {
         let quotas = Self {
             started_at: instant(),

@@ -130,7 +130,6 @@ impl RequestBytes {
     }
 
     /// Bytes held.
-    #[must_use]
     pub fn held(&self) -> usize {
         self.held.load(Ordering::Acquire)
     }

@@ -35,7 +35,6 @@ pub struct Readers {
 
 impl ResponseBytes {
     /// A budget of `limit` bytes.
-    #[must_use]
     pub fn new(limit: usize) -> Self {
         Self::of(Budget::new(Limit::ResponseBytes, limit))
     }
@@ -45,7 +44,6 @@ impl ResponseBytes {
     }
 
     /// How many more jobs of this size a poll may request, which has received or requested `jobs`.
-    #[must_use]
     pub fn room(&self, job_bytes: Option<usize>, jobs: usize, readers: &Readers) -> usize {
         let size = job_bytes.unwrap_or(0).max(1);
         let limit = self.total.limit();
@@ -69,19 +67,16 @@ impl ResponseBytes {
     }
 
     /// What the requests to one broker may reserve.
-    #[must_use]
     pub fn share(&self) -> usize {
         self.total.limit() / 4
     }
 
     /// Whether so many jobs of unknown size are requested that they might take more than a share.
-    #[must_use]
     pub fn awaits_sizes(&self) -> bool {
         self.unsized_jobs.used() / USUAL_BATCH >= self.share().div_ceil(BATCH_BYTES)
     }
 
     /// Reserves memory for these jobs, and counts it for their partition.
-    #[must_use]
     pub fn reserve(
         &self,
         job_bytes: Option<usize>,
@@ -152,7 +147,6 @@ impl Charge {
     }
 
     /// Whether other calls lack memory. Below a third, polls wait only for a broker's share.
-    #[must_use]
     pub fn is_contended(&self) -> bool {
         let usage = self.total.budget.usage();
         usage.is_reached && usage.used > usage.limit / 3

@@ -19,7 +19,6 @@ pub struct Usage {
 
 impl Usage {
     /// The connections of a frontend.
-    #[must_use]
     pub fn connections(&self, frontend: Frontend) -> &OpenConnections {
         match frontend {
             Frontend::Grpc => &self.grpc,
@@ -39,7 +38,6 @@ pub struct OpenConnections {
 
 impl OpenConnections {
     /// Those that are not leaving.
-    #[must_use]
     pub fn staying(&self) -> u32 {
         let all = self.all.load(Relaxed);
         u32::try_from(all.saturating_sub(self.leaving.load(Relaxed))).unwrap_or(u32::MAX)

@@ -4,7 +4,6 @@ use beegate_model::PartitionId;
 
 /// The partition for messages with this correlation key, or `None` if there are no partitions. All
 /// gateways and brokers must agree on it.
-#[must_use]
 pub fn correlation_partition(key: &[u8], partitions: u32) -> Option<PartitionId> {
     let count = i32::try_from(partitions).ok().filter(|&count| count > 0)?;
     let number = (hash(key) % count).unsigned_abs() + 1;

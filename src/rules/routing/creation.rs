@@ -11,7 +11,6 @@ pub struct Candidates {
 
 impl Candidates {
     /// The partitions that follow the one at round-robin position `turn`.
-    #[must_use]
     pub fn after(turn: u64, view: &ClusterView) -> Self {
         let turns = view.active_partition_count();
         Self { next: turn.checked_rem(turns).unwrap_or(0) + 1, left: turns.saturating_sub(1) }

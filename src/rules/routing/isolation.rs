@@ -45,7 +45,6 @@ impl Isolation {
     }
 
     /// Whether the fault is this gateway's own.
-    #[must_use]
     pub fn is_cut_off(&self) -> bool {
         self.peers.map_or(self.by_gossip == ByGossip::CutOff, PeersWord::shows_own_fault)
     }

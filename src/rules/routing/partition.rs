@@ -30,7 +30,6 @@ pub struct Router {
 
 impl Router {
     /// A router whose counters start at `turn` ([`RoundRobin::starting_at`]).
-    #[must_use]
     pub fn starting_at(turn: u64) -> Self {
         let ring = || RoundRobin::starting_at(turn);
         Self { shared: ring(), creation: ring(), processes: None }
@@ -71,7 +70,6 @@ impl Router {
     }
 
     /// The number of picks made with the shared counter and for creations.
-    #[must_use]
     pub fn picks(&self) -> (u64, u64) {
         let of_processes = self.processes.as_ref().map_or(0, ProcessTurns::picks);
         (self.shared.picks(), self.creation.picks() + of_processes)
@@ -98,7 +96,6 @@ impl Router {
 
 /// The rejection of a command whose key no partition can have. The JVM gateway gets it from any
 /// broker.
-#[must_use]
 pub fn impossible_key(command: &Command) -> GatewayError {
     let key = if let Route::Key(key) = command.route { key } else { command.key };
     GatewayError::Rejected {

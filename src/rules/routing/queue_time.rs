@@ -21,13 +21,11 @@ const MIN_SAMPLES: u32 = 16;
 const SHEDDABLE: [Class; 3] = [Class::Poll, Class::Creation, Class::Progress];
 
 /// The length of the observation interval, if polls may wait for `target`.
-#[must_use]
 pub fn interval(target: Duration) -> Millis {
     Millis(i64::try_from(target.as_millis().saturating_mul(10)).unwrap_or(i64::MAX).max(1))
 }
 
 /// How long a command of this class may wait. `None` means indefinitely.
-#[must_use]
 pub fn allowance(class: Class, target: Duration) -> Option<Duration> {
     match class {
         Class::Poll => Some(target),

@@ -33,13 +33,11 @@ pub enum RetryPolicy {
 impl RetryPolicy {
     /// The policy for this view. A gateway that has never seen a partition is more likely
     /// misconfigured than waiting for an election, so it holds no more than the JVM gateway does.
-    #[must_use]
     pub fn new(is_exact: bool, view: &ClusterView) -> Self {
         if is_exact || view.partitions.is_empty() { Self::Jvm } else { Self::Uniform }
     }
 
     /// Decides what to do after an attempt failed with `error`.
-    #[must_use]
     pub fn after_failure(self, command: &Command, error: &GatewayError) -> Next {
         let no_leader = self.lacks_leader(error);
         if self.is_movable_creation(command) {
@@ -67,7 +65,6 @@ impl RetryPolicy {
 
     /// Whether a command that has no partition left to try is held until any has a leader. If one
     /// of its `attempts` met overload, it is not.
-    #[must_use]
     pub fn holds_for_any_partition(self, attempts: &[GatewayError]) -> bool {
         self == Self::Uniform && attempts.iter().all(|error| self.lacks_leader(error))
     }
@@ -107,7 +104,6 @@ impl RetryPolicy {
 
 /// The error for the caller of a repeated completion. Unless the job still exists, the `lost` attempt
 /// may have completed it.
-#[must_use]
 pub fn error_of_repetition(lost: GatewayError, last: GatewayError) -> GatewayError {
     match last {
         GatewayError::Rejected { rejection: RejectionType::InvalidState, .. } => last,

@@ -15,7 +15,6 @@ pub struct RoundRobin {
 impl RoundRobin {
     /// A counter that starts at `next`. Gateways start at different values, so that they do not all
     /// send to the same partition at the same time.
-    #[must_use]
     pub fn starting_at(next: u64) -> Self {
         Self { begin: next, next: AtomicU64::new(next) }
     }
@@ -52,7 +51,6 @@ impl RoundRobin {
     }
 
     /// Picks made so far.
-    #[must_use]
     pub fn picks(&self) -> u64 {
         self.next.load(Relaxed).wrapping_sub(self.begin)
     }

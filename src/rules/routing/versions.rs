@@ -13,7 +13,6 @@ use beegate_wire::record::{JobRecord, Record as _};
 /// The subject on which a broker of this release listens for `name` in a physical tenant. For the
 /// default physical tenant, 8.9 and 8.10 accept both forms, and older brokers only the one without
 /// a prefix.
-#[must_use]
 pub fn subject(physical_tenant: &str, name: &str, release: Release) -> String {
     match physical_tenant == DEFAULT_PHYSICAL_TENANT && release < Release::V8_10 {
         true => name.to_owned(),

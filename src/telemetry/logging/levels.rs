@@ -166,7 +166,6 @@ impl Levels {
     }
 
     /// A logger's configured and effective level; `None` for a logger that is not listed.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<(Option<LevelFilter>, LevelFilter)> {
         if name.eq_ignore_ascii_case(ROOT) {
             return Some((Some(self.root), self.root));

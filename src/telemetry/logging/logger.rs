@@ -61,9 +61,6 @@ pub struct Logger {
 }
 
 /// Installs the global logger. A valid `RUST_LOG` replaces the configured levels.
-///
-/// # Errors
-/// [`LogError`].
 pub fn init(settings: &config::Log, rust_log: Option<&str>) -> Result<(), LogError> {
     let (levels, ignored) = match parse_rust_log(rust_log) {
         Ok(Some(levels)) => (levels, None),
@@ -80,7 +77,6 @@ pub fn init(settings: &config::Log, rust_log: Option<&str>) -> Result<(), LogErr
 }
 
 /// The global logger.
-#[must_use]
 pub fn logger() -> &'static Logger {
     &LOGGER
 }
@@ -96,7 +92,6 @@ fn parse_rust_log(rust_log: Option<&str>) -> Result<Option<Levels>, LevelError> 
 }
 
 /// A warning for each entry of `log.modules` that has no effect.
-#[must_use]
 pub fn warnings(settings: &config::Log) -> Vec<String> {
     configured(settings).map(|(_, warnings)| warnings).unwrap_or_default()
 }
@@ -144,7 +139,6 @@ impl Logger {
     }
 
     /// The current levels.
-    #[must_use]
     pub fn levels(&self) -> Levels {
         self.settings.lock().levels.clone()
     }

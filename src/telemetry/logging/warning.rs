@@ -20,7 +20,6 @@ pub struct Warning<'a> {
 
 impl<'a> Warning<'a> {
     /// Reads a record with this message; `None` if it is no event of ours.
-    #[must_use]
     pub fn of(record: &Record<'_>, message: &'a str) -> Option<Self> {
         let code = record.key_values().get(Significance::KEY.into()).and_then(|code| code.to_u64());
         Some(Self {

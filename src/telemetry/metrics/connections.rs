@@ -73,7 +73,6 @@ impl Reason {
     ];
 
     /// The name used in metrics, logs and GOAWAY frames.
-    #[must_use]
     pub fn label(self) -> &'static str {
         match self {
             Self::Full => "limits.connections",
@@ -134,7 +133,6 @@ pub struct Connections {
 
 impl Connections {
     /// Starts with all counters at zero.
-    #[must_use]
     pub fn new(frontend: &'static str) -> Self {
         Self { frontend, started_at: Instant::now(), counters: Default::default() }
     }
@@ -182,7 +180,6 @@ impl Connections {
     }
 
     /// The count for this reason.
-    #[must_use]
     pub fn count(&self, reason: Reason) -> u64 {
         self.counter(reason).map_or(0, |counter| counter.count.load(Relaxed))
     }

@@ -126,7 +126,6 @@ impl Drop for RunningCall {
 
 impl GrpcMetrics {
     /// Creates the metrics of these rpcs.
-    #[must_use]
     pub fn new(rpcs: Vec<Rpc>) -> Self {
         let paths = rpcs.iter().map(|rpc| format!("/{}/{}", rpc.service, rpc.method)).collect();
         let row = |rpc| Row { rpc, counts: PerThread::default() };
@@ -134,7 +133,6 @@ impl GrpcMetrics {
     }
 
     /// Starts a call. Returns `None` for an unknown path, so that clients cannot create series.
-    #[must_use]
     pub fn begin(&self, path: &str) -> Option<RunningCall> {
         let Some((_, row)) = self.paths.iter().zip(&self.rows).find(|(known, _)| *known == path)
         else {

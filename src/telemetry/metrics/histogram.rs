@@ -48,7 +48,6 @@ impl Histogram {
     ///
     /// # Panics
     /// With more bounds than the default ones.
-    #[must_use]
     pub fn new(bounds: Bounds) -> Self {
         assert!(bounds.len() < BUCKETS_MAX, "too many bounds");
         Self { bounds, buckets: Default::default(), sum_ns: AtomicU64::new(0) }
@@ -72,7 +71,6 @@ impl Histogram {
     }
 
     /// A snapshot of the observations so far.
-    #[must_use]
     pub fn distribution(&self) -> Distribution {
         let used = &self.buckets[..=self.bounds.len()];
         let counts = used.iter().map(|bucket| bucket.load(Ordering::Relaxed)).collect();
@@ -128,7 +126,6 @@ impl Distribution {
     }
 
     /// The observations that were added after an earlier snapshot.
-    #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let counts = self.counts.iter().zip(&earlier.counts);
         let counts = counts.map(|(now, then)| now.saturating_sub(*then)).collect();
@@ -136,7 +133,6 @@ impl Distribution {
     }
 
     /// Number of observations.
-    #[must_use]
     pub fn count(&self) -> u64 {
         self.counts.iter().sum()
     }
@@ -149,7 +145,6 @@ impl Distribution {
     }
 
     /// The mean in milliseconds, if there is an observation.
-    #[must_use]
     pub fn mean_ms(&self) -> Option<f64> {
         let count = self.count();
         (count > 0).then(|| self.sum_ns as f64 / 1e6 / count as f64)
@@ -157,7 +152,6 @@ impl Distribution {
 
     /// The upper bound in milliseconds of the bucket that contains this quantile. `None` without
     /// observations, or above the highest bound.
-    #[must_use]
     pub fn quantile_ms(&self, share: f64) -> Option<f64> {
         let wanted = (self.count() as f64 * share).ceil();
         let mut seen = 0;
@@ -170,7 +164,6 @@ impl Distribution {
 
     /// Estimates a quantile in milliseconds by linear interpolation within its bucket. `None`
     /// without observations, or above the highest bound.
-    #[must_use]
     pub fn estimate_ms(&self, share: f64) -> Option<f64> {
         let wanted = self.count() as f64 * share;
         let mut seen = 0.0;

@@ -93,7 +93,6 @@ fn outcome(status: u16) -> &'static str {
 impl HttpMetrics {
     /// Creates the metrics of these endpoints, each a method and a path template. The `rare` ones
     /// are exported only after their first request.
-    #[must_use]
     pub fn new(
         endpoints: &[(&'static str, &'static str)],
         rare: &[(&'static str, &'static str)],
@@ -119,7 +118,6 @@ impl HttpMetrics {
     }
 
     /// Starts a request for the endpoint with this index; `None` if there is no such endpoint.
-    #[must_use]
     pub fn begin(&self, index: usize) -> Option<Running<'_>> {
         let counts = self.rows.get(index)?.counts.get_or_init(Box::default).local();
         counts.active.fetch_add(1, Ordering::Relaxed);

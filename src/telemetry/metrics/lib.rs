@@ -61,7 +61,6 @@ impl Registry {
     }
 
     /// The listeners that use TLS.
-    #[must_use]
     pub fn tls(&self) -> &tls::Surfaces {
         &self.tls
     }

@@ -150,7 +150,6 @@ impl Lookups {
 
 impl Traffic {
     /// The row of an address and a topic.
-    #[must_use]
     pub fn row(&self, address: &str, topic: &str) -> Row {
         let mut rows = self.rows.lock();
         let mut key = (address.to_owned(), topic.to_owned());
@@ -186,7 +185,6 @@ impl Traffic {
     }
 
     /// The DNS lookup counters.
-    #[must_use]
     pub fn lookups(&self) -> Arc<Lookups> {
         Arc::clone(&self.lookups)
     }
@@ -200,7 +198,6 @@ impl Row {
     }
 
     /// Records a request of this size, sent at `now`.
-    #[must_use]
     pub fn request_sent(&self, bytes: usize, now: Instant) -> PendingRequest {
         self.0.requests.fetch_add(1, Relaxed);
         self.0.in_flight.fetch_add(1, Relaxed);

@@ -38,7 +38,6 @@ pub struct Waits {
 
 impl WaitingPolls {
     /// Registers a waiting poll for this job type.
-    #[must_use]
     pub fn enter(&self, job_type: &str) -> Waits {
         let types = Arc::clone(self.0.local());
         *types.lock().entry(job_type.to_owned()).or_default() += 1;

@@ -71,7 +71,6 @@ impl RequestCounts {
 
 impl RequestMetrics {
     /// This thread's counters for a partition. They are never removed.
-    #[must_use]
     pub fn partition(&self, id: PartitionId) -> PartitionRequests {
         let partition = Arc::clone(self.partitions.lock().entry(id).or_default());
         let rows = Arc::clone(
@@ -81,7 +80,6 @@ impl RequestMetrics {
     }
 
     /// A snapshot by partition and request type.
-    #[must_use]
     pub fn counts(&self) -> Vec<(PartitionId, Vec<RequestCounts>)> {
         let partitions = self.partitions.lock().clone();
         partitions.into_iter().map(|(id, partition)| (id, partition.counts())).collect()

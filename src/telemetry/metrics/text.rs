@@ -32,7 +32,6 @@ pub struct Created {
 
 impl Created {
     /// `started` is the process start in seconds since the epoch.
-    #[must_use]
     pub fn new(started: f64) -> Self {
         Self { first: Mutex::default(), started }
     }
@@ -102,7 +101,6 @@ pub struct Exposition {
 
 impl Exposition {
     /// An exposition that ends with the `…_created` gauges. `now` is in seconds since the epoch.
-    #[must_use]
     pub fn with_created(created: Arc<Created>, now: f64) -> Self {
         let gauges = Gauges { created, now, family: None, found: Vec::new() };
         Self { gauges: Some(gauges), ..Self::default() }
@@ -161,7 +159,6 @@ impl Exposition {
     }
 
     /// Returns the response body.
-    #[must_use]
     pub fn finish(self) -> String {
         let mut out = self.families.concat();
         if let Some(gauges) = self.gauges {

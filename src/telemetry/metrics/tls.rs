@@ -35,7 +35,6 @@ impl Refusal {
         [Self::ClientCertificate, Self::Alert, Self::Protocol, Self::Timeout, Self::Connection];
 
     /// The name used in metrics and logs.
-    #[must_use]
     pub fn label(self) -> &'static str {
         match self {
             Self::ClientCertificate => "client-certificate",

@@ -29,14 +29,12 @@ impl Drop for OpenStream {
 
 impl XdsMetrics {
     /// Creates counters for resource types with these labels.
-    #[must_use]
     pub fn new(types: [&'static str; TYPES]) -> Self {
         let (responses, nacks) = Default::default();
         Self { types, streams: Arc::default(), responses, nacks }
     }
 
     /// Registers an open stream.
-    #[must_use]
     pub fn open(&self) -> OpenStream {
         self.streams.fetch_add(1, Relaxed);
         OpenStream(Arc::clone(&self.streams))

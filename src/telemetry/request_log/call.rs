@@ -63,7 +63,6 @@ pub fn current<T>(read: impl FnOnce(Option<&Entry>) -> T) -> T {
 
 /// The context for work that the current call causes. Its parent is the call's span if that is
 /// exported, and otherwise the caller's.
-#[must_use]
 pub fn trace_context() -> Option<TraceContext> {
     CURRENT.with_borrow_mut(|current| {
         let entry = current.as_mut()?;
@@ -273,7 +272,6 @@ pub struct Detached(Option<Box<Entry>>);
 
 impl Detached {
     /// Copies the current call.
-    #[must_use]
     pub fn current() -> Self {
         Self(CURRENT.with_borrow(Clone::clone))
     }

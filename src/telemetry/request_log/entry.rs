@@ -43,13 +43,11 @@ impl Default for Operation {
 
 impl Operation {
     /// The operation of a request that matches no rpc or route.
-    #[must_use]
     pub const fn unknown(verb: &'static str) -> Self {
         Self { verb, name: "unknown", waits: false, changes: false, access: None, is_exempt: true }
     }
 
     /// A change that an operator makes on the admin port.
-    #[must_use]
     pub const fn of_operator(verb: &'static str, name: &'static str) -> Self {
         Self { name, changes: true, ..Self::unknown(verb) }
     }
@@ -68,7 +66,6 @@ pub enum Status {
 
 impl Status {
     /// The status as it appears in entries: the name for gRPC, the number for REST.
-    #[must_use]
     pub fn label(self) -> Cow<'static, str> {
         match self {
             Self::Grpc(code) => CODES.get(usize::from(code)).copied().unwrap_or("UNKNOWN").into(),
@@ -78,7 +75,6 @@ impl Status {
     }
 
     /// Whether the gateway or the cluster failed the call or refused it under load.
-    #[must_use]
     pub fn is_outage(self) -> bool {
         match self {
             // UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, INTERNAL, UNAVAILABLE.
@@ -89,7 +85,6 @@ impl Status {
     }
 
     /// Whether the call succeeded.
-    #[must_use]
     pub fn is_success(self) -> bool {
         match self {
             Self::Grpc(code) => code == 0,
@@ -118,7 +113,6 @@ pub struct Client {
 
 impl Client {
     /// A connection without any calls yet.
-    #[must_use]
     pub fn new(
         session: u64,
         peer: Option<SocketAddr>,
@@ -131,13 +125,11 @@ impl Client {
     }
 
     /// The user agent of its first call.
-    #[must_use]
     pub fn user_agent(&self) -> Option<&str> {
         self.agent.get().map(|value| &**value)
     }
 
     /// The first client address that a trusted proxy reported on this connection.
-    #[must_use]
     pub fn forwarded_for(&self) -> Option<IpAddr> {
         self.forwarded.get().copied()
     }
@@ -150,7 +142,6 @@ impl Client {
     }
 
     /// The principal of the first authenticated call.
-    #[must_use]
     pub fn principal(&self) -> Option<&str> {
         self.principal.get().map(|name| &**name)
     }
@@ -188,7 +179,6 @@ pub enum About {
 
 impl About {
     /// The entry's field name and its value.
-    #[must_use]
     pub fn parts(&self) -> (&'static str, &Short<63>) {
         match self {
             Self::Process(value) => ("process_id", value),
@@ -349,13 +339,11 @@ pub struct Entry {
 
 impl Entry {
     /// The user agent.
-    #[must_use]
     pub fn user_agent(&self) -> Option<&str> {
         self.agent.as_deref().or_else(|| self.client.user_agent())
     }
 
     /// The partition that the command was sent to, or else the one in its key.
-    #[must_use]
     pub fn partition(&self) -> Option<PartitionId> {
         let of_key = || {
             let number = u16::try_from(self.note.key?.partition_number()).ok()?;
@@ -365,7 +353,6 @@ impl Entry {
     }
 
     /// Why the call has failed, if it has and its status does not say it all.
-    #[must_use]
     pub fn cause(&self) -> Option<&str> {
         match self.status {
             _ if self.status.is_success() => None,
@@ -375,7 +362,6 @@ impl Entry {
     }
 
     /// Whether the call waits by design, so that its duration says nothing about performance.
-    #[must_use]
     pub fn waits(&self) -> bool {
         self.note.operation.waits || self.note.waits
     }

@@ -55,7 +55,6 @@ pub struct RequestLog {
 
 impl RequestLog {
     /// Creates a request log for spans of jobs whose times are on `clock`. Entries have wall-clock times.
-    #[must_use]
     pub fn new(config: &Config, clock: Clock) -> Arc<Self> {
         Arc::new(Self { sinks: Arc::new(Sinks::new(config, clock)), writers: PerThread::default() })
     }
@@ -69,7 +68,6 @@ impl RequestLog {
     }
 
     /// Starts the entry of a call.
-    #[must_use]
     pub fn begin(
         &self,
         client: &Arc<Client>,
@@ -88,13 +86,11 @@ impl RequestLog {
     }
 
     /// The number of finished calls, and of those that [failed](Status::is_outage).
-    #[must_use]
     pub fn totals(&self) -> (u64, u64) {
         (self.writers.sum(|writer| &writer.calls), self.writers.sum(|writer| &writer.outages))
     }
 
     /// What each caller has used since the start, ordered by caller, tenant and operation.
-    #[must_use]
     pub fn usage(&self) -> Vec<Usage> {
         usage::sum(self.writers.iter().map(|writer| &writer.usage))
     }
@@ -116,7 +112,6 @@ impl RequestLog {
     }
 
     /// Subscribes to calls as they finish; `None` if there are too many subscribers.
-    #[must_use]
     pub fn tap(&self, filter: Filter) -> Option<TapReceiver> {
         self.sinks.taps.open(filter)
     }
@@ -138,7 +133,6 @@ impl RequestLog {
     }
 
     /// The trace, if its spans are exported.
-    #[must_use]
     pub fn sampled(&self, trace: Trace) -> Option<Trace> {
         let trace = self.sinks.sample_trace(Some(trace));
         trace.filter(|trace| trace.sampled && self.sinks.exports_spans())

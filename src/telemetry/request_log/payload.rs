@@ -21,7 +21,6 @@ pub struct Payload {
 
 impl Payload {
     /// The payload of a call whose command has this record.
-    #[must_use]
     pub fn new(request: Bytes) -> Self {
         Self { request, reply: None }
     }
@@ -32,13 +31,11 @@ impl Payload {
     }
 
     /// The command's record.
-    #[must_use]
     pub fn request(&self) -> String {
         render(&self.request)
     }
 
     /// The reply's record, if there is one.
-    #[must_use]
     pub fn reply(&self) -> Option<String> {
         self.reply.as_ref().map(render)
     }

@@ -19,7 +19,6 @@ pub enum Value<'a> {
 }
 
 /// Formats a time as ISO 8601 in UTC, with milliseconds.
-#[must_use]
 pub fn iso_time(time: Millis) -> String {
     UtcTime::from_millis(time).map_or_else(|| time.0.to_string(), |time| format!("{time:.3}"))
 }
@@ -192,7 +191,6 @@ impl Entry {
     }
 
     /// Renders the entry as a line of the named log.
-    #[must_use]
     pub fn line(&self, log: &str, json: bool) -> String {
         let mut line = String::with_capacity(384);
         if json {

@@ -15,7 +15,6 @@ pub struct Sample {
 
 impl Sample {
     /// Selects this fraction: 1.0 is all, 0.0 none.
-    #[must_use]
     pub fn new(share: f64) -> Self {
         Self { share: share.clamp(0.0, 1.0), position: AtomicU64::new(0) }
     }

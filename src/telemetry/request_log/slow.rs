@@ -23,13 +23,11 @@ pub struct SlowCalls {
 
 impl SlowCalls {
     /// Stores up to `keep` calls per list, of those that took `threshold` or longer.
-    #[must_use]
     pub fn new(threshold: Duration, keep: usize) -> Self {
         Self { threshold, keep, count: 0, recent: VecDeque::new(), slowest: Vec::new() }
     }
 
     /// The duration from which a call is slow.
-    #[must_use]
     pub fn threshold(&self) -> Duration {
         self.threshold
     }
@@ -53,7 +51,6 @@ impl SlowCalls {
     }
 
     /// The number of slow calls since the start.
-    #[must_use]
     pub fn count(&self) -> u64 {
         self.count
     }

@@ -109,7 +109,6 @@ impl Filter {
     }
 
     /// Whether the call matches, ignoring sampling.
-    #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
         let operation = &entry.note.operation;
         let has_method = |wanted: &String| match wanted.split_once(' ') {

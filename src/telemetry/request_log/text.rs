@@ -13,7 +13,6 @@ pub struct Short<const N: usize> {
 
 impl<const N: usize> Short<N> {
     /// Copies the string, truncated at a character boundary if it is too long.
-    #[must_use]
     pub fn new(input: &str) -> Self {
         let end = (0..=N.min(input.len())).rev().find(|end| input.is_char_boundary(*end));
         let prefix = end.and_then(|end| input.get(..end)).unwrap_or_default();
@@ -26,14 +25,12 @@ impl<const N: usize> Short<N> {
     }
 
     /// The stored prefix.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         let prefix = self.bytes.get(..usize::from(self.length)).unwrap_or_default();
         std::str::from_utf8(prefix).unwrap_or_default()
     }
 
     /// The stored prefix, followed by `…` if the input was longer.
-    #[must_use]
     pub fn marked(&self) -> Cow<'_, str> {
         if self.truncated { format!("{}…", self.as_str()).into() } else { self.as_str().into() }
     }

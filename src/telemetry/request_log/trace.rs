@@ -62,7 +62,6 @@ impl Trace {
     pub const LENGTH: usize = 55;
 
     /// Parses a `traceparent` header; `None` if it is malformed.
-    #[must_use]
     pub fn parse(header: &[u8]) -> Option<Self> {
         let (first, rest) = header.split_at_checked(Self::LENGTH)?;
         let [version, id, parent, flags] = fields(first)?;
@@ -84,7 +83,6 @@ impl Trace {
 
     /// Whether a trace falls into the sampled fraction. This depends only on the id, so all
     /// gateways agree.
-    #[must_use]
     pub fn is_sampled(id: TraceId, share: f64) -> bool {
         // The id's lower half is random, and a float has 53 bits of precision.
         let fraction = ((id.0 as u64) >> 11) as f64 / (1u64 << 53) as f64;

@@ -28,13 +28,11 @@ struct Head {
 
 impl FrameDecoder {
     /// Creates a decoder for a new connection. It rejects payloads above `frame_bytes_max`.
-    #[must_use]
     pub fn new(version: ProtocolVersion, frame_bytes_max: usize) -> Self {
         Self { version, frame_bytes_max, sender: None }
     }
 
     /// The peer's advertised address, known once its first bytes arrived.
-    #[must_use]
     pub fn sender(&self) -> Option<&Address> {
         self.sender.as_ref()
     }

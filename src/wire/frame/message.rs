@@ -28,7 +28,6 @@ pub enum Status {
 
 impl Status {
     /// The status with this number on the wire.
-    #[must_use]
     pub const fn from_wire(number: u8) -> Option<Self> {
         match number {
             0 => Some(Self::Ok),
@@ -40,7 +39,6 @@ impl Status {
     }
 
     /// The number on the wire.
-    #[must_use]
     pub const fn to_wire(self) -> u8 {
         match self {
             Self::Ok => 0,
@@ -64,13 +62,11 @@ impl Subject {
     }
 
     /// The subject as a string.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).expect("checked when it was made")
     }
 
     /// The subject's bytes, as a status-1 reply carries them.
-    #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         self.0.clone()
     }

@@ -52,7 +52,6 @@ impl Basic {
     }
 
     /// Encodes this object as a payload.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::new();
         match self {

@@ -29,13 +29,11 @@ pub struct Collection {
 
 impl<'a> Reader<'a> {
     /// A reader at the start of `bytes`.
-    #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, pos: 0 }
     }
 
     /// Offset of the next byte.
-    #[must_use]
     pub fn position(&self) -> usize {
         self.pos
     }
@@ -49,7 +47,6 @@ impl<'a> Reader<'a> {
     }
 
     /// An error at the current position.
-    #[must_use]
     pub fn invalid(&self, what: &'static str) -> DecodeError {
         DecodeError::Invalid { offset: self.pos, what }
     }

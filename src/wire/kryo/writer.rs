@@ -19,13 +19,11 @@ pub struct Writer {
 
 impl Writer {
     /// A writer with nothing written.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
     /// Returns the written bytes.
-    #[must_use]
     pub fn into_bytes(self) -> Vec<u8> {
         debug_assert!(self.levels.is_empty(), "an object was not ended");
         self.out

@@ -10,25 +10,21 @@ pub struct Writer {
 
 impl Writer {
     /// Creates a writer with the given capacity in bytes.
-    #[must_use]
     pub fn with_capacity(capacity: usize) -> Self {
         Self { out: Vec::with_capacity(capacity) }
     }
 
     /// Returns the written bytes.
-    #[must_use]
     pub fn finish(self) -> Bytes {
         self.out.into()
     }
 
     /// Number of bytes written so far.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.out.len()
     }
 
     /// Whether nothing has been written yet.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.out.is_empty()
     }
@@ -114,7 +110,6 @@ impl Writer {
 }
 
 /// Encoded size of an array or map header.
-#[must_use]
 pub const fn list_header_len(len: usize) -> usize {
     match len {
         0..16 => 1,
@@ -124,7 +119,6 @@ pub const fn list_header_len(len: usize) -> usize {
 }
 
 /// Encoded size of a string of `len` bytes, including its header.
-#[must_use]
 pub const fn str_len(len: usize) -> usize {
     len + match len {
         0..32 => 1,
@@ -135,7 +129,6 @@ pub const fn str_len(len: usize) -> usize {
 }
 
 /// Encoded size of `len` bytes of binary data, including the header.
-#[must_use]
 pub const fn bin_len(len: usize) -> usize {
     len + match len {
         0..0x100 => 2,
@@ -145,7 +138,6 @@ pub const fn bin_len(len: usize) -> usize {
 }
 
 /// Encoded size of an integer.
-#[must_use]
 pub const fn int_len(value: i64) -> usize {
     match value {
         -0x20..=0x7f => 1,

@@ -104,13 +104,11 @@ impl AuthInfo {
     const JWT: &'static str = "JWT";
 
     /// The authorization of a caller with access to `tenants`.
-    #[must_use]
     pub fn of<T: AsRef<str>>(subject: &Subject, tenants: &[T]) -> Authorization {
         Authorization::new(Self::for_tenants(tenants), Self::with_claims(subject, tenants))
     }
 
     /// The authorization of an unauthenticated caller, for the default tenant.
-    #[must_use]
     pub fn anonymous() -> Authorization {
         static BYTES: LazyLock<Bytes> =
             LazyLock::new(|| AuthInfo::with_claims(&Subject::anonymous(), &[DEFAULT_TENANT]));
@@ -118,7 +116,6 @@ impl AuthInfo {
     }
 
     /// The authorization of an unauthenticated caller who may use all tenants.
-    #[must_use]
     pub fn unrestricted() -> Authorization {
         static BOTH: LazyLock<Authorization> = LazyLock::new(|| {
             let subject = Subject::anonymous();
@@ -129,19 +126,16 @@ impl AuthInfo {
     }
 
     /// The authorization of commands that the gateway itself issues.
-    #[must_use]
     pub fn own() -> Authorization {
         Self::unrestricted().with_legacy(Self::unknown())
     }
 
     /// Authorization data for brokers before 8.8.
-    #[must_use]
     pub fn for_tenants<T: AsRef<str>>(tenants: &[T]) -> Bytes {
         Self::jwt(tenants, None)
     }
 
     /// [`AuthInfo::for_tenants`] of the default tenant, as sent without multi-tenancy.
-    #[must_use]
     pub fn default_tenant() -> Bytes {
         static BYTES: LazyLock<Bytes> = LazyLock::new(|| AuthInfo::for_tenants(&[DEFAULT_TENANT]));
         // Clones of static bytes need no reference count, which all threads would write to.
@@ -150,7 +144,6 @@ impl AuthInfo {
 
     /// Empty authorization data, which brokers before 8.8 read as "default tenant only". Sent with
     /// REST job activations and the gateway's own commands.
-    #[must_use]
     pub fn unknown() -> Bytes {
         Bytes::from_static(b"\x82\xa6format\xa7UNKNOWN\xa8authData\xa0")
     }
@@ -223,7 +216,6 @@ impl AuthInfo {
     }
 
     /// Whether it names no caller at all, like [`AuthInfo::unknown`].
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.format == Self::UNKNOWN && self.claims.is_empty()
     }

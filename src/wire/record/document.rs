@@ -12,7 +12,6 @@ pub struct Document(Bytes);
 
 impl Document {
     /// The empty document.
-    #[must_use]
     pub fn empty() -> Self {
         Self(Bytes::from_static(&[0x80]))
     }
@@ -34,13 +33,11 @@ impl Document {
     }
 
     /// The MsgPack map.
-    #[must_use]
     pub fn as_msgpack(&self) -> &Bytes {
         &self.0
     }
 
     /// Whether the map has no entries.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         matches!(self.0.first(), Some(0x80))
     }
@@ -107,7 +104,6 @@ pub struct Binary(pub Bytes);
 
 impl Binary {
     /// Binary data that holds one MsgPack nil, which stands for an absent value.
-    #[must_use]
     pub fn nil() -> Self {
         Self(Bytes::from_static(&[0xc0]))
     }

@@ -7,7 +7,6 @@ use crate::error::DecodeError;
 use crate::msgpack::{Reader, Writer, list_header_len, str_len};
 
 /// Encodes the value of a property.
-#[must_use]
 pub fn property_bytes(value: &impl Property) -> Bytes {
     let mut out = Writer::with_capacity(value.encoded_len());
     value.write(&mut out);
@@ -15,7 +14,6 @@ pub fn property_bytes(value: &impl Property) -> Bytes {
 }
 
 /// Builds a record from property names and encoded values.
-#[must_use]
 pub fn from_properties(properties: &[(&str, Bytes)]) -> Bytes {
     let size = |(name, value): &(&str, Bytes)| str_len(name.len()) + value.len();
     let size: usize = properties.iter().map(size).sum();

@@ -43,7 +43,6 @@ impl ExecuteCommandRequest {
     const AUTHORIZATION_SINCE: u16 = 4;
 
     /// Bytes that [`Message::encode`] appends.
-    #[must_use]
     pub fn encoded_len(&self) -> usize {
         let block = usize::from(Self::BLOCK_LENGTH);
         Header::LEN + block + var_len(&self.value) + var_len(&self.authorization)

@@ -38,7 +38,6 @@ pub trait Message {
 
 impl Header {
     /// The header beegate writes for `M`.
-    #[must_use]
     pub const fn of<M: Message>() -> Self {
         Self {
             block_length: M::BLOCK_LENGTH,
@@ -49,7 +48,6 @@ impl Header {
     }
 
     /// Whether the header announces an `M`.
-    #[must_use]
     pub const fn is<M: Message>(&self) -> bool {
         self.schema_id == M::SCHEMA && self.template_id == M::TEMPLATE
     }

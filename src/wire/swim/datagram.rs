@@ -43,7 +43,6 @@ pub enum DatagramError {
 
 impl Datagram {
     /// Encodes the datagram. `preamble` identifies the cluster.
-    #[must_use]
     pub fn encode(&self, preamble: i32) -> Vec<u8> {
         let mut writer = Writer::new();
         writer.class(class::DATAGRAM);

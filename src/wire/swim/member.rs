@@ -39,7 +39,6 @@ pub struct Member {
 
 impl Member {
     /// A placeholder for a contact point whose member is not known yet (cluster-protocol §3.5).
-    #[must_use]
     pub fn placeholder(id: MemberId, address: Address) -> Self {
         Self {
             id,
@@ -54,13 +53,11 @@ impl Member {
     }
 
     /// Whether the member can be encoded again without losing or corrupting a field.
-    #[must_use]
     pub fn is_relayable(&self) -> bool {
         self.original.as_ref().is_none_or(|original| original.is_portable())
     }
 
     /// Whether both members can be in one list, which names the fields only once.
-    #[must_use]
     pub fn has_layout_of(&self, other: &Self) -> bool {
         match (&self.original, &other.original) {
             (Some(ours), Some(theirs)) => ours.has_layout_of(theirs),

@@ -54,7 +54,6 @@ pub enum Response {
 
 impl RequestKind {
     /// The kind for a subject; `None` if it is not a membership subject.
-    #[must_use]
     pub fn from_subject(subject: &str) -> Option<Self> {
         match subject {
             PROBE_SUBJECT => Some(Self::Probe),
@@ -65,7 +64,6 @@ impl RequestKind {
     }
 
     /// The subject requests of this kind are sent to.
-    #[must_use]
     pub const fn subject(self) -> &'static str {
         match self {
             Self::Probe => PROBE_SUBJECT,
@@ -98,7 +96,6 @@ impl RequestKind {
 
 impl Request {
     /// Its kind.
-    #[must_use]
     pub const fn kind(&self) -> RequestKind {
         match self {
             Self::Probe { .. } => RequestKind::Probe,
@@ -108,7 +105,6 @@ impl Request {
     }
 
     /// Encodes the payload.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Self::Probe { prober, target } => encode::pair(prober, target),
@@ -119,7 +115,6 @@ impl Request {
 
 impl Response {
     /// Encodes the payload.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Self::Member(member) => encode::member(member),
@@ -131,7 +126,6 @@ impl Response {
 
 /// Encodes the payload of a gossip datagram. All members must have the same layout
 /// ([`Member::has_layout_of`]).
-#[must_use]
 pub fn encode_gossip(updates: &[Member]) -> Vec<u8> {
     encode::members(updates)
 }

@@ -71,7 +71,6 @@ impl Original {
     }
 
     /// The size of the values beyond the modelled ones, in bytes.
-    #[must_use]
     pub fn extra_bytes(&self) -> usize {
         self.extra_values().map(<[u8]>::len).sum()
     }

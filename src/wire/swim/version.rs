@@ -20,13 +20,11 @@ pub struct Version {
 
 impl Version {
     /// Creates a release version.
-    #[must_use]
     pub const fn new(major: i32, minor: i32, patch: i32) -> Self {
         Self { major, minor, patch, pre_release: None }
     }
 
     /// The release that this version belongs to.
-    #[must_use]
     pub fn release(&self) -> Release {
         Release::of(&self.to_string())
     }

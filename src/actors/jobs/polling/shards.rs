@@ -29,7 +29,6 @@ pub struct Shards {
 
 impl Shards {
     /// Starts the actors and subscribes them to the cluster view and the configuration.
-    #[must_use]
     pub fn start(shared: &Shared, submitter: &Submitter, returner: &JobReturner) -> Self {
         let late = returner.clone();
         shared.on_late_jobs(Box::new(move |partition, reply, sent| {
@@ -87,7 +86,6 @@ impl Shards {
     }
 
     /// The actor that owns this job type.
-    #[must_use]
     pub fn of(&self, job_type: &str) -> &Mailbox<JobActivation> {
         by_name(&self.actors, job_type)
     }

@@ -32,7 +32,6 @@ pub(super) fn shard_of(stream: Uuid) -> usize {
 }
 
 /// Whether a stream belongs to `physical_tenant`, which must not be the default one.
-#[must_use]
 pub fn is_of_physical_tenant(stream: Uuid, physical_tenant: &str) -> bool {
     stream.as_bytes().get(MARK).is_some_and(|end| end == mark(physical_tenant))
 }

@@ -40,7 +40,6 @@ pub struct Shards {
 
 impl Shards {
     /// Starts the actors.
-    #[must_use]
     pub fn start(
         shared: &Shared,
         messenger: &Messenger,
@@ -90,7 +89,6 @@ impl Shards {
     }
 
     /// The actor that owns this job type.
-    #[must_use]
     pub fn of(&self, job_type: &str) -> &Mailbox<JobStreamActor> {
         by_name(&self.actors, job_type)
     }
@@ -121,7 +119,6 @@ impl Shards {
     }
 
     /// The number of open client streams.
-    #[must_use]
     pub fn open(&self) -> usize {
         self.open.used()
     }

@@ -51,7 +51,6 @@ pub fn deploy(
 }
 
 /// DeployProcess: always for the default tenant, which is not checked.
-#[must_use]
 pub fn deploy_process(request: pb::DeployProcessRequest, caller: &Caller) -> Command {
     let resources = request.processes.into_iter().map(|one| (one.name, one.definition));
     deployment(resources, DEFAULT_TENANT.to_owned(), caller)
@@ -135,7 +134,6 @@ fn form(one: FormMetadata) -> Metadata {
 }
 
 /// DeleteResource.
-#[must_use]
 pub fn delete(
     request: &pb::DeleteResourceRequest,
     caller: &Caller,

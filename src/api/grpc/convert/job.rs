@@ -99,9 +99,6 @@ pub enum StreamRefused {
 }
 
 /// CompleteJob.
-///
-/// # Errors
-/// JSON errors.
 pub fn complete(
     request: pb::CompleteJobRequest,
     caller: &Caller,
@@ -142,9 +139,6 @@ fn job_result(result: pb::JobResult) -> Result<JobResult, GatewayError> {
 }
 
 /// FailJob.
-///
-/// # Errors
-/// JSON errors.
 pub fn fail(
     request: pb::FailJobRequest,
     caller: &Caller,
@@ -162,9 +156,6 @@ pub fn fail(
 }
 
 /// ThrowError.
-///
-/// # Errors
-/// JSON errors.
 pub fn throw_error(
     request: pb::ThrowErrorRequest,
     caller: &Caller,
@@ -181,7 +172,6 @@ pub fn throw_error(
 }
 
 /// UpdateJobRetries.
-#[must_use]
 pub fn update_retries(
     request: pb::UpdateJobRetriesRequest,
     caller: &Caller,
@@ -194,7 +184,6 @@ pub fn update_retries(
 }
 
 /// UpdateJobTimeout.
-#[must_use]
 pub fn update_timeout(
     request: pb::UpdateJobTimeoutRequest,
     caller: &Caller,

@@ -139,7 +139,6 @@ pub fn created_with_result(
 }
 
 /// CancelProcessInstance.
-#[must_use]
 pub fn cancel(request: &pb::CancelProcessInstanceRequest, caller: &Caller) -> Command {
     let record = ProcessInstanceRecord::default();
     keyed(CommandKind::CancelProcessInstance, request.process_instance_key, &record, caller)
@@ -238,7 +237,6 @@ pub fn assign_business_id(
 }
 
 /// MigrateProcessInstance. A missing plan is sent as key 0 and no mapping.
-#[must_use]
 pub fn migrate(request: pb::MigrateProcessInstanceRequest, caller: &Caller) -> Command {
     let plan = request.migration_plan.unwrap_or_default();
     let record = ProcessInstanceMigrationRecord {

@@ -9,9 +9,6 @@ use beegate_proto::gateway as pb;
 use beegate_wire::record::{IncidentRecord, Symbol, VariableDocumentRecord};
 
 /// SetVariables. The scope's key routes the command but is not its key (command-api §2.7).
-///
-/// # Errors
-/// JSON errors.
 pub fn set(request: &pb::SetVariablesRequest, caller: &Caller) -> Result<Command, GatewayError> {
     let semantics = if request.local { "LOCAL" } else { "PROPAGATE" };
     let record = VariableDocumentRecord {
@@ -25,13 +22,11 @@ pub fn set(request: &pb::SetVariablesRequest, caller: &Caller) -> Result<Command
 }
 
 /// SetVariables' response.
-#[must_use]
 pub fn was_set(reply: &Reply) -> pb::SetVariablesResponse {
     pb::SetVariablesResponse { key: reply.key.0 }
 }
 
 /// ResolveIncident.
-#[must_use]
 pub fn resolve_incident(request: &pb::ResolveIncidentRequest, caller: &Caller) -> Command {
     let record = IncidentRecord::default();
     keyed(CommandKind::ResolveIncident, request.incident_key, &record, caller)

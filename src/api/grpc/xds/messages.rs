@@ -18,7 +18,6 @@ const MANAGER: &str =
     "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager";
 
 /// Builds the resource of this type and name for a client in this rack.
-#[must_use]
 pub fn resource(
     kind: ResourceType,
     name: Name<'_>,

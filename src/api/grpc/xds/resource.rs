@@ -25,7 +25,6 @@ impl ResourceType {
     pub const ALL: [Self; 4] = [Self::Cluster, Self::Endpoints, Self::Listener, Self::Route];
 
     /// The name of the message.
-    #[must_use]
     pub fn message(self) -> &'static str {
         match self {
             Self::Cluster => "envoy.config.cluster.v3.Cluster",
@@ -36,20 +35,17 @@ impl ResourceType {
     }
 
     /// The type URL used in requests and responses.
-    #[must_use]
     pub fn url(self) -> String {
         type_url(self.message())
     }
 
     /// The type for a URL, if it is supported.
-    #[must_use]
     pub fn of_url(url: &str) -> Option<Self> {
         let (_, message) = url.split_once('/')?;
         Self::ALL.into_iter().find(|one| one.message() == message)
     }
 
     /// A short name for metrics and logs.
-    #[must_use]
     pub fn label(self) -> &'static str {
         match self {
             Self::Cluster => "cds",
@@ -61,14 +57,12 @@ impl ResourceType {
 
     /// Whether a response lists all resources of this type, so that an omitted one does not exist.
     /// For the other types, omission means nothing.
-    #[must_use]
     pub fn lists_all_resources(self) -> bool {
         matches!(self, Self::Cluster | Self::Listener)
     }
 }
 
 /// The type URL of a message.
-#[must_use]
 pub fn type_url(message: &str) -> String {
     format!("type.googleapis.com/{message}")
 }
@@ -82,14 +76,12 @@ pub struct Name<'a> {
 
 impl<'a> Name<'a> {
     /// A name without an authority.
-    #[must_use]
     pub fn plain(id: &'a str) -> Self {
         Self { authority: None, id }
     }
 
     /// Parses a client's name for a resource of this type. Returns `None` if there is no such
     /// resource.
-    #[must_use]
     pub fn parse(text: &'a str, kind: ResourceType, fleet: &str) -> Option<Self> {
         let (authority, id) = match text.strip_prefix(SCHEME) {
             None => (None, text),
@@ -106,7 +98,6 @@ impl<'a> Name<'a> {
     }
 
     /// The corresponding resource name for another type.
-    #[must_use]
     pub fn of(self, kind: ResourceType) -> String {
         match self.authority {
             None => self.id.to_owned(),

@@ -58,7 +58,6 @@ struct Inner {
 impl Xds {
     /// Starts the service if the gateway is in a fleet and xDS is enabled. `shutdown` ends all
     /// streams.
-    #[must_use]
     pub fn start(config: &Config, gateway: &Gateway, shutdown: CancellationToken) -> Option<Self> {
         let metrics = Arc::new(XdsMetrics::new(ResourceType::ALL.map(ResourceType::label)));
         gateway.metrics().add(metrics.clone());
@@ -89,13 +88,11 @@ impl Xds {
 
     /// Builds the tonic server. It does not accept compressed requests: clients do not compress by
     /// default, and the decompressed size would be unbounded.
-    #[must_use]
     pub fn server(self) -> Server {
         Server::new(self).max_decoding_message_size(REQUEST_MAX)
     }
 
     /// Whether this path is one of xDS and needs credentials.
-    #[must_use]
     pub fn protects(&self, path: &str) -> bool {
         !self.0.anonymous && path.starts_with(PATH)
     }

@@ -100,7 +100,6 @@ fn short(text: &str) -> String {
 
 impl Subscriber {
     /// Creates the state of a new stream.
-    #[must_use]
     pub fn new(identity: Identity) -> Self {
         let node = String::new();
         let rack = None;
@@ -109,13 +108,11 @@ impl Subscriber {
     }
 
     /// The client's node id.
-    #[must_use]
     pub fn node(&self) -> &str {
         &self.node
     }
 
     /// The client's rack.
-    #[must_use]
     pub fn rack(&self) -> Option<&str> {
         self.rack.as_deref()
     }
@@ -152,7 +149,6 @@ impl Subscriber {
     }
 
     /// Returns the responses to send, in order, after the endpoints changed.
-    #[must_use]
     pub fn changed(&mut self, endpoints: &[Endpoint]) -> Vec<DiscoveryResponse> {
         let updates = |kind: ResourceType| {
             let sent = self.subscriptions[kind as usize].sent.as_ref()?;

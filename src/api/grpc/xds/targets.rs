@@ -29,7 +29,6 @@ pub struct Target {
 
 /// The gateways to advertise. Without `internal` balancing that is only this one, which advertises
 /// the load balancer's address.
-#[must_use]
 pub fn wanted(view: &FleetView, internal: bool) -> Vec<Target> {
     let selected = |member: &&FleetMember| internal || member.own;
     let members = preferred(view.members.iter().filter(selected).collect());
@@ -57,7 +56,6 @@ pub struct Group<'a> {
 
 /// Groups the endpoints for a client in this rack: its own rack first, then the others. A client
 /// without a rack gets one group. If its rack has no gateway, all groups have the same priority.
-#[must_use]
 pub fn groups<'a>(endpoints: &'a [Endpoint], rack: Option<&str>) -> Vec<Group<'a>> {
     let near = |endpoint: &Endpoint| rack == Some(endpoint.rack.as_str());
     let far = u32::from(endpoints.iter().any(near));

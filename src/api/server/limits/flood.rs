@@ -49,7 +49,6 @@ enum Pings {
 
 impl Allowance {
     /// The configured rates for gRPC.
-    #[must_use]
     pub fn new(grpc: &Grpc, abuse: &Abuse, compatibility: Compatibility) -> Self {
         let pings = match grpc.ping_policy {
             PingPolicy::Off => Pings::Rate(0),
@@ -62,7 +61,6 @@ impl Allowance {
     }
 
     /// The configured rates for REST. The JVM gateway has no ping rule there.
-    #[must_use]
     pub fn of_rest(abuse: &Abuse) -> Self {
         Self { counts_padded: true, ..Self::with(Pings::Rate(abuse.pings), abuse) }
     }
@@ -149,7 +147,6 @@ pub struct FloodWatch {
 
 impl FloodWatch {
     /// Starts with full buckets.
-    #[must_use]
     pub fn new(allowance: &Allowance) -> Self {
         let (strict_pings, rate) = match allowance.pings {
             Pings::Rate(rate) => (None, rate),

@@ -50,7 +50,6 @@ impl FrameHead {
     }
 
     /// Whether it is its sender's last frame on the stream.
-    #[must_use]
     pub fn ends_stream(self) -> bool {
         match self.kind {
             kind::RST_STREAM => true,
@@ -60,13 +59,11 @@ impl FrameHead {
     }
 
     /// Whether this DATA frame has padding, which takes up to 256 bytes of its payload.
-    #[must_use]
     pub fn is_padded(self) -> bool {
         self.flags & PADDED != 0
     }
 
     /// Whether it acknowledges a frame of the peer.
-    #[must_use]
     pub fn is_ack(self) -> bool {
         matches!(self.kind, kind::SETTINGS | kind::PING) && self.flags & ACK != 0
     }
@@ -90,13 +87,11 @@ pub struct Scanner {
 
 impl Scanner {
     /// Scans a client's output.
-    #[must_use]
     pub fn of_client() -> Self {
         Self { skip: PREFACE, ..Self::of_server() }
     }
 
     /// Scans the server's output.
-    #[must_use]
     pub fn of_server() -> Self {
         let head = [0; HEAD];
         let have = 0;
@@ -137,14 +132,12 @@ impl Scanner {
     }
 
     /// Whether the next byte begins a frame.
-    #[must_use]
     pub fn is_between_frames(&self) -> bool {
         self.have == 0 && self.skip == 0
     }
 
     /// Whether the input ends inside the preface, a header block or any frame but DATA. The call's
     /// body timeout covers DATA.
-    #[must_use]
     pub fn is_incomplete(&self) -> bool {
         let in_frame = self.skip > 0 && self.within != Some(kind::DATA);
         !self.begun || self.in_block || self.have > 0 || in_frame

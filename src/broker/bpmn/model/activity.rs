@@ -59,7 +59,6 @@ impl TaskEvent {
     }
 
     /// The event's name in records.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Creating => "CREATING",

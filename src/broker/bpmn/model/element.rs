@@ -120,7 +120,6 @@ pub struct Mapping {
 
 impl Element {
     /// Whether a catch event ends the wait of the element that subscribes to it.
-    #[must_use]
     pub fn interrupts(&self) -> bool {
         match &self.kind {
             ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
@@ -130,7 +129,6 @@ impl Element {
     }
 
     /// The type of its agent, if it has a `zeebe:agentDefinition`.
-    #[must_use]
     pub fn agent_type(&self) -> Option<&str> {
         match &self.kind {
             ElementKind::JobTask(task) => task.agent_type.as_deref(),
@@ -140,13 +138,11 @@ impl Element {
     }
 
     /// Whether it is an error catch event. An error's variables are set on such an event.
-    #[must_use]
     pub fn catches_errors(&self) -> bool {
         matches!(self.trigger(), Some(Trigger::Error(_)))
     }
 
     /// What triggers it, if it is a catch, boundary or start event.
-    #[must_use]
     pub fn trigger(&self) -> Option<&Trigger> {
         match &self.kind {
             ElementKind::IntermediateCatchEvent(trigger) => Some(trigger),
@@ -157,7 +153,6 @@ impl Element {
     }
 
     /// Whether it is an activity, to which boundary events can be attached.
-    #[must_use]
     pub fn is_activity(&self) -> bool {
         !matches!(
             self.kind,
@@ -176,7 +171,6 @@ impl Element {
     }
 
     /// The element type's name in records (`bpmnElementType`).
-    #[must_use]
     pub fn bpmn_element_type(&self) -> &'static str {
         match &self.kind {
             ElementKind::Process => "PROCESS",
@@ -210,7 +204,6 @@ impl Element {
     }
 
     /// The event type's name in records (`bpmnEventType`), or `UNSPECIFIED`.
-    #[must_use]
     pub fn bpmn_event_type(&self) -> &'static str {
         match &self.kind {
             ElementKind::StartEvent(start) => {

@@ -102,7 +102,6 @@ pub enum Timer {
 
 impl Timer {
     /// The reason for rejecting a deployment because the timer's expression has this problem.
-    #[must_use]
     pub fn rejection(&self, problem: impl std::fmt::Display) -> String {
         let kind = match self {
             Self::Duration(_) => "duration",
@@ -115,7 +114,6 @@ impl Timer {
 
 impl Trigger {
     /// The event type's name in records.
-    #[must_use]
     pub fn event_type(&self) -> &'static str {
         match self {
             Self::Message(_) => "MESSAGE",
@@ -132,7 +130,6 @@ impl Trigger {
 
 impl Throw {
     /// The event type's name in records.
-    #[must_use]
     pub fn event_type(&self) -> &'static str {
         match self {
             Self::None => "NONE",

@@ -48,7 +48,6 @@ impl Process {
     ///
     /// # Panics
     /// If `index` belongs to another process.
-    #[must_use]
     pub fn element(&self, index: ElementIndex) -> &Element {
         &self.elements[index.0 as usize]
     }
@@ -57,13 +56,11 @@ impl Process {
     ///
     /// # Panics
     /// If `index` belongs to another process.
-    #[must_use]
     pub fn flow(&self, index: FlowIndex) -> &SequenceFlow {
         &self.flows[index.0 as usize]
     }
 
     /// The element with this id.
-    #[must_use]
     pub fn find(&self, id: &str) -> Option<ElementIndex> {
         let sorted = &self.by_id.elements;
         let at = sorted.partition_point(|index| self.element(*index).id.as_str() < id);
@@ -71,7 +68,6 @@ impl Process {
     }
 
     /// The sequence flow with this id.
-    #[must_use]
     pub fn find_flow(&self, id: &str) -> Option<FlowIndex> {
         let sorted = &self.by_id.flows;
         let at = sorted.partition_point(|index| self.flow(*index).id.as_str() < id);
@@ -79,7 +75,6 @@ impl Process {
     }
 
     /// Whether an ad-hoc sub-process can activate the element: no flow or event leads to it.
-    #[must_use]
     pub fn is_ad_hoc_activity(&self, element: &Element) -> bool {
         let scope = element.flow_scope.map(|scope| &self.element(scope).kind);
         matches!(scope, Some(ElementKind::AdHocSubProcess(_)))
@@ -89,7 +84,6 @@ impl Process {
 
     /// The index of a call activity among those of the process, sorted by id. Records use it in the
     /// path to a called process.
-    #[must_use]
     pub fn call_number(&self, call: ElementIndex) -> i32 {
         let id = &self.element(call).id;
         self.by_id.calls.partition_point(|index| self.element(*index).id < *id) as i32
@@ -101,7 +95,6 @@ impl Process {
     }
 
     /// The none start event of the process (`PROCESS`) or of an embedded sub-process.
-    #[must_use]
     pub fn none_start(&self, scope: ElementIndex) -> Option<ElementIndex> {
         let of_kind_none = |index: &&ElementIndex| matches!(&self.element(**index).kind, ElementKind::StartEvent(start) if start.trigger.is_none());
         self.element(scope).starts.iter().find(of_kind_none).copied()

@@ -39,19 +39,16 @@ pub(super) fn charged<T>(result: Result<T, FeelError>) -> Result<T, String> {
 
 impl DecisionRequirements {
     /// The decision with this id.
-    #[must_use]
     pub fn decision(&self, id: &str) -> Option<&Decision> {
         self.decisions.iter().map(Arc::as_ref).find(|decision| decision.id == id)
     }
 
     /// Evaluates a decision of this graph with the variables of `scope`.
-    #[must_use]
     pub fn evaluate(&self, decision: &Decision, scope: &dyn Scope, now: Millis) -> Outcome {
         self.evaluate_within(decision, scope, now, Budget::default())
     }
 
     /// Like [`Self::evaluate`], with another budget.
-    #[must_use]
     pub fn evaluate_within(
         &self,
         decision: &Decision,

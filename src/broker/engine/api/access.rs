@@ -62,20 +62,17 @@ pub struct Permission {
 
 impl Permission {
     /// A permission on a resource type.
-    #[must_use]
     pub const fn new(resource: &'static str, action: &'static str) -> Self {
         Self { resource, action }
     }
 
     /// A permission on processes, which are identified by their process id.
-    #[must_use]
     pub const fn process(action: &'static str) -> Self {
         Self::new("PROCESS_DEFINITION", action)
     }
 
     /// The reason with which Camunda rejects a command that lacks it. `id` is empty for a
     /// resource that has none.
-    #[must_use]
     pub fn missing(self, id: &str) -> String {
         let Self { resource, action } = self;
         let reason = format!(
@@ -98,25 +95,21 @@ impl Access {
     pub const UNRESTRICTED: Self = Self::of(Tenants::All);
 
     /// Every permission within these tenants.
-    #[must_use]
     pub const fn of(tenants: Tenants) -> Self {
         Self { name: None, tenants, grants: None }
     }
 
     /// No tenant and no permission.
-    #[must_use]
     pub fn none() -> Self {
         Self { name: None, tenants: Tenants::Listed(Vec::new()), grants: Some(Arc::default()) }
     }
 
     /// Whether there is nothing to check.
-    #[must_use]
     pub fn is_unrestricted(&self) -> bool {
         self.tenants == Tenants::All && self.grants.is_none()
     }
 
     /// The name of the user whose permissions are checked; `None` for a client.
-    #[must_use]
     pub fn username(&self) -> Option<&str> {
         self.grants.as_ref()?.subject.username.as_deref()
     }
@@ -130,7 +123,6 @@ impl Access {
     }
 
     /// The ids of the resources on which it has a permission; `None` for all resources.
-    #[must_use]
     pub fn ids(&self, permission: Permission) -> Option<Vec<String>> {
         self.grants.as_ref()?;
         let mut ids = Vec::new();
@@ -146,7 +138,6 @@ impl Access {
 
     /// Whether it has a permission on the resource with this id. For an empty id it needs the
     /// permission on all resources.
-    #[must_use]
     pub fn allows(&self, permission: Permission, id: &str) -> bool {
         let covers = |scope: &GrantScope| match scope {
             GrantScope::Any => true,
@@ -157,7 +148,6 @@ impl Access {
     }
 
     /// Whether it has a permission on the user tasks in which `property` names it.
-    #[must_use]
     pub fn allows_by(&self, permission: Permission, property: &str) -> bool {
         let covers =
             |scope: &GrantScope| matches!(scope, GrantScope::Property(name) if name == property);

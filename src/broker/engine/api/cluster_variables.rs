@@ -73,7 +73,6 @@ impl ClusterVariables {
     }
 
     /// The value of `camunda.vars.<scope>.<name>` for a tenant, if it refers to secrets.
-    #[must_use]
     pub fn with_secrets(&self, tenant: &str, scope: &str, name: &str) -> Option<&Bytes> {
         let own = self.tenants.get(tenant).filter(|own| own.values.contains_key(name));
         let variables = match scope {
@@ -86,7 +85,6 @@ impl ClusterVariables {
     }
 
     /// The context for a tenant's processes, as a MsgPack map; `None` if they see no variable.
-    #[must_use]
     pub fn of(&self, tenant: &str) -> Option<&Bytes> {
         let global = &self.global.values;
         match self.tenants.get(tenant) {

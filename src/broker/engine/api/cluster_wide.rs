@@ -62,7 +62,6 @@ pub struct TaskListener {
 
 impl TaskListener {
     /// Converts it to a listener as a model would define it.
-    #[must_use]
     pub fn to_model(&self) -> Listener {
         Listener {
             job_type: Expression::fixed(&self.job_type),

@@ -84,7 +84,6 @@ impl EngineConfig {
     }
 
     /// The defaults for partition `partition` of `partitions`.
-    #[must_use]
     pub fn new(partition: PartitionId, partitions: u16) -> Self {
         Self {
             partition,

@@ -10,7 +10,6 @@ pub struct Secrets(Arc<BTreeMap<String, String>>);
 
 impl Secrets {
     /// The value of a secret.
-    #[must_use]
     pub fn expose(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
     }

@@ -92,7 +92,6 @@ pub struct Restoration {
 
 impl Restoration {
     /// Starts with an engine that has an empty state.
-    #[must_use]
     pub fn new(engine: Engine) -> Self {
         Self { engine, definitions: KnownDefinitions::new(), values: ReadValues::default() }
     }
@@ -126,7 +125,6 @@ impl Restoration {
     }
 
     /// Returns the restored engine.
-    #[must_use]
     pub fn finish(self) -> Engine {
         self.engine
     }

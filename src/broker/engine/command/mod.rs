@@ -61,7 +61,6 @@ pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
 
 /// Checks a command that is executed outside the engines and addresses nothing in them. Returns
 /// the response if it is not allowed.
-#[must_use]
 pub fn authorize(kind: CommandKind, command: &CommandInput) -> Option<Response> {
     let config = EngineConfig::new(PartitionId::DEPLOYMENT, 1);
     let checked = on_empty_partition(&config, |tx| authorization::check(tx, kind, command));

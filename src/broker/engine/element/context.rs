@@ -22,7 +22,6 @@ impl Failure {
     }
 
     /// The same failure, with a sentence before its message.
-    #[must_use]
     pub fn after(self, sentence: &str) -> Self {
         Self { message: format!("{sentence} {}", self.message), ..self }
     }

@@ -77,20 +77,17 @@ pub struct ElementRef {
 
 impl ElementRef {
     /// Its element.
-    #[must_use]
     pub fn element(&self) -> &Element {
         self.definition.process.element(self.element)
     }
 
     /// Its `elementId` in records.
-    #[must_use]
     pub fn element_id(&self) -> String {
         let suffix = if self.is_inner_instance { "#innerInstance" } else { "" };
         [&self.element().id, suffix].concat()
     }
 
     /// Its `bpmnElementType` in records.
-    #[must_use]
     pub fn element_type(&self) -> &'static str {
         match (self.is_body, self.is_inner_instance) {
             (true, _) => "MULTI_INSTANCE_BODY",
@@ -392,7 +389,6 @@ pub struct Deployment {
 
 /// A stable key for something that the engine assigns none to, such as a variable. It has the
 /// partition of `parent`.
-#[must_use]
 pub fn derived_key(parent: Key, name: &str) -> Key {
     const COUNTER_BITS: u32 = 51;
     // FNV-1a, which is stable across releases.

@@ -81,7 +81,6 @@ pub struct AgentChange {
 
 impl AgentChange {
     /// Its memory.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         let of_fields = |fields: &JsonFields| fields.values().map(String::len).sum::<usize>();
         let of_item = |item: &HistoryItem| {

@@ -30,7 +30,6 @@ pub struct Channels {
 
 impl Channels {
     /// The number the next command to `peer` gets.
-    #[must_use]
     pub fn next_sequence(&self, peer: PartitionId) -> u64 {
         self.by_peer
             .get(&peer)
@@ -38,7 +37,6 @@ impl Channels {
     }
 
     /// Number of the last command received from `peer`.
-    #[must_use]
     pub fn received(&self, peer: PartitionId) -> u64 {
         self.by_peer.get(&peer).map_or(0, |channel| channel.received)
     }
@@ -66,13 +64,11 @@ impl Channels {
     }
 
     /// How many commands were not acknowledged.
-    #[must_use]
     pub fn unacknowledged_count(&self) -> usize {
         self.by_peer.values().map(|channel| channel.unacknowledged.len()).sum()
     }
 
     /// The most commands that one peer has not acknowledged.
-    #[must_use]
     pub fn longest(&self) -> usize {
         self.by_peer.values().map(|channel| channel.unacknowledged.len()).max().unwrap_or(0)
     }

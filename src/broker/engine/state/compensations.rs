@@ -26,7 +26,6 @@ pub struct Compensations {
 
 impl Compensations {
     /// The compensations of a scope, in order of completion.
-    #[must_use]
     pub fn of_scope(&self, scope: Key) -> &[Compensation] {
         self.by_scope.get(&scope).map_or(&[], Vec::as_slice)
     }

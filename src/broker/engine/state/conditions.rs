@@ -36,7 +36,6 @@ pub struct KeptCondition {
 
 impl ConditionWait {
     /// The condition. `process` is that of the owner.
-    #[must_use]
     pub fn condition<'a>(&self, process: &'a Process) -> Option<Cow<'a, Condition>> {
         if let Some(KeptCondition { feel, on_create, on_update }) = self.kept.as_deref() {
             // It was parsed before, as part of its process.
@@ -58,7 +57,6 @@ impl ConditionWait {
     }
 
     /// Whether it ends when it is triggered. `process` is that of the owner.
-    #[must_use]
     pub fn interrupts(&self, process: &Process) -> bool {
         match &process.element(self.event).kind {
             ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
@@ -68,7 +66,6 @@ impl ConditionWait {
     }
 
     /// The subscription as one of `event` in another process, with the condition from `source`.
-    #[must_use]
     pub fn migrated(self, source: &Process, event: ElementIndex) -> Self {
         let kept = self.condition(source).map(|it| {
             let feel = it.expression.text().to_owned();
@@ -101,7 +98,6 @@ impl Conditions {
     }
 
     /// The subscriptions of an element instance.
-    #[must_use]
     pub fn of_owner(&self, process_instance: Key, owner: Key) -> Vec<ConditionWait> {
         let first = (process_instance, owner, ElementIndex(0));
         let range = first..=(process_instance, owner, ElementIndex(u32::MAX));

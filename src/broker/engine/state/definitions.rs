@@ -30,7 +30,6 @@ pub struct Definition {
 
 impl Definition {
     /// The process id.
-    #[must_use]
     pub fn process_id(&self) -> &str {
         &self.process.id
     }
@@ -60,13 +59,11 @@ pub struct Definitions {
 
 impl Definitions {
     /// The definition with this key, if it belongs to `tenant`.
-    #[must_use]
     pub fn get(&self, key: Key, tenant: &str) -> Option<&Arc<Definition>> {
         self.by_key.get(&key).filter(|definition| &*definition.tenant == tenant)
     }
 
     /// The definition with this key, in any tenant.
-    #[must_use]
     pub fn of_any_tenant(&self, key: Key) -> Option<&Arc<Definition>> {
         self.by_key.get(&key)
     }
@@ -76,7 +73,6 @@ impl Definitions {
     }
 
     /// The newest version of a process.
-    #[must_use]
     pub fn latest(&self, tenant: &str, process_id: &str) -> Option<&Arc<Definition>> {
         self.versions(tenant, process_id)?.by_number.last_key_value().map(|(_, latest)| latest)
     }
@@ -88,7 +84,6 @@ impl Definitions {
     }
 
     /// A version of a process.
-    #[must_use]
     pub fn version(
         &self,
         tenant: &str,
@@ -99,7 +94,6 @@ impl Definitions {
     }
 
     /// The version of a process that was part of this deployment.
-    #[must_use]
     pub fn deployed_with(
         &self,
         tenant: &str,
@@ -111,7 +105,6 @@ impl Definitions {
     }
 
     /// The newest version of a process with this tag.
-    #[must_use]
     pub fn tagged(&self, tenant: &str, process_id: &str, tag: &str) -> Option<&Arc<Definition>> {
         let versions = self.versions(tenant, process_id)?.by_number.values().rev();
         let has_tag =
@@ -120,7 +113,6 @@ impl Definitions {
     }
 
     /// The number the next version of a process gets.
-    #[must_use]
     pub fn next_version(&self, tenant: &str, process_id: &str) -> i32 {
         self.versions(tenant, process_id).map_or(0, |versions| versions.highest) + 1
     }
@@ -144,7 +136,6 @@ impl Definitions {
     }
 
     /// The number of definitions.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }

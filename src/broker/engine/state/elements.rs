@@ -40,7 +40,6 @@ pub enum Part {
 impl Part {
     /// The boundary events attached to this part. Those of a multi-instance activity belong to its
     /// body.
-    #[must_use]
     pub fn boundary_events(self, activity: &Element) -> &[ElementIndex] {
         match self {
             Self::Whole | Self::Body => &activity.boundary_events,
@@ -49,7 +48,6 @@ impl Part {
     }
 
     /// The event sub-processes that are subscribed inside this part of a scope.
-    #[must_use]
     pub fn event_sub_processes(self, scope: &Element) -> &[ElementIndex] {
         match self {
             Self::Whole | Self::Iteration(_) => &scope.event_sub_processes,
@@ -147,14 +145,12 @@ pub struct Labels {
 
 impl Labels {
     /// Those of a new process instance; `None` if both are empty.
-    #[must_use]
     pub fn new(tags: Vec<String>, business_id: String) -> Option<Box<Self>> {
         let is_empty = tags.is_empty() && business_id.is_empty();
         (!is_empty).then(|| Box::new(Self { tags, business_id, business_id_since: None }))
     }
 
     /// The business id of the job or user task with this key. An assignment is not retroactive.
-    #[must_use]
     pub fn business_id_of(&self, key: Key) -> &str {
         if self.business_id_since.is_none_or(|since| since <= key) { &self.business_id } else { "" }
     }
@@ -162,7 +158,6 @@ impl Labels {
 
 impl ElementInstance {
     /// The element that an activating inner instance of an ad-hoc sub-process begins with.
-    #[must_use]
     pub fn first_element(&self) -> Option<ElementIndex> {
         match (self.part, &self.entry) {
             (Part::Flow(_), Entry::Elements(elements)) => elements.first().copied(),
@@ -171,7 +166,6 @@ impl ElementInstance {
     }
 
     /// A new process instance.
-    #[must_use]
     pub fn process(key: Key, definition: Arc<Definition>) -> Self {
         Self {
             key,
@@ -200,19 +194,16 @@ impl ElementInstance {
     }
 
     /// Its parent: its scope, or the call activity that started it.
-    #[must_use]
     pub fn container(&self) -> Option<Key> {
         self.scope.or(self.caller)
     }
 
     /// Whether nothing runs inside.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.children == 0 && self.tokens.is_empty()
     }
 
     /// A new instance of `element` in `scope`, without a key.
-    #[must_use]
     pub fn inside(scope: &ElementInstance, element: ElementIndex) -> Self {
         let repeated = scope.definition.process.element(element).multi_instance.is_some();
         Self {
@@ -244,7 +235,6 @@ fn business_id_entry(instance: &ElementInstance) -> Option<(String, Key)> {
 
 impl Elements {
     /// The element instance with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&ElementInstance> {
         self.by_key.get(&key).map(Box::as_ref)
     }
@@ -255,7 +245,6 @@ impl Elements {
     }
 
     /// The keys of a scope's children, oldest first.
-    #[must_use]
     pub fn children(&self, scope: Key) -> Vec<Key> {
         let range = (scope, Key(i64::MIN))..=(scope, Key(i64::MAX));
         self.children.range(range).map(|(_, child)| *child).collect()
@@ -263,7 +252,6 @@ impl Elements {
 
     /// The keys of a process instance and its descendants, parents first, excluding called
     /// processes.
-    #[must_use]
     pub fn of_process_instance(&self, process_instance: Key) -> Vec<Key> {
         let mut found = vec![process_instance];
         let mut next = 0;
@@ -310,19 +298,16 @@ impl Elements {
     }
 
     /// The number of element instances.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
     /// How many process instances run.
-    #[must_use]
     pub fn process_instances(&self) -> usize {
         self.processes
     }
 
     /// The running instances of a process definition, oldest first.
-    #[must_use]
     pub fn instances_of(&self, definition: Key) -> Option<&BTreeSet<Key>> {
         self.by_definition.get(&definition)
     }

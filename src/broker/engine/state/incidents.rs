@@ -45,7 +45,6 @@ pub enum IncidentKind {
 
 impl IncidentKind {
     /// The kind's name in records.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::IoMapping => "IO_MAPPING_ERROR",
@@ -95,13 +94,11 @@ pub struct Incidents {
 
 impl Incidents {
     /// The incident with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&Incident> {
         self.by_key.get(&key)
     }
 
     /// Keys of the incidents of an element instance.
-    #[must_use]
     pub fn of_element_instance(&self, element_instance: Key) -> Vec<Key> {
         let range = (element_instance, Key(i64::MIN))..=(element_instance, Key(i64::MAX));
         self.by_element_instance.range(range).map(|(_, incident)| *incident).collect()
@@ -113,13 +110,11 @@ impl Incidents {
     }
 
     /// The number of incidents.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
     /// The size of their messages.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -28,7 +28,6 @@ pub enum JobState {
 
 impl JobState {
     /// The state's name in rejections.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Activatable => "ACTIVATABLE",
@@ -114,7 +113,6 @@ pub struct SecretUse {
 
 impl SecretUse {
     /// The path as a JSON pointer.
-    #[must_use]
     pub fn pointer(&self) -> String {
         self.path
             .iter()
@@ -125,13 +123,11 @@ impl SecretUse {
 
 impl Job {
     /// Whether it runs during a suspension, because a termination waits for it.
-    #[must_use]
     pub fn ignores_suspension(&self) -> bool {
         self.listener == Some(ListenerEvent::Task(TaskEvent::Canceling))
     }
 
     /// Whether only workers that use leases may activate it, because an earlier one did.
-    #[must_use]
     pub fn needs_lease(&self) -> bool {
         !self.lease.is_empty()
     }
@@ -144,7 +140,6 @@ impl Job {
 
 impl Job {
     /// The job's record for workers and responses, with these variables.
-    #[must_use]
     pub fn to_record(&self, variables: Document) -> JobRecord {
         let (job_kind, job_listener_event_type) = match self.listener {
             None if self.for_ad_hoc => ("AD_HOC_SUB_PROCESS", "UNSPECIFIED"),
@@ -198,14 +193,12 @@ pub struct Jobs {
 
 impl Jobs {
     /// The job with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&Job> {
         self.by_key.get(&key).map(Box::as_ref)
     }
 
     /// The keys of at most `max` activatable, permitted jobs of one type and these tenants, by
     /// priority and then age.
-    #[must_use]
     pub fn activatable(
         &self,
         job_type: &str,
@@ -232,7 +225,6 @@ impl Jobs {
     }
 
     /// How many jobs are activatable, activated, and neither.
-    #[must_use]
     pub fn counts(&self) -> (usize, usize, usize) {
         let sets = self.activatable.values().flat_map(BTreeMap::values);
         let withheld = self.withheld.values().map(BTreeSet::len);
@@ -241,7 +233,6 @@ impl Jobs {
     }
 
     /// The size of their error messages.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }

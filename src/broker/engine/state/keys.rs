@@ -12,25 +12,21 @@ pub struct Keys {
 
 impl Keys {
     /// A generator whose first key has counter 1.
-    #[must_use]
     pub fn new(partition: PartitionId) -> Self {
         Self { partition, next: 1 }
     }
 
     /// The counter of the next key.
-    #[must_use]
     pub fn next_counter(&self) -> u64 {
         self.next
     }
 
     /// The next key.
-    #[must_use]
     pub fn peek(&self) -> Key {
         self.key(self.next)
     }
 
     /// The key with this counter.
-    #[must_use]
     pub fn key(&self, counter: u64) -> Key {
         Key::new(self.partition, counter)
     }

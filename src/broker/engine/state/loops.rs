@@ -63,14 +63,12 @@ impl Loop {
     }
 
     /// An item of the input collection.
-    #[must_use]
     pub fn item(&self, index: usize) -> Option<Bytes> {
         let end = self.starts.get(index + 1).copied().unwrap_or(self.items.len());
         Some(self.items.slice(*self.starts.get(index)?..end))
     }
 
     /// Whether no more inner instances will start.
-    #[must_use]
     pub fn is_over(&self) -> bool {
         self.cut
             || match self.kind {
@@ -82,26 +80,22 @@ impl Loop {
 
     /// The name and current value of the output collection. It is encoded only on demand, so the
     /// cost of an inner instance does not depend on the length of the list.
-    #[must_use]
     pub fn output(&self) -> Option<(&Name, Bytes)> {
         let (name, values) = self.collected.as_ref()?;
         Some((name, list(values)))
     }
 
     /// The items of the output collection.
-    #[must_use]
     pub fn output_items(&self) -> &[Bytes] {
         self.collected.as_ref().map_or(&[], |(_, values)| values)
     }
 
     /// The number of items in the output collection.
-    #[must_use]
     pub fn output_len(&self) -> usize {
         self.output_items().len()
     }
 
     /// The size of the items of the output collection.
-    #[must_use]
     pub const fn output_bytes(&self) -> usize {
         self.output_bytes
     }
@@ -113,7 +107,6 @@ impl Loop {
     }
 
     /// The name of the output collection.
-    #[must_use]
     pub fn output_name(&self) -> Option<&Name> {
         self.collected.as_ref().map(|(name, _)| name)
     }
@@ -145,19 +138,16 @@ pub struct Loops {
 
 impl Loops {
     /// The loop of this body.
-    #[must_use]
     pub fn get(&self, body: Key) -> Option<&Loop> {
         self.by_body.get(&body)
     }
 
     /// The memory of their input and output collections.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes + self.inputs.bytes()
     }
 
     /// The equal input collection of a running loop, if there is one.
-    #[must_use]
     pub fn shared_input(&self, items: &Bytes) -> Option<&Bytes> {
         self.inputs.get(items)
     }

@@ -90,7 +90,6 @@ pub struct Subscription {
 
 impl Subscription {
     /// Whether a message with this business id may reach it.
-    #[must_use]
     pub fn accepts(&self, business_id: &str) -> bool {
         business_id.is_empty() || self.business_id.as_deref().is_none_or(|own| own == business_id)
     }
@@ -133,13 +132,11 @@ pub struct Messages {
 
 impl Messages {
     /// The message with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&Message> {
         self.by_key.get(&key)
     }
 
     /// The oldest wanted message to an address that a process has not received.
-    #[must_use]
     pub fn next_for(
         &self,
         address: &Address,
@@ -155,7 +152,6 @@ impl Messages {
     }
 
     /// Whether a message with this id is buffered.
-    #[must_use]
     pub fn has_id(&self, address: &Address, message_id: &str) -> bool {
         self.ids.contains(&(address.clone(), message_id.to_owned()))
     }
@@ -171,25 +167,21 @@ impl Messages {
     }
 
     /// The number of messages, without claims.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len() - self.claims
     }
 
     /// The number of messages with a waiting request.
-    #[must_use]
     pub fn held_requests(&self) -> usize {
         self.held_requests
     }
 
     /// The size of the messages' variables.
-    #[must_use]
     pub fn variable_bytes(&self) -> usize {
         self.documents.bytes() + self.envelopes
     }
 
     /// The memory of the claims, which [`Self::variable_bytes`] does not include.
-    #[must_use]
     pub fn claim_bytes(&self) -> usize {
         self.claim_bytes
     }
@@ -294,13 +286,11 @@ impl Messages {
     }
 
     /// The subscription with this identity.
-    #[must_use]
     pub fn subscription(&self, id: &SubscriptionId) -> Option<&Subscription> {
         self.subscriptions.get(self.subscriptions_by_id.get(id)?)
     }
 
     /// The number of subscriptions.
-    #[must_use]
     pub fn subscription_count(&self) -> usize {
         self.subscriptions.len()
     }

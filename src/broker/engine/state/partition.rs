@@ -87,20 +87,17 @@ pub struct State {
 
 impl State {
     /// Whether a scope defines a variable. An output collection is a variable of its activity.
-    #[must_use]
     pub fn has_local(&self, scope: Key, name: &Name) -> bool {
         self.variables.get(scope, name).is_some()
             || self.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
     }
 
     /// The memory of variables, and of everything else whose size clients and models decide.
-    #[must_use]
     pub fn variable_bytes(&self) -> usize {
         self.memory().iter().map(|(bytes, _)| bytes).sum()
     }
 
     /// The parts of [`Self::variable_bytes`], with their names.
-    #[must_use]
     pub fn memory(&self) -> [(usize, &'static str); 7] {
         [
             (self.variables.bytes(), "variables"),
@@ -120,7 +117,6 @@ impl State {
     }
 
     /// The state of a partition that was never used.
-    #[must_use]
     pub fn new(partition: PartitionId) -> Self {
         Self {
             position: 0,
@@ -155,26 +151,22 @@ impl State {
 
 impl State {
     /// The tags and business id of a process instance.
-    #[must_use]
     pub fn labels(&self, process_instance: Key) -> Option<&Labels> {
         self.elements.get(process_instance)?.names.as_deref()
     }
 
     /// Whether an element instance is being terminated.
-    #[must_use]
     pub fn is_ending(&self, element_instance: Key) -> bool {
         let instance = self.elements.get(element_instance);
         instance.is_none_or(|instance| instance.phase == Phase::Terminating)
     }
 
     /// The business id of a process instance; may be empty.
-    #[must_use]
     pub fn business_id(&self, process_instance: Key) -> &str {
         self.labels(process_instance).map_or("", |labels| &labels.business_id)
     }
 
     /// What the job or user task with this key shows of its process instance.
-    #[must_use]
     pub fn owner(&self, process_instance: Key, key: Key) -> Owner {
         let labels = self.labels(process_instance);
         Owner {
@@ -185,7 +177,6 @@ impl State {
     }
 
     /// The root of a process instance's call hierarchy.
-    #[must_use]
     pub fn root_of(&self, process_instance: Key) -> Key {
         let calling = |key: &Key| {
             let call = self.elements.get(*key)?.caller?;

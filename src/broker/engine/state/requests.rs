@@ -24,7 +24,6 @@ pub struct Requests {
 
 impl Requests {
     /// The request that waits for this process instance.
-    #[must_use]
     pub fn get(&self, process_instance: Key) -> Option<&Awaiting> {
         self.by_process_instance.get(&process_instance)
     }
@@ -35,7 +34,6 @@ impl Requests {
     }
 
     /// The number of waiting requests.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_process_instance.len()
     }

@@ -42,7 +42,6 @@ pub struct Resource {
 
 impl Resource {
     /// Parses the decision graph; `None` for another kind or an unparsable file.
-    #[must_use]
     pub fn graph(&self) -> Option<DecisionRequirements> {
         let library = Vec::from_iter(self.library.iter().map(|file| &file[..]));
         let graph = (self.kind == ResourceKind::Decisions)
@@ -65,7 +64,6 @@ pub enum ResourceKind {
 
 impl ResourceKind {
     /// The kind that a `zeebe:linkedResource` of this `resourceType` refers to.
-    #[must_use]
     pub fn linked_as(resource_type: &str) -> Self {
         if resource_type.eq_ignore_ascii_case("form") { Self::Form } else { Self::Generic }
     }
@@ -83,13 +81,11 @@ pub struct DeployedDecision {
 
 impl DeployedDecision {
     /// The decision.
-    #[must_use]
     pub fn decision(&self) -> &Decision {
         &self.graph.decisions[self.index]
     }
 
     /// Its key and its version.
-    #[must_use]
     pub fn key_and_version(&self) -> (Key, i32) {
         self.resource.decisions[self.index]
     }
@@ -142,13 +138,11 @@ impl Resources {
     }
 
     /// The resource with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&Arc<Resource>> {
         self.by_key.get(&key)
     }
 
     /// The newest version of a graph or a form.
-    #[must_use]
     pub fn latest(&self, kind: ResourceKind, tenant: &str, id: &str) -> Option<&Arc<Resource>> {
         let (_, key) = latest(self.versions(kind), tenant, id)?;
         self.by_key.get(&key)
@@ -156,7 +150,6 @@ impl Resources {
 
     /// The next version number. As in Zeebe, a graph reuses that of a deleted version. Forms and
     /// scripts do not, but begin at 1 again once all their versions are deleted.
-    #[must_use]
     pub fn next_version(&self, kind: ResourceKind, tenant: &str, id: &str) -> i32 {
         let Some((latest, _)) = latest(self.versions(kind), tenant, id) else { return 1 };
         let deleted = self.deleted.get(&(kind, tenant.into(), id.to_owned()));
@@ -175,13 +168,11 @@ impl Resources {
     }
 
     /// The number the next version of a decision gets.
-    #[must_use]
     pub fn next_decision_version(&self, tenant: &str, id: &str) -> i32 {
         latest(&self.decision_versions, tenant, id).map_or(0, |(version, _)| version) + 1
     }
 
     /// The version of a form or a script that an element of `process` is bound to.
-    #[must_use]
     pub fn bound(
         &self,
         kind: ResourceKind,
@@ -199,7 +190,6 @@ impl Resources {
     }
 
     /// The decision with this key.
-    #[must_use]
     pub fn decision(&self, key: Key) -> Option<&DeployedDecision> {
         self.decisions.get(&key)
     }

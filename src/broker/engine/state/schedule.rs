@@ -37,13 +37,11 @@ impl Schedule {
     }
 
     /// The earliest time at which something is due.
-    #[must_use]
     pub fn next(&self) -> Option<Millis> {
         self.entries.first().map(|(at, _)| *at)
     }
 
     /// The deadlines due at `now`, oldest first, at most `limit`.
-    #[must_use]
     pub fn due(&self, now: Millis, limit: usize) -> Vec<Deadline> {
         let until_now = self.entries.iter().take_while(|(at, _)| *at <= now);
         until_now.take(limit).map(|(_, due)| *due).collect()

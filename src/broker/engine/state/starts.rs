@@ -61,13 +61,11 @@ impl Starts {
 
     /// Whether an instance is running that a message of any name started with the same correlation
     /// key. The empty key locks nothing.
-    #[must_use]
     pub fn is_locked(&self, lock: &StartLock) -> bool {
         self.locked.contains_key(&lock_key(lock))
     }
 
     /// The lock that a process instance holds.
-    #[must_use]
     pub fn lock_of(&self, process_instance: Key) -> Option<&StartLock> {
         self.locked_by.get(&process_instance)
     }

@@ -30,9 +30,6 @@ pub mod by_key {
     use crate::state::stored_definition::*;
 
     /// Writes the key.
-    ///
-    /// # Errors
-    /// The serializer failed.
     pub fn serialize<S: Serializer>(it: &Arc<Definition>, to: S) -> Result<S::Ok, S::Error> {
         it.key.serialize(to)
     }
@@ -53,9 +50,6 @@ pub mod in_full {
     use crate::state::stored_definition::*;
 
     /// Writes the definition.
-    ///
-    /// # Errors
-    /// The serializer failed.
     pub fn serialize<S: Serializer>(it: &Arc<Definition>, to: S) -> Result<S::Ok, S::Error> {
         it.as_ref().serialize(to)
     }
@@ -79,9 +73,6 @@ pub mod all_in_full {
     struct InFull(#[serde(with = "in_full")] Arc<Definition>);
 
     /// Writes each definition.
-    ///
-    /// # Errors
-    /// The serializer failed.
     pub fn serialize<S: Serializer>(all: &[Arc<Definition>], to: S) -> Result<S::Ok, S::Error> {
         to.collect_seq(all.iter().cloned().map(InFull))
     }

@@ -71,9 +71,6 @@ impl ReadValues {
 }
 
 /// Writes variables.
-///
-/// # Errors
-/// The serializer failed.
 pub fn serialize<S: Serializer>(entries: &Entries, to: S) -> Result<S::Ok, S::Error> {
     to.collect_seq(entries.iter().map(|(name, value)| (name, Stored(value))))
 }
@@ -92,9 +89,6 @@ pub mod value {
     use crate::state::stored_values::*;
 
     /// Writes the value.
-    ///
-    /// # Errors
-    /// The serializer failed.
     pub fn serialize<S: Serializer>(value: &Bytes, to: S) -> Result<S::Ok, S::Error> {
         Stored(value).serialize(to)
     }
@@ -113,9 +107,6 @@ pub mod document {
     use crate::state::stored_values::*;
 
     /// Writes the document.
-    ///
-    /// # Errors
-    /// The serializer failed.
     pub fn serialize<S: Serializer>(document: &Document, to: S) -> Result<S::Ok, S::Error> {
         value::serialize(document.as_msgpack(), to)
     }

@@ -38,7 +38,6 @@ pub struct Suspensions {
 
 impl Suspensions {
     /// Whether this process instance is suspended.
-    #[must_use]
     pub fn contains(&self, process_instance: Key) -> bool {
         self.by_process_instance.contains_key(&process_instance)
     }
@@ -49,7 +48,6 @@ impl Suspensions {
     }
 
     /// The deferred timers of a process instance, each with the number of steps that precede it.
-    #[must_use]
     pub fn timers(&self, process_instance: Key) -> Vec<(Key, usize)> {
         let Some(found) = self.by_process_instance.get(&process_instance) else {
             return Vec::new();
@@ -59,7 +57,6 @@ impl Suspensions {
     }
 
     /// Whether an equal step is already deferred, so that this one can be dropped.
-    #[must_use]
     pub fn has(&self, step: &Step) -> bool {
         condition(step).is_some_and(|condition| self.conditions.contains(&condition))
     }

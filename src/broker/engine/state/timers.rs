@@ -20,7 +20,6 @@ pub enum Every {
 
 impl Every {
     /// The next due date.
-    #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
         match self {
             Self::Interval(interval) => interval.after(last),
@@ -56,7 +55,6 @@ pub struct Timer {
 
 impl Timer {
     /// Its entry in the schedule.
-    #[must_use]
     pub fn deadline(&self) -> Deadline {
         Deadline::Timer(self.key)
     }
@@ -71,13 +69,11 @@ pub struct Timers {
 
 impl Timers {
     /// The timer with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&Timer> {
         self.by_key.get(&key)
     }
 
     /// Keys of the timers of this owner.
-    #[must_use]
     pub fn of_owner(&self, owner: Key) -> Vec<Key> {
         let range = (owner, Key(i64::MIN))..=(owner, Key(i64::MAX));
         self.by_owner.range(range).map(|(_, timer)| *timer).collect()
@@ -89,7 +85,6 @@ impl Timers {
     }
 
     /// The number of timers.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }

@@ -101,7 +101,6 @@ pub const TASK_ATTRIBUTES: [&str; 6] = [
 
 impl UserTaskChange {
     /// A change without a client request.
-    #[must_use]
     pub fn new(event: TaskEvent, after: UserTask) -> Self {
         Self {
             event,
@@ -117,7 +116,6 @@ impl UserTaskChange {
     }
 
     /// The attributes whose values differ from those of `before`, corrections included.
-    #[must_use]
     pub fn differences(&self, before: &UserTask) -> Vec<String> {
         let after = &self.after;
         let differs = [
@@ -137,7 +135,6 @@ impl UserTaskChange {
 
 impl UserTask {
     /// The task's record, for responses.
-    #[must_use]
     pub fn to_record(&self) -> UserTaskRecord {
         UserTaskRecord {
             user_task_key: self.key.0,
@@ -175,19 +172,16 @@ pub struct UserTasks {
 
 impl UserTasks {
     /// The task with this key.
-    #[must_use]
     pub fn get(&self, key: Key) -> Option<&UserTask> {
         self.by_key.get(&key)
     }
 
     /// The key of an element instance's task.
-    #[must_use]
     pub fn of_element_instance(&self, element_instance: Key) -> Option<Key> {
         self.by_element_instance.get(&element_instance).copied()
     }
 
     /// The task of an element instance.
-    #[must_use]
     pub fn at(&self, element_instance: Key) -> Option<&UserTask> {
         self.get(self.of_element_instance(element_instance)?)
     }
@@ -198,13 +192,11 @@ impl UserTasks {
     }
 
     /// The number of tasks.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
     /// The size of the variables in changes that wait for a listener.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -44,7 +44,6 @@ pub struct Waits {
 
 impl Waits {
     /// The wait with this identity.
-    #[must_use]
     pub fn get(&self, id: &SubscriptionId) -> Option<&MessageWait> {
         self.by_id.get(id)
     }

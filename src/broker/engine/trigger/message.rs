@@ -5,7 +5,6 @@ use crate::state::Event;
 use beegate_model::{Key, PartitionId};
 
 /// The partition that holds the subscriptions of a correlation key (command-api §3.3).
-#[must_use]
 pub fn partition_of_correlation_key(key: &str, partitions: u16) -> PartitionId {
     let hash = key
         .bytes()

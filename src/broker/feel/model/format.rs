@@ -34,7 +34,6 @@ impl fmt::Write for Excerpt {
 
 impl Value {
     /// Formats the value for a message, with strings in quotes.
-    #[must_use]
     pub fn quoted(&self) -> Quoted<'_> {
         Quoted(self)
     }

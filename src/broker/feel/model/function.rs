@@ -48,13 +48,11 @@ pub(crate) enum Kind {
 
 impl Function {
     /// Wraps `callable` as a function value.
-    #[must_use]
     pub fn native(callable: impl Callable + 'static) -> Function {
         Function(Arc::new(Kind::Native(Box::new(callable))))
     }
 
     /// The names of its parameters.
-    #[must_use]
     pub fn parameters(&self) -> &[String] {
         match &*self.0 {
             Kind::Closure { lambda, .. } => &lambda.parameters,

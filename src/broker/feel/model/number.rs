@@ -89,7 +89,6 @@ impl Number {
 
     /// Converts a double to the shortest decimal that identifies it. Returns `None` if it is not
     /// finite.
-    #[must_use]
     pub fn from_f64(value: f64) -> Option<Number> {
         let number: Number = format!("{value:e}").parse().ok()?;
         // Java prints at least one digit after the point, with or without an exponent.
@@ -108,31 +107,26 @@ impl Number {
     }
 
     /// The value as an `i64`, if it is an integer in that range.
-    #[must_use]
     pub fn as_i64(&self) -> Option<i64> {
         self.integer()?.try_into().ok()
     }
 
     /// The value as a `u64`, if it is an integer in that range.
-    #[must_use]
     pub fn as_u64(&self) -> Option<u64> {
         self.integer()?.try_into().ok()
     }
 
     /// The nearest double.
-    #[must_use]
     pub fn as_f64(&self) -> f64 {
         format!("{}e{}", self.unscaled(), -self.scale).parse().unwrap_or(f64::NAN)
     }
 
     /// The value truncated to an integer, for use as an index or a count.
-    #[must_use]
     pub(crate) fn to_int(self) -> Option<i64> {
         self.set_scale(0, Rounding::Down)?.as_i64()
     }
 
     /// The sum, or `None` if it is out of range.
-    #[must_use]
     pub fn checked_add(self, other: Number) -> Option<Number> {
         // The common case, such as a loop counter, needs neither alignment nor rounding.
         let sum = Number::new(self.unscaled() + other.unscaled(), self.scale);

@@ -37,7 +37,6 @@ impl Zone {
     pub(crate) const GMT: Zone = Zone { offset: Offset::UTC, region: None, prefix: Some(0) };
 
     /// A fixed offset.
-    #[must_use]
     pub fn fixed(offset: Offset) -> Zone {
         Zone { offset, region: None, prefix: None }
     }
@@ -89,13 +88,11 @@ impl Zone {
     }
 
     /// The offset from UTC.
-    #[must_use]
     pub fn offset(&self) -> Offset {
         self.offset
     }
 
     /// Its name, unless it is a bare offset.
-    #[must_use]
     pub fn name(&self) -> Option<Cow<'_, str>> {
         Some(match self.prefix.map(|index| PREFIXES[usize::from(index)]) {
             Some(prefix) if self.offset == Offset::UTC => prefix.into(),

@@ -76,7 +76,6 @@ impl Interval {
 
     /// Adds the interval to `start`, using the UTC calendar. Returns `None` if the result is out of
     /// range.
-    #[must_use]
     pub fn after(&self, start: Millis) -> Option<Millis> {
         let UtcTime(start) = UtcTime::from_millis(start)?;
         let months = Span::new().try_months(self.months).ok()?;
@@ -135,7 +134,6 @@ impl Cycle {
 
     /// The repetition after `last`, or `None` if it is out of range. Months and days count in the
     /// zone of the start, so `P1D` keeps the local time when summer time begins and `PT24H` does not.
-    #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
         let start_zone = self.zone.clone().unwrap_or(Zone::UTC);
         let last = UtcTime::from_millis(last)?.0.into();
@@ -177,7 +175,6 @@ fn instant(at: Moment, zone: Option<&Zone>) -> Millis {
 
 /// Formats a date and time, or a string that contains one, in ISO 8601 with an offset. Searches
 /// cannot hold a year after 9999, so it gives `None`.
-#[must_use]
 pub fn iso_date_time(value: &Value) -> Option<String> {
     let (at, zone) = match value {
         Value::String(text) => read(text)?,

@@ -7,7 +7,6 @@ use super::schemas::{Schemas, item};
 use crate::rest::route::{Route, Schema};
 
 /// The `paths` and `schemas` of these routes, with their successful responses.
-#[must_use]
 pub fn describe(routes: &[Route]) -> Json {
     let mut paths = Json::Null;
     let mut schemas = Schemas::default();

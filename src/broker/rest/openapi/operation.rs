@@ -19,7 +19,6 @@ pub struct Operation<'a> {
 }
 
 /// The name in a segment such as `{username}`.
-#[must_use]
 pub fn variable_name(segment: &str) -> Option<&str> {
     segment.strip_circumfix('{', '}')
 }

@@ -59,9 +59,6 @@ pub fn write(
 }
 
 /// The explained decisions of an evaluation, in the order in which they were evaluated.
-///
-/// # Errors
-/// A database error.
 pub fn of_evaluation(database: &Connection, key: i64) -> QueryResult<Vec<ExplainedDecision>> {
     // A range of the primary key: `.` follows `-`.
     let sql = "SELECT decisionEvaluationInstanceKey AS id FROM \"decision-instances\" \
@@ -72,9 +69,6 @@ pub fn of_evaluation(database: &Connection, key: i64) -> QueryResult<Vec<Explain
 }
 
 /// The decision instances with these ids: all fields of their lookups, and their traces.
-///
-/// # Errors
-/// A database error.
 pub fn explained(
     database: &Connection,
     ids: Vec<String>,

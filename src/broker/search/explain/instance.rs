@@ -59,9 +59,6 @@ pub fn messages(
 }
 
 /// The tree of a process instance, with its facts and those of the instances that it called.
-///
-/// # Errors
-/// A database error.
 pub fn explanation(database: &Connection, key: i64, tree: Tree) -> QueryResult<Explanation> {
     let mut called =
         Vec::from_iter(tree.items.iter().skip(1).filter(|node| node.r#type == "PROCESS"));
@@ -106,9 +103,6 @@ fn facts(database: &Connection, key: i64, models: &mut Models) -> QueryResult<Fa
 }
 
 /// The variables that an element instance saw; `None` if there is no such instance.
-///
-/// # Errors
-/// A database error.
 pub fn variables_seen(database: &Connection, key: i64) -> QueryResult<Option<Json>> {
     for table in [&ELEMENT_INSTANCES, &PROCESS_INSTANCES] {
         if paging::one(database, table, Value::Integer(key))?.is_some() {

@@ -34,9 +34,6 @@ type Reason = (&'static str, String);
 
 /// Adds `reason` and `explanation` to items of `published-messages`. Both are null for a message
 /// that reached an instance.
-///
-/// # Errors
-/// A database error.
 pub fn add(database: &Connection, items: &mut [Json]) -> rusqlite::Result<()> {
     let mut messages = Vec::new();
     for item in &*items {

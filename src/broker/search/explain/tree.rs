@@ -61,9 +61,6 @@ struct Kept {
 }
 
 /// The tree of a process instance; `None` if there is no such instance.
-///
-/// # Errors
-/// A database error.
 pub fn tree(
     database: &Connection,
     key: i64,

@@ -56,7 +56,6 @@ const ALL: &str = "\
     FROM \"earlier-values\" e JOIN variables v ON v.variableKey = e.variableKey";
 
 /// The searchable values of all variables.
-#[must_use]
 pub fn changes() -> Rows<'static> {
     let from = Condition::new(format!("({ALL})"), []);
     Rows { table: &CHANGES, from, within: Condition::new("1", []) }
@@ -154,9 +153,6 @@ const SEEN_BY: &str = "\
 
 /// The local variables of an element instance, and those of the scopes around it as they were when
 /// it started. A value that is no longer stored in full is null.
-///
-/// # Errors
-/// A database error.
 pub fn seen_by(database: &Connection, element_instance: i64) -> rusqlite::Result<Json> {
     let mut select = database.prepare_cached(SEEN_BY)?;
     let mut rows = select.query(params![element_instance, EARLIER_MAX])?;

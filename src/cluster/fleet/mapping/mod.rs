@@ -30,7 +30,6 @@ pub struct PartitionMapping {
 }
 
 /// The gateways to offer a client: those in its rack if any of them is usable, otherwise all.
-#[must_use]
 pub fn candidates<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<&'v FleetMember> {
     let near = |member: &&FleetMember| rack.is_some_and(|rack| member.announcement.rack == rack);
     let found: Vec<_> = view.members.iter().filter(near).collect();
@@ -41,7 +40,6 @@ pub fn candidates<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<&'v FleetM
 }
 
 /// The gateway for each partition, ordered by partition id. Empty if no gateway is known.
-#[must_use]
 pub fn partitions(
     view: &FleetView,
     cluster: &ClusterView,
@@ -74,7 +72,6 @@ pub fn partitions(
 }
 
 /// The gateway for each broker, for responses that have one address per broker.
-#[must_use]
 pub fn brokers(
     view: &FleetView,
     cluster: &ClusterView,
@@ -101,7 +98,6 @@ fn targets<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<Target<'v>> {
 }
 
 /// Narrows to the usable gateways, failing that to the reachable ones, failing that to all.
-#[must_use]
 pub fn preferred(mut found: Vec<&FleetMember>) -> Vec<&FleetMember> {
     let tests: [fn(&FleetMember) -> bool; 2] = [FleetMember::is_usable, |one| !one.suspect];
     if let Some(test) = tests.iter().find(|test| found.iter().any(|one| test(one))) {

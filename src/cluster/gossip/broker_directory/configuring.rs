@@ -11,7 +11,6 @@ use beegate_wire::swim::Address;
 
 impl BrokerDirectory {
     /// The cluster configuration, once one was received.
-    #[must_use]
     pub fn configuration(&self) -> Option<&Arc<Configuration>> {
         self.configuration.as_ref()
     }
@@ -45,7 +44,6 @@ impl BrokerDirectory {
     }
 
     /// When [`BrokerDirectory::begin_sync`] is due.
-    #[must_use]
     pub fn sync_due(&self) -> Option<Millis> {
         self.sync.due()
     }

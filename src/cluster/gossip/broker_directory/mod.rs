@@ -84,19 +84,16 @@ struct Dimensions {
 
 impl BrokerDirectory {
     /// Creates an empty directory for the default physical tenant.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
     /// Creates an empty directory for a non-default physical tenant.
-    #[must_use]
     pub fn for_physical_tenant(physical_tenant: &str) -> Self {
         Self { property: Some(broker_info::property_of(physical_tenant)), ..Self::default() }
     }
 
     /// Whether any broker has a replica of any partition.
-    #[must_use]
     pub fn has_replicas(&self) -> bool {
         self.brokers.values().any(|broker| !broker.health.is_empty())
     }
@@ -233,7 +230,6 @@ impl BrokerDirectory {
     }
 
     /// When [`BrokerDirectory::handle_timeout`] is due.
-    #[must_use]
     pub fn poll_timeout(&self) -> Option<Millis> {
         self.partitions.next_doubt_end()
     }
@@ -246,14 +242,12 @@ impl BrokerDirectory {
     }
 
     /// The version of the next view. It increases with each change.
-    #[must_use]
     pub fn version(&self) -> u64 {
         self.version
     }
 
     /// Builds the view that commands are routed by. The members come from the gossip core; `own` is
     /// the local member.
-    #[must_use]
     pub fn view<'a>(
         &self,
         now: Millis,
@@ -305,7 +299,6 @@ impl BrokerDirectory {
 
     /// The value of [`ClusterView::unconfirmed_brokers`]. That of the default physical tenant
     /// applies to all.
-    #[must_use]
     pub fn unconfirmed_brokers(&self) -> Vec<String> {
         let brokers = self.sync.unconfirmed().into_iter().filter_map(|id| self.brokers.get(&id));
         brokers.map(|broker| broker.internal_address.to_string()).collect()

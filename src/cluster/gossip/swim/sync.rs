@@ -13,7 +13,6 @@ const EXTRA_SYNC_INTERVAL: Millis = Millis(125);
 
 impl Swim {
     /// Whether there are other members, and we have had direct contact with each.
-    #[must_use]
     pub fn has_contacted_all(&self) -> bool {
         self.members().next().is_some() && self.members().all(|known| known.last_heard.is_some())
     }

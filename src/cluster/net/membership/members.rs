@@ -35,7 +35,6 @@ pub struct Contact {
 
 impl Contact {
     /// A contact point that has not been tried yet.
-    #[must_use]
     pub fn new(address: Address) -> Self {
         Self { address, failure: None, unanswered: false }
     }
@@ -43,13 +42,11 @@ impl Contact {
 
 impl Members {
     /// The member that advertises exactly this address string (cluster-protocol §3.9).
-    #[must_use]
     pub fn by_address(&self, address: &Address) -> Option<&KnownMember> {
         self.others.iter().find(|known| known.member.address == *address)
     }
 
     /// The member with this id.
-    #[must_use]
     pub fn by_id(&self, id: &MemberId) -> Option<&KnownMember> {
         self.others.iter().find(|known| known.member.id == *id)
     }

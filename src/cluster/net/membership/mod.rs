@@ -78,7 +78,6 @@ pub struct Candidate {
 
 impl Candidate {
     /// Prepares a membership.
-    #[must_use]
     pub fn new() -> Self {
         let (control, changes) = mpsc::unbounded_channel();
         let (requests, inbound) = mpsc::channel(INBOUND_MAX);
@@ -88,13 +87,11 @@ impl Candidate {
 
     /// Prepares the membership of an embedded broker. It stays away from real brokers, because
     /// they would evict the one whose id it has.
-    #[must_use]
     pub fn embedded_broker() -> Self {
         Self { is_embedded_broker: true, ..Self::new() }
     }
 
     /// Returns a handle, which lists no members until the driver runs.
-    #[must_use]
     pub fn membership(&self) -> Membership {
         self.membership.clone()
     }
@@ -167,14 +164,12 @@ impl Default for Candidate {
 
 impl Membership {
     /// The current snapshot.
-    #[must_use]
     pub fn members(&self) -> Arc<Members> {
         Arc::clone(&self.members.borrow())
     }
 
     /// Subscribes to snapshots. One is published after each change, and otherwise at most once a
     /// second while there is traffic.
-    #[must_use]
     pub fn snapshots(&self) -> watch::Receiver<Arc<Members>> {
         self.members.subscribe()
     }
@@ -226,7 +221,6 @@ pub async fn bind(host: &str, port: u16) -> std::io::Result<(Listener, UdpSocket
 }
 
 /// Builds the SWIM configuration from the configured timers and the member limit.
-#[must_use]
 pub fn swim_config(config: &config::Membership, members_max: usize) -> SwimConfig {
     // A timer of zero would be due again at once.
     let millis = |duration| Millis(whole_millis(duration).max(1));

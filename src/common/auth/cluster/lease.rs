@@ -113,19 +113,16 @@ impl Lease {
     }
 
     /// The caller's groups; `None` if the cluster has not listed them.
-    #[must_use]
     pub fn groups(&self) -> Option<&[String]> {
         self.accepted.groups.as_deref()
     }
 
     /// The cluster's response to `GET /v2/authentication/me`.
-    #[must_use]
     pub fn current_user(&self) -> Bytes {
         self.accepted.current_user.clone()
     }
 
     /// Whether the cluster has multi-tenancy; `None` if that is not known.
-    #[must_use]
     pub fn tenant_checks(&self) -> Option<TenantChecks> {
         self.accepted.tenant_checks
     }

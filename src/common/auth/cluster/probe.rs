@@ -36,7 +36,6 @@ pub enum Protection {
 
 impl Protection {
     /// What the operator must know about this state.
-    #[must_use]
     pub fn warning(self) -> Option<&'static str> {
         match self {
             Self::Secured => None,

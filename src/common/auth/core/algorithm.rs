@@ -28,7 +28,6 @@ pub enum Algorithm {
 
 impl Algorithm {
     /// Looks an algorithm up by its registered name.
-    #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {
             "RS256" => Self::Rs256,

@@ -9,13 +9,11 @@ use beegate_model::BrokerCaller;
 pub const NAME: &str = "beegate-caller";
 
 /// The header's value: JSON in base64, so that any name fits.
-#[must_use]
 pub fn encode(caller: &BrokerCaller) -> String {
     URL_SAFE_NO_PAD.encode(serde_json::to_vec(caller).expect("strings and JSON always serialize"))
 }
 
 /// Reads the header's value; `None` if it is malformed.
-#[must_use]
 pub fn decode(value: &[u8]) -> Option<BrokerCaller> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(value).ok()?).ok()
 }

@@ -27,7 +27,6 @@ pub struct Credentials {
 const BASIC: &[u8] = b"basic ";
 
 /// The token of a header with the scheme Bearer.
-#[must_use]
 pub fn bearer_token(value: &[u8]) -> Option<&[u8]> {
     strip_scheme(value, b"bearer ")
 }
@@ -39,7 +38,6 @@ fn strip_scheme<'v>(value: &'v [u8], scheme: &[u8]) -> Option<&'v [u8]> {
 
 impl Credentials {
     /// Whether a header has the scheme Basic.
-    #[must_use]
     pub fn is_basic(value: &[u8]) -> bool {
         strip_scheme(value, BASIC).is_some()
     }

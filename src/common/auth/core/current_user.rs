@@ -23,7 +23,6 @@ pub enum GroupSource {
 
 impl GroupSource {
     /// Its name in the log.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Cluster => "cluster",
@@ -64,7 +63,6 @@ impl CurrentUser {
     }
 
     /// The ids of the caller's tenants, sorted.
-    #[must_use]
     pub fn tenants(&self) -> Vec<String> {
         sorted(self.tenants.iter().flatten().map(|tenant| &tenant.id))
     }

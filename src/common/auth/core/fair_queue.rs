@@ -48,7 +48,6 @@ fn longest<K, V>(groups: &mut VecDeque<Group<K, V>>) -> Option<&mut Group<K, V>>
 
 impl<T> FairQueue<T> {
     /// An empty queue.
-    #[must_use]
     pub fn new(capacity: usize) -> Self {
         Self { addresses: VecDeque::new(), waiting: 0, capacity }
     }

@@ -139,7 +139,6 @@ pub fn keys(document: &[u8]) -> Result<Vec<Key>, JwksError> {
 
 impl Key {
     /// The key id.
-    #[must_use]
     pub fn id(&self) -> Option<&str> {
         self.id.as_deref()
     }

@@ -130,32 +130,27 @@ impl Claims {
     }
 
     /// A top-level claim that is a string.
-    #[must_use]
     pub fn string(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.as_str()
     }
 
     /// A top-level claim that is a string or a list of strings.
-    #[must_use]
     pub fn strings(&self, name: &str) -> Option<Vec<&str>> {
         strings(self.0.get(name)?)
     }
 
     /// The non-null values at a path.
-    #[must_use]
     pub fn select(&self, path: &ClaimPath) -> Vec<&Value> {
         path.select(&self.0)
     }
 
     /// All strings at a path; `None` if a value is neither a string nor a list of strings.
-    #[must_use]
     pub fn strings_at(&self, path: &ClaimPath) -> Option<Vec<&str>> {
         let lists: Option<Vec<_>> = self.select(path).into_iter().map(strings).collect();
         lists.map(|lists| lists.concat())
     }
 
     /// The claims that describe the bearer rather than this token, and so survive a refresh.
-    #[must_use]
     pub fn stable(&self, omitted: &[String]) -> Map<String, Value> {
         let mut claims = self.0.as_object().cloned().unwrap_or_default();
         claims.retain(|name, _| !["exp", "iat", "jti", "nbf"].contains(&name.as_str()));

@@ -57,7 +57,6 @@ pub struct KeyCache {
 
 impl KeyCache {
     /// An empty cache whose keys are refreshed every `refresh`.
-    #[must_use]
     pub fn new(refresh: Millis, cooldown: Millis) -> Self {
         Self {
             refresh,
@@ -103,20 +102,17 @@ impl KeyCache {
     }
 
     /// The keys with this id in the provider's last response; all of them without an id.
-    #[must_use]
     pub fn published(&self, id: Option<&str>) -> Vec<Arc<Key>> {
         let matches = |key: &&Arc<Key>| id.is_none_or(|id| key.id() == Some(id));
         self.keys.iter().filter(matches).cloned().collect()
     }
 
     /// Whether any fetch has succeeded.
-    #[must_use]
     pub fn was_filled(&self) -> bool {
         self.confirmed.is_some()
     }
 
     /// When the background refresh is due; `None` while a fetch is in progress.
-    #[must_use]
     pub fn refresh_at(&self) -> Option<Millis> {
         if self.fetching {
             return None;

@@ -37,19 +37,16 @@ pub struct Mapping {
 
 impl Mapping {
     /// A mapping with these rules.
-    #[must_use]
     pub fn new(rules: Vec<Rule>) -> Self {
         Self { rules }
     }
 
     /// Whether there are no rules.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
     /// The tenants of the bearer of a token with these claims.
-    #[must_use]
     pub fn for_claims(&self, claims: &Claims) -> Vec<String> {
         self.tenants(|matcher| match matcher {
             Matcher::Claim { path, value } => {
@@ -60,13 +57,11 @@ impl Mapping {
     }
 
     /// The tenants of a user authenticated by password.
-    #[must_use]
     pub fn for_user(&self, name: &str) -> Vec<String> {
         self.tenants(|matcher| matches!(matcher, Matcher::User(user) if user == name))
     }
 
     /// The tenants of a client authenticated by certificate.
-    #[must_use]
     pub fn for_certificate(&self, certificate: &Principal) -> Vec<String> {
         self.tenants(|matcher| matches!(matcher, Matcher::Certificate(principal) if principal == certificate))
     }

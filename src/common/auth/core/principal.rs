@@ -22,7 +22,6 @@ pub struct PrincipalClaims {
 
 impl PrincipalClaims {
     /// The configured claims.
-    #[must_use]
     pub fn new(settings: &Authentication) -> Self {
         Self {
             username: settings.username_claim.clone(),
@@ -64,7 +63,6 @@ impl PrincipalClaims {
 
 /// A caller's name in quotas, logs and problems, in every mode: the client or user that the brokers
 /// see. Mode `identity` also accepts tokens that name neither.
-#[must_use]
 pub fn caller_name(subject: &Subject) -> Option<&str> {
     let claim = |name| subject.token.get(name)?.as_str();
     let principal = subject.client_id.as_deref().or(subject.username.as_deref());

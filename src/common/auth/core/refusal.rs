@@ -108,7 +108,6 @@ impl Refusal {
     ];
 
     /// The label in metrics.
-    #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Missing | Self::NoCredentials | Self::NoCertificate | Self::NoAuthorization => {
@@ -131,7 +130,6 @@ impl Refusal {
 
     /// Whether the credentials could not be checked, as opposed to being invalid. The status is
     /// then UNAVAILABLE or 503 instead of UNAUTHENTICATED or 401.
-    #[must_use]
     pub fn is_unavailable(&self) -> bool {
         matches!(
             self,
@@ -145,7 +143,6 @@ impl Refusal {
     }
 
     /// What an operator must repair, if the credentials could not be checked.
-    #[must_use]
     pub fn cause(&self) -> Option<ErrorCause> {
         match self {
             Self::NoKeys => Some(ErrorCause::NoProviderKeys),
@@ -157,7 +154,6 @@ impl Refusal {
     }
 
     /// The message of the gRPC status.
-    #[must_use]
     pub fn grpc_message(&self) -> &str {
         match self {
             Self::Missing => {
@@ -178,7 +174,6 @@ impl Refusal {
     }
 
     /// The `detail` of the REST problem.
-    #[must_use]
     pub fn rest_detail(&self) -> &str {
         match self {
             Self::Missing | Self::NoCredentials => "Access Denied",

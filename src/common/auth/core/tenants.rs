@@ -33,7 +33,6 @@ pub struct Freshness {
 impl Tenants {
     /// The tenants, if they can be used without a fetch. While another call is `fetching` them,
     /// slightly stale ones are accepted.
-    #[must_use]
     pub fn usable(&self, rule: Freshness, fetching: bool, now: Millis) -> Option<Arc<[String]>> {
         let (tenants, at) = self.granted.as_ref()?;
         let age = now - *at;
@@ -44,7 +43,6 @@ impl Tenants {
     }
 
     /// When the tenants are no longer fresh; `None` if there are none.
-    #[must_use]
     pub fn stale_at(&self, rule: Freshness) -> Option<Millis> {
         self.granted.as_ref().map(|(_, at)| *at + rule.cached)
     }
@@ -62,7 +60,6 @@ impl Tenants {
     }
 
     /// Whether Identity failed at or after this time.
-    #[must_use]
     pub fn failed_since(&self, time: Millis) -> bool {
         self.failed.is_some_and(|failed| failed >= time)
     }
@@ -80,7 +77,6 @@ struct Tenant {
 }
 
 /// Parses Identity's response: `[{"tenantId":…,"name":…}]`.
-#[must_use]
 pub fn parse(body: &[u8]) -> Option<Arc<[String]>> {
     let tenants: Vec<Tenant> = serde_json::from_slice(body).ok()?;
     (tenants.len() <= TENANTS_MAX).then(|| tenants.into_iter().map(|tenant| tenant.id).collect())

@@ -27,7 +27,6 @@ pub struct Verdicts<U> {
 impl<U: Clone> Verdicts<U> {
     /// An empty cache. Entries are evicted after being idle for `idle_timeout`, or when there are
     /// more than `capacity`.
-    #[must_use]
     pub fn new(capacity: usize, idle_timeout: Millis) -> Self {
         Self { passed: LruCache::new(capacity), wrong: LruCache::new(WRONG_MAX), idle_timeout }
     }

@@ -66,7 +66,6 @@ pub struct StoredRules(pub(super) Vec<Write>);
 
 impl StoredRules {
     /// Whether there is nothing to keep.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -94,7 +94,6 @@ pub struct JobRules {
 impl JobRules {
     /// Creates it without rules. A gateway that `shares` rules with a fleet activates no jobs until
     /// it has loaded them.
-    #[must_use]
     pub fn new(shares: bool, now: Millis) -> Self {
         // A restarted gateway must not repeat a revision.
         let revision = now.0.saturating_mul(1_000);
@@ -112,7 +111,6 @@ impl JobRules {
     }
 
     /// Whether it has the fleet's rules, or has waited long enough for them.
-    #[must_use]
     pub fn is_loaded(&self) -> bool {
         self.loaded
     }
@@ -139,7 +137,6 @@ impl JobRules {
     }
 
     /// The rules from the admin ports, for [`JobRules::restore`].
-    #[must_use]
     pub fn to_store(&self) -> StoredRules {
         let current = self.book.writes().map(|write| write.clone().shifted(self.wall_offset));
         let restored = self.restored.iter().flat_map(|stored| &stored.0).cloned();
@@ -147,7 +144,6 @@ impl JobRules {
     }
 
     /// A number that changes with the rules.
-    #[must_use]
     pub fn revision(&self) -> i64 {
         self.revision
     }
@@ -179,7 +175,6 @@ impl JobRules {
     }
 
     /// What keeps the setting or removal of `rule` from having its effect, if anything.
-    #[must_use]
     pub fn conflict(&self, rule: &Rule, removed: bool) -> Option<Conflict> {
         if let Some(last) = self.book.contradiction(rule, removed) {
             let conflict = if last.removed { Conflict::Removed } else { Conflict::Set };
@@ -197,7 +192,6 @@ impl JobRules {
     }
 
     /// How far the wall clock is ahead of the clock that the rules in effect refer to.
-    #[must_use]
     pub fn wall_offset(&self) -> Millis {
         self.wall_offset
     }
@@ -227,7 +221,6 @@ impl JobRules {
     }
 
     /// The limits under which a job holds these slots.
-    #[must_use]
     pub fn scopes_of(&self, slots: &Slots) -> Vec<Scope> {
         self.claims.scopes_of(slots)
     }
@@ -247,7 +240,6 @@ impl JobRules {
     }
 
     /// The limits on jobs in progress that have just begun, and may not count all running jobs yet.
-    #[must_use]
     pub fn new_limits(&self, now: Millis) -> Vec<Scope> {
         self.claims.new_limits(now)
     }
@@ -286,7 +278,6 @@ impl JobRules {
     }
 
     /// A request that brings a peer up to date.
-    #[must_use]
     pub fn update_for(&self, peer: &str, now: Millis) -> Exchange {
         self.exchange(peer, self.claims.request(now), now)
     }
@@ -377,7 +368,6 @@ impl JobRules {
     }
 
     /// When [`JobRules::refresh`] and [`JobRules::requests`] are due next.
-    #[must_use]
     pub fn next_deadline(&self, now: Millis) -> Option<Millis> {
         let expiries = self.active().filter_map(|rule| rule.expires_at);
         let has_peers = !self.peers.is_empty();
@@ -510,7 +500,6 @@ impl JobRules {
     }
 
     /// The gate of a physical tenant.
-    #[must_use]
     pub fn gate(&self, physical_tenant: &str) -> Gate {
         let mut gate = Gate { closed: !self.loaded, ..Gate::default() };
         for (scope, kind) in self.active.keys() {

@@ -167,14 +167,12 @@ impl Drop for Permit {
 
 impl Gate {
     /// Whether a rule applies to these jobs.
-    #[must_use]
     pub fn restricts(&self, job_type: &str, tenants: &[String]) -> bool {
         let mut restrictions = self.types.get(job_type).into_iter().flatten();
         self.closed || restrictions.any(|restriction| restriction.applies_to(tenants))
     }
 
     /// For which of these tenants there is a rule.
-    #[must_use]
     pub fn coverage(&self, job_type: &str, tenants: &[String]) -> Coverage {
         if !self.restricts(job_type, tenants) {
             Coverage::None
@@ -186,7 +184,6 @@ impl Gate {
     }
 
     /// Whether these jobs wait only for this gateway's share of a limit on jobs in progress.
-    #[must_use]
     pub fn awaits_share(&self, job_type: &str, tenants: &[String], now: Millis) -> bool {
         let mut restrictions = self.types.get(job_type).into_iter().flatten();
         restrictions.any(|restriction| match &restriction.bound {
@@ -196,7 +193,6 @@ impl Gate {
     }
 
     /// Checks a request for up to `wanted` jobs.
-    #[must_use]
     pub fn admit(&self, job_type: &str, tenants: &[String], wanted: i32, now: Millis) -> Admission {
         if !self.restricts(job_type, tenants) {
             return Admission::Free;

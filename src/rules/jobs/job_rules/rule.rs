@@ -56,13 +56,11 @@ impl Rule {
     }
 
     /// The kind of its effect.
-    #[must_use]
     pub fn kind(&self) -> RuleKind {
         self.effect.kind()
     }
 
     /// The same rule for a clock that is `ahead` of the one that its end refers to.
-    #[must_use]
     pub fn shifted(self, ahead: Millis) -> Self {
         Self { expires_at: self.expires_at.map(|at| at + ahead), ..self }
     }

@@ -130,7 +130,6 @@ pub struct Slots(Vec<Arc<Pool>>);
 
 impl Slots {
     /// Whether no limit covers the job.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

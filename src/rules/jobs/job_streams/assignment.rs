@@ -37,7 +37,6 @@ impl<J> Stream<J> {
 
 impl<J> JobStreams<J> {
     /// The parameters of a stream that takes pushes. Brokers should not have any other.
-    #[must_use]
     pub fn push_target(&self, stream: Uuid) -> Option<&StreamJobs> {
         let stream = self.streams.get(&stream)?;
         stream.wants_pushes().then_some(&stream.params)

@@ -54,7 +54,6 @@ pub struct NewClient {
 impl<J> JobStreams<J> {
     /// A registry with ids above `id`, so that they differ from those of its predecessor. Registries
     /// with the same `waiting_bytes` share the limit for queued jobs.
-    #[must_use]
     pub fn new(id: u64, waiting_bytes: Budget, pollers: Arc<Pollers>) -> Self {
         Self {
             streams: BTreeMap::new(),
@@ -73,25 +72,21 @@ impl<J> JobStreams<J> {
     }
 
     /// Streams with clients.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_params.len()
     }
 
     /// Whether there is no stream with clients.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_params.is_empty()
     }
 
     /// The stream's parameters, for a registration or a poll.
-    #[must_use]
     pub fn params(&self, stream: Uuid) -> Option<&StreamJobs> {
         self.streams.get(&stream).map(|stream| &stream.params)
     }
 
     /// The clients of a stream.
-    #[must_use]
     pub fn clients_of(&self, stream: Uuid) -> Vec<ClientId> {
         self.streams.get(&stream).map(|it| it.clients.keys().copied().collect()).unwrap_or_default()
     }
@@ -158,7 +153,6 @@ impl<J> JobStreams<J> {
     }
 
     /// When [`JobStreams::handle_timeout`] is due next.
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let retry = self.retries.first().map(|(at, ..)| *at);
         self.timers.first().map(|(at, _)| *at).into_iter().chain(retry).chain(self.review_at).min()

@@ -29,7 +29,6 @@ pub struct QueueKey {
 
 impl QueueKey {
     /// For jobs of this type that belong to one of these tenants.
-    #[must_use]
     pub fn new(job_type: &str, tenant_ids: &[String]) -> Self {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job_type);
         Self { hash, job_type: job_type.into(), tenant_ids: tenant_ids.into(), caller: 0 }
@@ -38,7 +37,6 @@ impl QueueKey {
     /// Restricts the queue to one caller. Brokers skip the jobs that a caller is not permitted to
     /// activate, or that need an option such as a lease, so an empty response to one caller says
     /// nothing about another.
-    #[must_use]
     pub fn for_caller(self, caller: &impl Hash) -> Self {
         let caller = BuildHasherDefault::<DefaultHasher>::new().hash_one(caller);
         Self { caller, ..self }

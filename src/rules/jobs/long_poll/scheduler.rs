@@ -50,13 +50,11 @@ pub struct LongPolls {
 
 impl LongPolls {
     /// A scheduler without polls, partitions and a limit on memory.
-    #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self::with_ids_from(settings, 0, ResponseBytes::new(usize::MAX))
     }
 
     /// A scheduler with ids above `id`, so that they differ from those of its predecessor.
-    #[must_use]
     pub fn with_ids_from(settings: Settings, id: u64, memory: ResponseBytes) -> Self {
         Self {
             settings,
@@ -85,7 +83,6 @@ impl LongPolls {
     }
 
     /// Whether [`LongPolls::memory_freed`] must be called after each release.
-    #[must_use]
     pub fn awaits_memory(&self) -> bool {
         !self.memory.polls.is_empty() || !self.memory.skipped.is_empty()
     }
@@ -150,31 +147,26 @@ impl LongPolls {
     }
 
     /// Number of open polls.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.polls.len()
     }
 
     /// Whether there is no poll.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.polls.is_empty()
     }
 
     /// Number of requests in flight.
-    #[must_use]
     pub fn activations_in_flight(&self) -> usize {
         self.requests.len()
     }
 
     /// Number of waiting polls.
-    #[must_use]
     pub fn parked(&self) -> usize {
         self.polls.values().filter(|poll| poll.is_parked()).count()
     }
 
     /// When [`LongPolls::handle_timeout`] is due next.
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);

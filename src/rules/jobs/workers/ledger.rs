@@ -127,7 +127,6 @@ pub struct Ledger {
 
 impl Ledger {
     /// An empty ledger, which records polls in `pollers`.
-    #[must_use]
     pub fn new(in_fleet: bool, pollers: Arc<Pollers>) -> Self {
         Self { in_fleet, pollers, ..Self::default() }
     }
@@ -398,7 +397,6 @@ impl Ledger {
     }
 
     /// When a collection is needed even if nothing happens, as when the next job may time out.
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let reminder = self.next_reminder.filter(|_| !self.jobs.is_empty());
         self.next_expiry.into_iter().chain(reminder).min()
@@ -435,7 +433,6 @@ impl Ledger {
     }
 
     /// The jobs that hold slots under these rules.
-    #[must_use]
     pub fn limited_jobs(&self, rules: &JobRules, now: Millis) -> Vec<LimitedJob> {
         let limited = |job: &Activation| {
             let scopes = rules.scopes_of(&job.watch.as_ref()?.slots);
@@ -467,7 +464,6 @@ impl Ledger {
     }
 
     /// The report of this gateway, whose name is `gateway`, on the `wanted` job types.
-    #[must_use]
     pub fn report(
         &self,
         gateway: &str,
@@ -537,7 +533,6 @@ impl Ledger {
     }
 
     /// The metrics of the workers that have a series, and under `None` the sum of the others.
-    #[must_use]
     pub fn series(&self) -> BTreeMap<Option<(&JobTypeName, &str)>, Series> {
         let label = |id: &u64| {
             let state = self.workers.0.get(id).map(|row| &row.value).filter(|it| it.has_series)?;

@@ -38,7 +38,6 @@ pub struct WorkerRef<'a> {
 
 impl WorkerRef<'_> {
     /// Identifies its polls for these tenants.
-    #[must_use]
     pub fn poller(self, tenants: &[String]) -> PollerId {
         PollerId::new(id(&self), tenants)
     }
@@ -150,7 +149,6 @@ impl TenantId {
 
     /// The id of this name. The hash is FNV-1a, because each job needs one, and because gateways
     /// of different releases exchange it.
-    #[must_use]
     pub fn of(name: &str) -> Self {
         let mut hash = 0xcbf2_9ce4_8422_2325_u64;
         for byte in name.bytes() {
@@ -308,7 +306,6 @@ impl Observations {
 
     /// Moves the results out. Take those of all threads before the rest, so that no result is
     /// collected before the activation of its job.
-    #[must_use]
     pub fn take_results(&mut self) -> Self {
         let results = self.results.split_off(0);
         let lost_results = self.lost_results;
@@ -318,7 +315,6 @@ impl Observations {
     }
 
     /// Moves everything but the results out.
-    #[must_use]
     pub fn take_rest(&mut self) -> Self {
         self.tenants.clear();
         Self {

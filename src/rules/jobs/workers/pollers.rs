@@ -36,7 +36,6 @@ pub enum PollSize {
 
 impl PollSize {
     /// The size of this poll.
-    #[must_use]
     pub fn of(poll: &ActivateJobs) -> Self {
         if poll.request_timeout_ms < 0 {
             return Self::Batch;
@@ -58,7 +57,6 @@ pub struct Pollers(Mutex<Table<Poller>>);
 impl Pollers {
     /// The worker's latest poll, and when it last polled or held a polled job. `None` if that was
     /// before `since`.
-    #[must_use]
     pub fn latest(&self, poller: PollerId, since: Millis) -> Option<(PollSize, Millis)> {
         self.0
             .lock()

@@ -21,7 +21,6 @@ pub struct Watch {
 
 impl Watch {
     /// Returns `None` for a job that nothing counts.
-    #[must_use]
     pub fn new(observer: Option<Arc<dyn Observer>>, slots: Slots) -> Option<Box<Self>> {
         (observer.is_some() || !slots.is_empty())
             .then(|| Box::new(Self { observer, slots, timed_out: false }))

@@ -87,19 +87,16 @@ impl Account {
     }
 
     /// The client's or tenant's name.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// The origin of the name.
-    #[must_use]
     pub fn source(&self) -> Source {
         self.source
     }
 
     /// Whether this is the account for that source and name.
-    #[must_use]
     pub fn belongs_to(&self, source: Source, name: &str) -> bool {
         self.source == source && &*self.name == name
     }
@@ -153,7 +150,6 @@ impl Account {
     }
 
     /// Admits a call or stream regardless of the limits, for when quotas are not enforced.
-    #[must_use]
     pub fn enter_anyway(self: &Arc<Self>, usage: Use) -> Entered {
         self.open(usage).fetch_add(1, Relaxed);
         self.admitted.fetch_add(1, Relaxed);
@@ -166,7 +162,6 @@ impl Account {
     }
 
     /// Returns a snapshot.
-    #[must_use]
     pub fn stats(&self) -> AccountStats {
         AccountStats {
             limits: self.limits(),

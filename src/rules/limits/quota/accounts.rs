@@ -33,7 +33,6 @@ pub struct Accounts {
 
 impl Accounts {
     /// Creates an empty table with capacity for `max` accounts.
-    #[must_use]
     pub fn new(max: usize) -> Self {
         let limits = QuotaLimits::default();
         Self {
@@ -62,7 +61,6 @@ impl Accounts {
     }
 
     /// Whether any account has a limit.
-    #[must_use]
     pub fn limits_anything(&self) -> bool {
         !self.limits.is_off() || self.named.values().any(|limits| !limits.is_off())
     }
@@ -89,13 +87,11 @@ impl Accounts {
     }
 
     /// The number of accounts.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.count
     }
 
     /// The default limits.
-    #[must_use]
     pub fn limits(&self) -> QuotaLimits {
         self.limits
     }

@@ -17,7 +17,6 @@ pub struct QuotaLimits {
 
 impl QuotaLimits {
     /// Whether nothing is limited.
-    #[must_use]
     pub fn is_off(&self) -> bool {
         self.rate == 0 && self.concurrency == 0 && self.streams == 0
     }
@@ -43,7 +42,6 @@ impl Measure {
     pub const ALL: [Self; 3] = [Self::Rate, Self::Concurrency, Self::Streams];
 
     /// Its name in the configuration and in metrics.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Rate => "rate",
@@ -72,7 +70,6 @@ pub enum Source {
 
 impl Source {
     /// Its name in JSON.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Token | Self::ClientId => "token",

@@ -69,7 +69,6 @@ pub struct Concurrency {
 
 impl Concurrency {
     /// Starts without a limit other than `max`.
-    #[must_use]
     pub fn new(max: usize) -> Self {
         Self { max, limit: max, window: Window::default(), last_refusal: Millis(0) }
     }
@@ -99,7 +98,6 @@ impl Concurrency {
     }
 
     /// Whether the limit is below the maximum.
-    #[must_use]
     pub fn is_limited(&self) -> bool {
         self.limit < self.max
     }
@@ -128,7 +126,6 @@ pub struct Throttle {
 
 impl Throttle {
     /// Admits everything while the limit is `max`, which is enforced elsewhere.
-    #[must_use]
     pub fn new(max: usize) -> Arc<Self> {
         Arc::new(Self { max, limit: AtomicUsize::new(max), ..Self::default() })
     }
@@ -160,19 +157,16 @@ impl Throttle {
     }
 
     /// Commands in flight.
-    #[must_use]
     pub fn in_flight(&self) -> usize {
         self.in_flight.load(Relaxed)
     }
 
     /// The limit.
-    #[must_use]
     pub fn limit(&self) -> usize {
         self.limit.load(Relaxed)
     }
 
     /// How often the limit was lowered, and how many commands were rejected.
-    #[must_use]
     pub fn counts(&self) -> (u64, u64) {
         (self.lowered.load(Relaxed), self.refused.load(Relaxed))
     }

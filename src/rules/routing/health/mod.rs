@@ -41,7 +41,6 @@ pub enum Fault {
 
 impl Fault {
     /// Its name in the admin API.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Unreachable => "unreachable",
@@ -53,7 +52,6 @@ impl Fault {
 }
 
 /// Whether a prompt response is expected. It is not for a command that waits for a process to end.
-#[must_use]
 pub fn is_prompt(kind: CommandKind) -> bool {
     kind != CommandKind::CreateProcessInstanceWithResult
 }
@@ -75,7 +73,6 @@ pub struct FailureDetector {
 
 impl FailureDetector {
     /// Creates a detector for a new connection.
-    #[must_use]
     pub fn new(now: Millis) -> Self {
         Self {
             waiting: 0,
@@ -90,7 +87,6 @@ impl FailureDetector {
 
     /// Creates a detector for the successor of a silent connection. A frozen broker may still accept
     /// connections, so the fault lasts until something arrives.
-    #[must_use]
     pub fn after_silence(now: Millis) -> Self {
         Self { fault: Some(Fault::Silent), ..Self::new(now) }
     }
@@ -162,19 +158,16 @@ impl FailureDetector {
     }
 
     /// The current fault, if any.
-    #[must_use]
     pub fn fault(&self) -> Option<Fault> {
         self.fault
     }
 
     /// Whether a prompt command is pending.
-    #[must_use]
     pub fn is_waiting(&self) -> bool {
         self.waiting > 0
     }
 
     /// The next time to call [`FailureDetector::check`] and [`FailureDetector::take_ping`].
-    #[must_use]
     pub fn next_check(&self) -> Option<Millis> {
         if self.waiting == 0 {
             return None;

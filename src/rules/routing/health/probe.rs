@@ -91,13 +91,11 @@ impl Prober {
 
     /// Whether [`Self::check`] has nothing to do until the next command. Otherwise the caller also
     /// calls it at intervals, because it depends on what other connections do.
-    #[must_use]
     pub fn is_idle(&self, partition: &PartitionHealth) -> bool {
         self.missing_since.is_none() && self.pending.is_none() && !partition.is_stalled()
     }
 
     /// The next time after `now` at which a probe becomes due or fails.
-    #[must_use]
     pub fn next_check(&self, now: Millis) -> Option<Millis> {
         let due = self.missing_since.map(|since| since + PROBE_AFTER);
         let deadline = self.pending.map(|probe| probe.deadline);

@@ -80,19 +80,16 @@ struct Lane<T> {
 
 impl<T> HoldQueue<T> {
     /// An empty queue that releases its commands through these windows.
-    #[must_use]
     pub fn new(windows: Arc<Windows>) -> Self {
         Self { lanes: BTreeMap::new(), windows }
     }
 
     /// The number of held commands.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.lanes.values().map(|lane| lane.waiting.len()).sum()
     }
 
     /// Whether no command is held.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -130,7 +127,6 @@ impl<T> HoldQueue<T> {
     }
 
     /// The next time to call [`HoldQueue::poll`], unless leaders change before.
-    #[must_use]
     pub fn next_due(&self) -> Option<Millis> {
         self.lanes.values().filter_map(Lane::next_due).min()
     }

@@ -16,7 +16,6 @@ pub enum Awaited {
 
 impl Awaited {
     /// Whether the view has a leader for it.
-    #[must_use]
     pub fn has_leader(self, view: &ClusterView) -> bool {
         match self {
             Self::Partition(id) => view.has_leader(id),
@@ -27,7 +26,6 @@ impl Awaited {
     }
 
     /// Whether an operator has stopped it for a restore, so that no election will end the wait.
-    #[must_use]
     pub fn is_recovering(self, view: &ClusterView) -> bool {
         let mut is_recovering = false;
         for replica in view.brokers.iter().flat_map(|broker| &broker.replicas) {

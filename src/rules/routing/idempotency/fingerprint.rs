@@ -22,7 +22,6 @@ pub struct Fingerprint([u8; 32]);
 impl Fingerprint {
     /// Hashes everything that determines a creation's effect. The record names its tenant, so the
     /// caller's other tenants and claims are left out.
-    #[must_use]
     pub fn of(command: &Command) -> Self {
         let kind = command.kind.intent_name().as_bytes();
         let mut canonical = Vec::with_capacity(command.value.len());
@@ -34,13 +33,11 @@ impl Fingerprint {
     }
 
     /// A fingerprint received from another gateway.
-    #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
     /// Its bytes, for another gateway.
-    #[must_use]
     pub fn bytes(&self) -> &[u8; 32] {
         &self.0
     }

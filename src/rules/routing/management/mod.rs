@@ -70,7 +70,6 @@ pub fn targets(
 }
 
 /// The coordinator, if exporting is part of the cluster configuration: all brokers run 8.10 or later.
-#[must_use]
 pub fn exporting_coordinator(view: &ClusterView) -> Option<Target> {
     all_run_8_10(view).then(|| Target::Coordinator(coordinator(&ConfigurationRequest::Query, view)))
 }
@@ -111,7 +110,6 @@ pub fn locate(target: &Target, view: &ClusterView) -> Result<Destination, Manage
 
 /// Whether to retry after this failure, because the target provably did nothing and may soon be
 /// reachable elsewhere. The JVM gateway retries only backup operations (command-api §3.6).
-#[must_use]
 pub fn should_retry(operation: &ManagementOperation, failure: &ManagementError) -> bool {
     let mismatch = ErrorCode::PartitionLeaderMismatch;
     let repeats = matches!(

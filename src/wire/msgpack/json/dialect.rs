@@ -13,7 +13,6 @@ pub enum JsonDialect {
 impl JsonDialect {
     /// Maximum nesting depth. The JVM gateway has no limit for gRPC, and its REST parser stops at
     /// 1000. No real document comes near either limit, and each level costs memory.
-    #[must_use]
     pub const fn max_depth(self) -> usize {
         match self {
             Self::Lenient => 10_000,

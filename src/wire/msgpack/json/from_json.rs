@@ -64,17 +64,11 @@ fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError
 }
 
 /// Converts `text` to a document. It must be an object, or `null` for an empty document.
-///
-/// # Errors
-/// [`JsonError`].
 pub fn document_from_json(text: &str, dialect: JsonDialect) -> Result<Document, JsonError> {
     leading_document(text, dialect).map(|(document, _)| document)
 }
 
 /// Converts the document at the start of `text`, and returns it with the number of bytes consumed.
-///
-/// # Errors
-/// [`JsonError`].
 pub fn leading_document(text: &str, dialect: JsonDialect) -> Result<(Document, usize), JsonError> {
     let (msgpack, length) = convert(text, dialect)?;
     let found = match msgpack.first() {
