@@ -48,6 +48,9 @@ pub(crate) enum CallError {
     /// The searches lack something, which a cluster may not have exported yet.
     #[error("{0}")]
     NotExported(String),
+    /// Several things match where the command needs one.
+    #[error("{0}")]
+    Ambiguous(String),
     #[error("{0}")]
     Failed(String),
     #[error("{0}")]
@@ -168,8 +171,11 @@ impl CallError {
             _ => self.rejection().map_or_else(|| self.to_string(), str::to_owned),
         };
         warn(format!("{prefix}{problem}\n{}", self.advice().unwrap_or_default()));
-        let is_configuration = matches!(self, Self::Configuration(_));
-        ExitCode::from(if is_configuration { BAD_CONFIGURATION } else { CALL_FAILED })
+        match self {
+            Self::Configuration(_) => BAD_CONFIGURATION.into(),
+            Self::Ambiguous(_) => ExitCode::FAILURE,
+            _ => CALL_FAILED.into(),
+        }
     }
 }
 

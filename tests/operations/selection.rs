@@ -1,8 +1,8 @@
 //! Commands find the right version, iteration, instance and address.
 
 use harness::models::{
-    boundary, flows, for_each, message, on_message, process_with, receive_task, start, sub_process,
-    task,
+    boundary, call_activity, flows, for_each, message, on_message, process_with, receive_task,
+    start, sub_process, task,
 };
 use serde_json::{Value, json};
 
@@ -40,6 +40,40 @@ async fn a_deleted_version_yields_to_the_one_before_it() {
     deploy(&script("p", "6"));
     delete_newest().await;
     assert_has(&dev.ok(&format!("instances rerun {ended}")), "version 5");
+}
+
+#[tokio::test]
+async fn a_business_id_names_one_root_instance_and_for_a_change_an_active_one() {
+    let caller = one_step("order", &call_activity("step", "p"));
+    let (dev, _folder) = Dev::with(&[("p.bpmn", service("p")), ("order.bpmn", caller)]);
+    let create = async |id: &str| {
+        let request = json!({"processDefinitionId": "order", "businessId": id});
+        let created = dev.post("process-instances", request).await;
+        created["processInstanceKey"].as_str().expect("a key").to_owned()
+    };
+    let (first, other) = (create("o-1").await, create("o-10").await);
+    assert_has(&dev.ok("instances describe --business-id o-1"), &first);
+    assert_eq!(dev.json("jobs --business-id o-1").as_array().map(Vec::len), Some(1));
+    for command in
+        ["incidents", "tasks", "timers", "resolve", "instances suspend", "instances resume"]
+    {
+        dev.ok(&format!("{command} --business-id o-1"));
+    }
+    dev.ok(r#"instances set --business-id o-1 --variables {"a":41}"#);
+    assert_has(&dev.ok("evaluate a+1 --business-id o-1"), "42");
+    assert_has(&dev.fails("instances cancel --business-id o-2", 2), "no active instance has");
+    dev.fails(&format!("instances cancel {other} --business-id o-1"), 2);
+
+    let second = create("o-1").await;
+    for command in ["instances cancel", "instances describe", "jobs --complete {}"] {
+        let listed = dev.fails(&format!("{command} --business-id o-1"), 1);
+        assert!(listed.contains(&first) && listed.contains(&second), "{listed}");
+    }
+    assert_eq!(dev.json("instances --state active").as_array().map(Vec::len), Some(6));
+    dev.ok(&format!("instances cancel {first}"));
+    assert_has(&dev.ok("instances cancel --business-id o-1"), &second);
+    assert_has(&dev.fails("instances describe --business-id o-1", 1), "2 instances have");
+    assert_eq!(dev.get(&format!("process-instances/{other}")).await["state"], "ACTIVE");
 }
 
 #[test]

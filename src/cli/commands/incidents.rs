@@ -10,6 +10,7 @@ use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 
 use super::definitions::PROCESSES;
+use super::instance_choice::{Among, InstanceFilter};
 use super::listing::{ListOptions, print_list};
 use crate::client::{Client, TenantOption};
 use crate::error::CallError;
@@ -18,14 +19,13 @@ use beegate_model::UtcTime;
 use beegate_operations::{ITEMS_MAX, Rest as _, incidents};
 use beegate_rest_model::error_message::without_ids;
 use beegate_rest_model::items::{Found, Incident};
-use beegate_rest_model::{Key, Whole, object};
+use beegate_rest_model::{Whole, object};
 
 /// The options that select incidents, besides their process and tenant.
 #[derive(Args, Debug)]
 pub(crate) struct IncidentFilter {
-    /// Only those of this process instance and of the instances that it has called.
-    #[arg(long, value_name = "KEY")]
-    instance: Option<Key>,
+    #[command(flatten)]
+    instance: InstanceFilter,
 
     /// Only those at the element with this id.
     #[arg(long, value_name = "ID")]
@@ -40,13 +40,15 @@ impl IncidentFilter {
     /// The filter of a search. It lacks the message, which each kind of database matches differently.
     pub(crate) async fn for_search(
         &self,
+        among: Among,
         process: Option<&str>,
         tenant: &TenantOption,
         client: &Client,
     ) -> Result<Value, CallError> {
+        let instance = self.instance.key(among, tenant.named(), client).await?;
         Ok(json!({
             "processDefinitionId": process,
-            "processInstanceKey": client.with_called(self.instance).await?,
+            "processInstanceKey": client.with_called(instance).await?,
             "elementId": self.element,
             "tenantId": tenant.named(),
         }))
@@ -86,7 +88,8 @@ pub(crate) async fn run(
     let IncidentsArguments { filter, all, group, list } = arguments;
     client.backoff.enable();
     let reads_all = *group || filter.message.is_some();
-    let search = filter.for_search(list.process.as_deref(), &list.tenant, client).await?;
+    let search =
+        filter.for_search(Among::All, list.process.as_deref(), &list.tenant, client).await?;
     let limit = if reads_all { ITEMS_MAX } else { list.limit() };
     let mut found: Found<Whole<Incident>> = if *all {
         client.search(search, "-creationTime", limit).await?

@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tonic::Code;
 
+use super::instance_choice::{Among, InstanceFilter};
 use super::job_sources::{activate, oldest, oldest_without_incident};
 use super::listing::print_list;
 use super::{job_secrets, variables};
@@ -41,7 +42,7 @@ const EXAMINED_MAX: usize = 1000;
 
 /// Arguments of `beegate jobs`.
 #[derive(Args, Debug)]
-#[command(group(ArgGroup::new("selection").args(["job_type", "key", "instance"]).multiple(true)))]
+#[command(group(ArgGroup::new("selection").args(["job_type", "key", "instance", "business_id"]).multiple(true)))]
 #[command(group(ArgGroup::new("action").args(ACTIONS).requires("selection")))]
 pub struct JobsArguments {
     /// Activates jobs of this type. Without it, or with `list`, the open jobs are listed.
@@ -51,9 +52,8 @@ pub struct JobsArguments {
     #[arg(long, visible_alias = "job", value_name = "KEY")]
     key: Option<Key>,
 
-    /// Only the jobs of this process instance and of the instances that it has called.
-    #[arg(long, value_name = "KEY")]
-    instance: Option<Key>,
+    #[command(flatten)]
+    instance: InstanceFilter,
 
     /// Only lists the open jobs. They stay available to workers.
     #[arg(long, visible_alias = "list", conflicts_with_all = ["action", "hold"])]
@@ -90,7 +90,7 @@ pub struct JobsArguments {
 
     /// The job timeout: how long other workers cannot activate the jobs [default: 1m].
     #[arg(long, value_name = "DURATION", value_parser = duration_option, requires = "job_type")]
-    #[arg(conflicts_with_all = ["key", "instance"])]
+    #[arg(conflicts_with_all = ["key", "instance", "business_id"])]
     hold: Option<Duration>,
 
     /// Prints variables as a worker gets them, with the values of secrets.
@@ -142,7 +142,7 @@ pub(crate) async fn run(arguments: &JobsArguments, client: &Client) -> Result<Ex
     let is_bare = action.is_none() && hold.is_none() && !peek;
     let job_type = job_type.as_deref().filter(|it| !(is_bare && matches!(*it, "list" | "ls")));
     match (job_type, &action) {
-        (Some(job_type), _) if !peek && key.is_none() && instance.is_none() => {
+        (Some(job_type), _) if !peek && key.is_none() && instance.name().is_none() => {
             work(arguments, job_type, action.as_ref(), client).await
         }
         (_, Some(action)) => {
@@ -206,18 +206,20 @@ async fn open(
     limit: usize,
     client: &Client,
 ) -> Result<Found<Whole<Job>>, CallError> {
-    oldest(filter_of(arguments, job_type, client).await?, limit, client).await
+    oldest(filter_of(arguments, job_type, Among::All, client).await?, limit, client).await
 }
 
 async fn filter_of(
     arguments: &JobsArguments,
     job_type: Option<&str>,
+    among: Among,
     client: &Client,
 ) -> Result<Value, CallError> {
+    let instance = arguments.instance.key(among, arguments.tenant.named(), client).await?;
     Ok(json!({
         "type": job_type,
         "jobKey": arguments.key,
-        "processInstanceKey": client.with_called(arguments.instance).await?,
+        "processInstanceKey": client.with_called(instance).await?,
         "endTime": not_ended(),
         "tenantId": arguments.tenant.named(),
     }))
@@ -250,9 +252,9 @@ async fn work_on_selected(
 ) -> Result<ExitCode, CallError> {
     let job_type = arguments.job_type.as_deref();
     let limit = arguments.max.unsigned_abs() as usize;
-    let is_by_type = arguments.key.or(arguments.instance).is_none();
+    let is_by_type = arguments.key.is_none() && arguments.instance.name().is_none();
     let search = async || {
-        let filter = filter_of(arguments, job_type, client).await?;
+        let filter = filter_of(arguments, job_type, Among::Active, client).await?;
         if is_by_type {
             let found = oldest_without_incident(filter.clone(), limit, client).await?;
             // If all have an incident, the broker's rejections say so.
@@ -268,7 +270,7 @@ async fn work_on_selected(
         let selection = [
             job_type.map(|job_type| format!(" of type {job_type}")),
             arguments.key.map(|key| format!(" with the key {key}")),
-            arguments.instance.map(|key| format!(" in instance {key}")),
+            arguments.instance.name().map(|name| format!(" in instance {name}")),
         ];
         let mut details = String::from_iter(selection.into_iter().flatten());
         if let Some(job_type) = job_type {

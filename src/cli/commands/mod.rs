@@ -18,6 +18,7 @@ pub mod fault;
 pub mod fleet;
 pub mod health;
 pub mod incidents;
+mod instance_choice;
 pub mod instances;
 mod job_secrets;
 mod job_sources;

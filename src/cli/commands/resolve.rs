@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use super::definitions::PROCESSES;
 use super::incidents::{Groups, IncidentFilter, all_open};
+use super::instance_choice::Among;
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::{CallError, optional};
 use crate::output::{cell, confirm, counted, print, print_json, warn};
@@ -26,7 +27,7 @@ use beegate_rest_model::items::Incident;
 /// The pause between two lookups of an incident that a cluster's searches still show as open.
 const INTERVAL: Duration = Duration::from_millis(250);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-const FILTERS: [&str; 5] = ["process", "instance", "element", "message", "tenant"];
+const FILTERS: [&str; 6] = ["process", "instance", "business_id", "element", "message", "tenant"];
 
 /// Arguments of `beegate resolve`.
 #[derive(Args, Debug)]
@@ -39,7 +40,7 @@ const FILTERS: [&str; 5] = ["process", "instance", "element", "message", "tenant
         .conflicts_with_all(["keys", "group", "job"])
 )]
 pub struct ResolveArguments {
-    /// The incident keys. Without them, --process, --instance, --element, --message or --tenant select.
+    /// The incident keys. Without them, --process, --instance, --business-id, --element, --message or --tenant select.
     #[arg(value_name = "INCIDENT")]
     keys: Vec<Key>,
 
@@ -136,7 +137,7 @@ async fn confirmed_matches(
     if tenant.is_empty() {
         return Err(CallError::Failed("--tenant is empty; name a tenant".to_owned()));
     }
-    let search = filter.for_search(process.as_deref(), tenant, client).await?;
+    let search = filter.for_search(Among::Active, process.as_deref(), tenant, client).await?;
     let mut incidents = all_open(client, search).await?;
     if let Some(id) = process
         && incidents.is_empty()

@@ -10,6 +10,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::definitions::PROCESSES;
+use super::instance_choice::{Among, InstanceFilter};
 use super::listing::{ListOptions, Listing, print_list};
 use super::variables;
 use crate::client::{Client, GatewayOptions, not_ended, open_tasks};
@@ -35,9 +36,8 @@ pub enum Action {
 
 #[derive(Args, Debug)]
 pub struct ListArguments {
-    /// Only those of this process instance and of the instances that it has called.
-    #[arg(long, value_name = "KEY")]
-    instance: Option<Key>,
+    #[command(flatten)]
+    instance: InstanceFilter,
 
     /// Only those of this assignee.
     #[arg(long, value_name = "NAME")]
@@ -77,7 +77,8 @@ pub(crate) fn run(arguments: &TasksArguments, loader: &Loader) -> ExitCode {
 async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
     let ListArguments { instance, assignee, all, list } = arguments;
     client.backoff.enable();
-    let instances = client.with_called(*instance).await?;
+    let instance = instance.key(Among::All, list.tenant.named(), client).await?;
+    let instances = client.with_called(instance).await?;
     let filter = json!({
         "state": (!all).then(open_tasks),
         "assignee": assignee,

@@ -7,6 +7,7 @@ use http::Method;
 use serde_json::json;
 
 use super::definitions::PROCESSES;
+use super::instance_choice::{Among, InstanceFilter};
 use super::listing::{ListOptions, Listing, print_list};
 use crate::client::{Client, GatewayOptions};
 use crate::error::{CallError, optional};
@@ -28,9 +29,8 @@ pub enum Action {
 
 #[derive(Args, Debug)]
 pub struct ListArguments {
-    /// Only those of this process instance and of the instances that it has called.
-    #[arg(long, value_name = "KEY")]
-    instance: Option<Key>,
+    #[command(flatten)]
+    instance: InstanceFilter,
 
     #[command(flatten)]
     list: ListOptions,
@@ -57,9 +57,10 @@ pub(crate) fn run(arguments: &TimersArguments, loader: &Loader) -> ExitCode {
 
 async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
     let ListArguments { instance, list } = arguments;
+    let instance = instance.key(Among::All, list.tenant.named(), client).await?;
     let filter = json!({
         "processDefinitionId": list.process,
-        "processInstanceKey": client.with_called(*instance).await?,
+        "processInstanceKey": client.with_called(instance).await?,
         "tenantId": list.tenant.named(),
     });
     let found = embedded(client.search(filter, "dueDate", list.limit()).await)?;

@@ -8,6 +8,7 @@ use http::Method;
 use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
+use crate::commands::instance_choice::SomeInstances;
 use crate::error::{CallError, optional};
 use crate::output::{print, print_json, warn};
 use beegate_operations::Rest as _;
@@ -19,9 +20,8 @@ use beegate_rest_model::plans::MigrationOptions;
 /// Arguments of `beegate instances migrate`.
 #[derive(Args, Debug)]
 pub struct MigrateArguments {
-    /// The keys of the process instances.
-    #[arg(required = true, value_name = "KEY")]
-    keys: Vec<Key>,
+    #[command(flatten)]
+    instances: SomeInstances,
 
     /// The target version [default: the newest].
     #[arg(long = "process-version", value_name = "NUMBER")]
@@ -44,14 +44,17 @@ fn mapping(given: &str) -> Result<(String, String), &'static str> {
 }
 
 /// Tries every key, even if one fails.
-pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCode {
+pub(crate) async fn run(
+    arguments: &MigrateArguments,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
     client.backoff.enable();
+    let mut keys = arguments.instances.keys(client).await?;
     if arguments.version.is_none() && client.searches_lag().await {
         warn("waiting for the searches to show the newest version; --process-version skips that");
     }
     let renamed = arguments.map.iter().cloned().collect();
     let options = MigrationOptions { version: arguments.version, renamed };
-    let mut keys = arguments.keys.clone();
     let mut seen = BTreeSet::new();
     keys.retain(|key| seen.insert(*key));
     // The target may just have been deployed, and then the previous version passes for the newest.
@@ -80,7 +83,7 @@ pub(crate) async fn run(arguments: &MigrateArguments, client: &Client) -> ExitCo
     if client.json {
         print_json(&migrated);
     }
-    code
+    Ok(code)
 }
 
 /// The candidate of each key.

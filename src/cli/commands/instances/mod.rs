@@ -12,6 +12,7 @@ use http::Method;
 use serde_json::json;
 
 use super::describe;
+use super::instance_choice::{Among, OneInstance, SomeInstances};
 use super::listing::Listing;
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
@@ -19,7 +20,7 @@ use crate::output::{print, print_json};
 
 use beegate_config::Loader;
 use beegate_operations::{Rest as _, if_served};
-use beegate_rest_model::{Json, Key};
+use beegate_rest_model::Json;
 
 /// Arguments of `beegate instances`.
 pub type InstancesArguments = Listing<list::ListArguments, Action>;
@@ -33,7 +34,7 @@ pub enum Action {
     Set(modify::SetArguments),
     /// Terminates an active element and continues at another, or adds a token.
     Move(modify::MoveArguments),
-    /// Runs the newest version with the variables that an instance was started with.
+    /// Runs the newest version with the variables that an instance was started with, and leaves that as it is.
     ///
     /// A cluster does not record them. There, pass each with --variables, and null to leave out one
     /// that was set later.
@@ -52,8 +53,8 @@ pub enum Action {
 
 #[derive(Args, Debug)]
 pub struct InstanceArguments {
-    /// The key of the process instance.
-    key: Key,
+    #[command(flatten)]
+    instance: OneInstance,
 
     #[command(flatten)]
     gateway: GatewayOptions,
@@ -61,9 +62,8 @@ pub struct InstanceArguments {
 
 #[derive(Args, Debug)]
 pub struct KeysArguments {
-    /// The keys of the process instances.
-    #[arg(required = true, value_name = "KEY")]
-    keys: Vec<Key>,
+    #[command(flatten)]
+    instances: SomeInstances,
 
     #[command(flatten)]
     gateway: GatewayOptions,
@@ -75,21 +75,22 @@ pub(crate) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
             let args = arguments.arguments();
             args.list.gateway.run(loader, args, list::run)
         }
-        Some(Action::Describe(args)) => args.gateway.run(loader, args.key, describe::run),
+        Some(Action::Describe(args)) => args.gateway.run(loader, (), async |(), client| {
+            describe::run(args.instance.key(Among::All, client).await?, client).await
+        }),
         Some(Action::Set(args)) => args.gateway.run(loader, args, modify::set),
         Some(Action::Move(args)) => args.gateway.run(loader, args, modify::move_token),
         Some(Action::Rerun(args)) => args.gateway.run(loader, args, rerun::run),
-        Some(Action::Migrate(args)) => {
-            args.gateway.run(loader, (), async |(), client| Ok(migrate::run(args, client).await))
-        }
-        Some(Action::TestCase(args)) => args.gateway.run(loader, args.key, test_case),
+        Some(Action::Migrate(args)) => args.gateway.run(loader, args, migrate::run),
+        Some(Action::TestCase(args)) => args.gateway.run(loader, &args.instance, test_case),
         Some(Action::Cancel(args)) => change_state(args, "cancellation", "canceled", loader),
         Some(Action::Suspend(args)) => change_state(args, "suspension", "suspended", loader),
         Some(Action::Resume(args)) => change_state(args, "resumption", "resumed", loader),
     }
 }
 
-async fn test_case(key: Key, client: &Client) -> Result<ExitCode, CallError> {
+async fn test_case(instance: &OneInstance, client: &Client) -> Result<ExitCode, CallError> {
+    let key = instance.key(Among::All, client).await?;
     client.find_instance(key).await?;
     let file = if_served(client.get::<Json>(&format!("process-instances/{key}/test-case")).await)?;
     let missing = || CallError::Failed("only the embedded broker writes test cases".to_owned());
@@ -108,7 +109,7 @@ fn change_state(
         client.backoff.enable();
         let mut code = ExitCode::SUCCESS;
         let mut changed = Vec::new();
-        for key in &arguments.keys {
+        for key in &arguments.instances.keys(client).await? {
             let path = format!("process-instances/{key}/{operation}");
             match client.command(("active instance", *key), Method::POST, &path, &json!({})).await {
                 Ok(_) if client.json => changed.push(json!({"processInstanceKey": key})),

@@ -8,6 +8,7 @@ use http::Method;
 use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
+use crate::commands::instance_choice::{Among, OneInstance};
 use crate::commands::variables;
 use crate::error::CallError;
 use crate::output::{counted, print_result, printable};
@@ -22,9 +23,10 @@ const BODY: &str = "MULTI_INSTANCE_BODY";
 
 /// Arguments of `beegate instances set`.
 #[derive(Args, Debug)]
+#[command(mut_arg("key", |key| key.help("The key of the process instance, or of an active element instance")))]
 pub struct SetArguments {
-    /// The key of the process instance, or of an active element instance.
-    key: Key,
+    #[command(flatten)]
+    instance: OneInstance,
 
     /// A JSON object, or @FILE to read it from a file.
     #[arg(long, value_name = "JSON")]
@@ -41,8 +43,8 @@ pub struct SetArguments {
 /// Arguments of `beegate instances move`.
 #[derive(Args, Debug)]
 pub struct MoveArguments {
-    /// The key of the process instance.
-    key: Key,
+    #[command(flatten)]
+    instance: OneInstance,
 
     /// The id, name or key of the active element to terminate. Without it, a token is added.
     #[arg(long, value_name = "ELEMENT")]
@@ -57,8 +59,8 @@ pub struct MoveArguments {
 }
 
 pub(crate) async fn set(arguments: &SetArguments, client: &Client) -> Result<ExitCode, CallError> {
-    let key = arguments.key;
     let variables = variables::object(&arguments.variables)?;
+    let key = arguments.instance.key(Among::Active, client).await?;
     let request = object! {"variables": variables, "local": arguments.local};
     let path = format!("element-instances/{key}/variables");
     client.command(("active instance or element", key), Method::PUT, &path, &request).await?;
@@ -71,11 +73,12 @@ pub(crate) async fn move_token(
     arguments: &MoveArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
-    let MoveArguments { key, from, to, .. } = arguments;
+    let MoveArguments { instance, from, to, .. } = arguments;
+    let key = instance.key(Among::Active, client).await?;
     let mut request = json!({"activateInstructions": [{"elementId": to}]});
     if let Some(from) = from {
         client.backoff.enable();
-        client.find_instance(*key).await?;
+        client.find_instance(key).await?;
         let find = async || {
             let active = client.all(json!({"processInstanceKey": key, "state": "ACTIVE"})).await?;
             // One that is active several times may also have ended meanwhile.
@@ -90,7 +93,7 @@ pub(crate) async fn move_token(
         }
     }
     let path = format!("process-instances/{key}/modification");
-    client.command(("active instance", *key), Method::POST, &path, &request).await?;
+    client.command(("active instance", key), Method::POST, &path, &request).await?;
     let sentence = printable(&match from {
         Some(from) => format!("instance {key} has moved from {from} to {to}"),
         None => format!("instance {key} has a new token at {to}"),

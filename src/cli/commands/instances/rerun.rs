@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 
 use crate::client::{Client, GatewayOptions};
+use crate::commands::instance_choice::{Among, OneInstance};
 use crate::commands::{run, variables};
 use crate::error::CallError;
 use crate::output::{print, printable};
@@ -16,8 +17,8 @@ use beegate_rest_model::{Json, Key};
 #[derive(Args, Debug)]
 #[command(after_help = run::EXIT_CODES, mut_arg("timeout", run::as_limit))]
 pub struct RerunArguments {
-    /// The key of the process instance, which is left as it is.
-    key: Key,
+    #[command(flatten)]
+    instance: OneInstance,
 
     /// Variables to add or replace: a JSON object, or @FILE to read it from a file.
     #[arg(long, value_name = "JSON", default_value = "{}")]
@@ -33,7 +34,8 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     let given = variables::object(&arguments.variables)?;
     let given_names = Vec::from_iter(given.0.keys().cloned());
-    let instance = client.find_instance(arguments.key).await?.known;
+    let key = arguments.instance.key(Among::All, client).await?;
+    let instance = client.find_instance(key).await?.known;
     let plan = plans::rerun(client, &instance, given).await?;
     let mut values = variables::object(&plan.variables)?;
     let others =
