@@ -162,13 +162,14 @@ pub(super) fn name_of(rule: &Rule) -> JobTypeName {
 
 pub(super) fn rule_report(rule: &Rule) -> RuleReport {
     let word = |variant: serde_json::Value| variant.as_str().unwrap_or_default().to_owned();
-    let EffectFields { jobs_per_second, concurrent, breaker, grace } = rule.effect.into();
+    let EffectFields { jobs_per_second, concurrent, breaker, grace, timeouts } = rule.effect.into();
     RuleReport {
         name: name_of(rule),
         tenant: rule.scope.tenant.clone(),
         kind: word(serde_json::json!(rule.kind())),
         jobs_per_second,
         concurrent,
+        timeouts,
         after: breaker.map(|breaker| breaker.after),
         rate: breaker.map(|breaker| breaker.rate),
         grace_ms: grace.map(|grace| grace.0),

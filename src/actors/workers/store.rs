@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::state_file;
 use beegate_config::Config;
-use beegate_jobs::job_rules::StoredRules;
+use beegate_jobs::job_rules::{RuleKind, StoredRules};
 use beegate_model::event;
 
 const VERSION: u32 = 1;
@@ -19,6 +19,9 @@ const VERSION: u32 = 1;
 struct Content<T> {
     version: u32,
     rules: T,
+    /// The limits on timeouts. Among the other rules, 0.2.0 would read them as pauses.
+    #[serde(default, skip_serializing_if = "StoredRules::is_empty")]
+    timeouts: StoredRules,
 }
 
 /// The file of the job rules cannot be used. Starting without it would release paused jobs.
@@ -110,19 +113,23 @@ impl Store {
         written.and(removed)
     }
 
-    fn write(&self, rules: StoredRules) -> io::Result<()> {
+    fn write(&self, mut rules: StoredRules) -> io::Result<()> {
         self.create_folder()?;
-        state_file::replace(&self.path, &serde_json::to_vec(&Content { version: VERSION, rules })?)
+        let timeouts = rules.take(RuleKind::Timeouts);
+        let content = Content { version: VERSION, rules, timeouts };
+        state_file::replace(&self.path, &serde_json::to_vec(&content)?)
     }
 }
 
 fn decode(bytes: &[u8]) -> Result<StoredRules, String> {
-    let Content::<serde_json::Value> { version, rules } =
+    let Content::<serde_json::Value> { version, rules, timeouts } =
         serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     if version != VERSION {
         return Err(format!("it has version {version}, and this release reads {VERSION}"));
     }
-    serde_json::from_value(rules).map_err(|error| error.to_string())
+    let mut rules = StoredRules::deserialize(rules).map_err(|error| error.to_string())?;
+    rules.append(timeouts);
+    Ok(rules)
 }
 
 #[cfg(test)]
@@ -160,6 +167,27 @@ mod tests {
         fs::remove_file(&obstacle).unwrap();
         store.save(|| (0, StoredRules::default()));
         assert_eq!((store.failure(), fs::read_dir(&folder).unwrap().count()), (None, 0));
+    }
+
+    #[test]
+    fn a_limit_on_timeouts_is_stored_where_0_2_0_does_not_read_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = Store::new(folder.path(), &Config::defaults());
+        let scope = Scope { physical_tenant: "default".into(), job_type: "a".into(), tenant: None };
+        let mut rules = JobRules::new(false, Millis(0));
+        let effects = [Effect::Limit(2.0), Effect::Timeouts(3)];
+        for effect in effects {
+            rules.set(Rule::new(scope.clone(), effect, Source::Admin), Millis(0)).unwrap();
+        }
+        store.save(|| (1, rules.to_store()));
+        let file: serde_json::Value =
+            serde_json::from_slice(&fs::read(&store.path).unwrap()).unwrap();
+        assert_eq!(file["version"], 1);
+        assert_eq!(file["rules"].as_array().unwrap().len(), 1, "{file}");
+        let mut restored = JobRules::new(false, Millis(0));
+        restored.restore(store.read().unwrap());
+        restored.refresh(Millis(0));
+        assert_eq!(Vec::from_iter(restored.active().map(|rule| rule.effect)), effects);
     }
 
     #[test]

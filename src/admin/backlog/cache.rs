@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 
+use super::bypasses::{Bypass, PAUSES_MAX};
 use super::search::{Incident, Search};
 use super::survey::{self, Scope, Survey, TYPES_MAX};
 use super::zeros::Zeros;
@@ -14,7 +15,7 @@ use beegate_actors::gateway::{JobTypeName, Report, Workers};
 use beegate_config::Config;
 use beegate_model::{Millis, event};
 use beegate_rest_model::admin::Count;
-use beegate_runtime::clock::Clock;
+use beegate_runtime::clock::{Clock, wall};
 
 /// How long a request waits for a survey. KEDA gives up after three seconds.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -169,7 +170,10 @@ impl Backlog {
                     &scope,
                     clock.now(),
                 );
-                let result = survey::run(&search, &scope, expected, &zeros).await;
+                let pauses = workers.pauses().into_iter().map(|(pause, _)| pause);
+                let pauses = pauses.filter(|pause| pause.physical_tenant == scope.physical_tenant);
+                let pauses = Vec::from_iter(pauses.take(PAUSES_MAX));
+                let result = survey::run(&search, &scope, expected, &zeros, &pauses).await;
                 record(&cache, scope, result, clock.now());
                 drop(running);
             });
@@ -269,6 +273,15 @@ impl Backlog {
         let cache = self.cache.lock();
         let latest = cache.get(&all_types(physical_tenant)).and_then(|all| all.latest.as_ref());
         latest.map(|(survey, _)| survey.incidents.clone()).unwrap_or_default()
+    }
+
+    /// The jobs in the latest surveys that have run despite a pause that is still in effect.
+    pub(crate) fn bypasses(&self) -> Vec<Bypass> {
+        let (pauses, now) = (self.workers.pauses(), wall());
+        let cache = self.cache.lock();
+        let latest = cache.values().filter_map(|surveys| surveys.latest.as_ref());
+        let jobs = latest.flat_map(|(survey, _)| &survey.worked);
+        jobs.filter(|job| pauses.iter().any(|pause| job.defies(pause, now))).cloned().collect()
     }
 
     /// The types that had open jobs in the latest surveys.

@@ -9,6 +9,7 @@
 //! type with open jobs, and up to six more to confirm that the other types have none (`zeros`).
 //! Lists and metrics omit a zero until it is confirmed.
 
+mod bypasses;
 mod cache;
 mod credentials;
 mod metrics;
@@ -19,6 +20,7 @@ mod survey;
 mod zeros;
 
 pub(super) use beegate_rest_model::admin::{Count, State};
+pub(super) use bypasses::Bypass;
 pub(super) use cache::Backlog;
 pub(super) use metrics::expose;
 pub(super) use search::Incident;

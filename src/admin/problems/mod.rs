@@ -13,6 +13,7 @@ mod cluster;
 mod diagnosis;
 mod facts;
 mod gateways;
+mod hanging;
 mod incidents;
 mod jobs;
 mod kinds;

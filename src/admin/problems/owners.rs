@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::facts::{Facts, Finding};
+use super::hanging;
 use super::kinds::Kind;
 use beegate_model::DEFAULT_TENANT;
 use beegate_rest_model::admin::JobType;
@@ -26,17 +27,19 @@ pub(super) fn tenants(finding: &Finding, job_type: &JobType, facts: &Facts) -> B
             if many.is_empty() { affected(&|it| it.last_minute.failed > 0) } else { many }
         }
         Kind::JobsTimingOut => {
-            let many = affected(&|it| it.last_minute.is_timing_out());
-            if many.is_empty() { affected(&|it| !it.jobs.timeouts_ms_ago.is_empty()) } else { many }
+            let mut many = affected(&|it| it.last_minute.is_timing_out());
+            many.extend(hanging::jobs(job_type, facts).map(|job| job.tenant.clone()));
+            if many.is_empty() { affected(&|it| it.last_minute.timed_out > 0) } else { many }
         }
         Kind::SlotsHeld => {
             let limits = rules.iter().filter(|rule| rule.concurrent.is_some());
-            let mut holders = affected(&|it| it.jobs.in_progress > 0);
+            let mut holders = affected(&|it| it.in_progress > 0);
             holders.retain(|tenant| {
                 limits.clone().any(|rule| rule.tenant.as_ref().is_none_or(|it| it == tenant))
             });
             holders
         }
+        Kind::PauseBypassed => finding.tenants.clone(),
         Kind::BreakerOpen => report.breaker_open_ms.keys().cloned().collect(),
         Kind::JobsRetrying => {
             let lasting = report.retrying.iter().filter(|task| task.longest_ms * 2 > finding.age.0);

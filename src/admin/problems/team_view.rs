@@ -21,6 +21,7 @@ pub(super) fn seen_by(
 ) -> JobType {
     report.breaker_open_ms.retain(|tenant, _| tenant == viewer.tenant);
     report.retrying.retain(|task| task.tenant == viewer.tenant);
+    report.timed_out.retain(|job| job.tenant == viewer.tenant);
     // A cluster may have tenants that it has not revealed to this caller.
     let has_other = |worker: &WorkerReport| worker.shares().keys().any(|it| *it != viewer.tenant);
     if viewer.has_multi_tenancy || report.workers.iter().any(has_other) {
@@ -60,9 +61,10 @@ fn keep_tenant(report: &mut JobTypeReport, viewer: Viewer<'_>) {
 }
 
 fn keep_share(worker: &mut WorkerReport, viewer: Viewer<'_>) {
-    let Share { jobs, last_minute } = worker.shares().remove(viewer.tenant).unwrap_or_default();
+    let Share { in_progress, last_minute } =
+        worker.shares().remove(viewer.tenant).unwrap_or_default();
     let has_had_jobs =
-        jobs.in_progress + last_minute.finished + last_minute.failed + last_minute.timed_out > 0;
+        in_progress + last_minute.finished + last_minute.failed + last_minute.timed_out > 0;
     // Only its jobs show that another caller serves a tenant which it does not name.
     let serves = |client: &Client| {
         let is_likely = has_had_jobs || client.caller.as_deref() == viewer.name;
@@ -70,11 +72,10 @@ fn keep_share(worker: &mut WorkerReport, viewer: Viewer<'_>) {
             || (client.may_have_unlisted_tenants() && is_likely)
     };
     worker.clients.retain(|report| serves(&report.client));
-    if jobs.in_progress == 0 {
+    if in_progress == 0 {
         worker.longest_held_ms = 0;
     }
-    worker.jobs.in_progress = jobs.in_progress;
-    worker.timeouts_ms_ago = jobs.timeouts_ms_ago;
+    worker.jobs.in_progress = in_progress;
     worker.last_minute = last_minute;
     worker.tenants.clear();
 }
@@ -87,6 +88,16 @@ fn hide_other_callers(report: &mut JobTypeReport, viewer: Viewer<'_>) {
             task.process_id = HIDDEN.to_owned();
             task.element_id = HIDDEN.to_owned();
             task.job_error = HIDDEN.to_owned();
+        }
+        for job in &mut report.timed_out {
+            job.job_key = HIDDEN.to_owned();
+            job.process_instance_key = HIDDEN.to_owned();
+        }
+    }
+    let own_names = Vec::from_iter(report.workers.iter().filter(|it| owns(it)).map(|it| &it.name));
+    for name in report.timed_out.iter_mut().flat_map(|job| &mut job.workers) {
+        if !own_names.contains(&&*name) {
+            *name = HIDDEN.to_owned();
         }
     }
     for worker in &mut report.workers {

@@ -44,7 +44,7 @@ enum Action {
     },
     /// Ends a pause.
     Resume(Target),
-    /// Limits the jobs per second of a type, its jobs in progress, or both, over all workers.
+    /// Limits the jobs per second of a type and its jobs in progress, over all workers, or the timeouts of each job.
     #[command(visible_alias = "throttle", group = ArgGroup::new("limits").required(true).multiple(true))]
     Limit {
         #[command(flatten)]
@@ -55,6 +55,9 @@ enum Action {
         /// The number of jobs that workers may have at once.
         #[arg(long, value_name = "N", group = "limits")]
         concurrent: Option<u32>,
+        /// A job that has timed out this often becomes an incident, and gets no further attempt.
+        #[arg(long, value_name = "N", group = "limits")]
+        timeouts: Option<u32>,
         #[command(flatten)]
         terms: Terms,
     },
@@ -85,11 +88,14 @@ enum Action {
         #[command(flatten)]
         target: Target,
         /// Only the limit on jobs per second.
-        #[arg(long, conflicts_with = "concurrent")]
+        #[arg(long, group = "only")]
         rate: bool,
         /// Only the limit on jobs in progress.
-        #[arg(long)]
+        #[arg(long, group = "only")]
         concurrent: bool,
+        /// Only the limit on timeouts.
+        #[arg(long, group = "only")]
+        timeouts: bool,
     },
 }
 
@@ -166,12 +172,19 @@ pub(crate) async fn run(
             (Method::POST, "protect", target, terms, settings)
         }
         Some(Action::Unprotect(target)) => (Method::POST, "unprotect", target, &none, json!({})),
-        Some(Action::Limit { target, jobs_per_second, concurrent, terms }) => {
-            let limits = json!({ "jobs_per_second": jobs_per_second, "concurrent": concurrent });
+        Some(Action::Limit { target, jobs_per_second, concurrent, timeouts, terms }) => {
+            let mut limits =
+                json!({ "jobs_per_second": jobs_per_second, "concurrent": concurrent });
+            // A gateway refuses an option that it does not know, even if it is null.
+            if let Some(timeouts) = timeouts {
+                limits["timeouts"] = json!(timeouts);
+            }
             (Method::PUT, "limit", target, terms, limits)
         }
-        Some(Action::Unlimit { target, rate, concurrent }) => {
-            let only = rate.then_some("jobs_per_second").or(concurrent.then_some("concurrent"));
+        Some(Action::Unlimit { target, rate, concurrent, timeouts }) => {
+            let flags =
+                [(rate, "jobs_per_second"), (concurrent, "concurrent"), (timeouts, "timeouts")];
+            let only = flags.into_iter().find_map(|(is_set, limit)| is_set.then_some(limit));
             (Method::DELETE, "limit", target, &none, json!({ "only": only }))
         }
     };

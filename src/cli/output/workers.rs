@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use super::terminal::{cell, json_line, table, warn};
+use super::terminal::{cell, counted, json_line, table, warn};
 use beegate_model::DEFAULT_PHYSICAL_TENANT;
 use beegate_model::jobs::BreakerSettings;
 use beegate_rest_model::admin::{Count, JobType, Member, RuleReport, State};
@@ -166,6 +166,8 @@ fn type_name(JobTypeName { job_type, physical_tenant: tenant }: &JobTypeName) ->
 fn effect(rule: &RuleReport) -> String {
     let limit = rule.jobs_per_second.map(|rate| format!("limited to {rate}/s"));
     let concurrent = rule.concurrent.map(|jobs| format!("limited to {jobs} at once"));
+    let timeouts =
+        rule.timeouts.map(|count| format!("limited to {}", counted(count as usize, "timeout")));
     let grace =
         rule.grace_ms.map(|ms| format!("grace={} ", exact_duration(ms))).unwrap_or_default();
     let settings = rule.after.zip(rule.rate);
@@ -173,7 +175,7 @@ fn effect(rule: &RuleReport) -> String {
         settings.map(|(after, rate)| format!("protected ({grace}after={after} rate={rate})"));
     let tenant = rule.tenant.as_ref().map(|tenant| format!(" for tenant {tenant}"));
     let other = if rule.kind == "pause" { "paused" } else { &rule.kind };
-    limit.or(concurrent).or(breaker).unwrap_or_else(|| other.to_owned())
+    limit.or(concurrent).or(timeouts).or(breaker).unwrap_or_else(|| other.to_owned())
         + &tenant.unwrap_or_default()
 }
 

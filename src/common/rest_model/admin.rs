@@ -36,7 +36,7 @@ impl JobType {
 
     /// Whether a pause or a limit makes jobs wait on purpose.
     pub fn is_restricted(&self) -> bool {
-        self.rules.iter().any(|rule| !rule.is_breaker())
+        self.rules.iter().any(|rule| !rule.is_breaker() && rule.timeouts.is_none())
     }
 
     /// Whether a worker or a job of this type is known.
@@ -115,6 +115,8 @@ pub struct RuleReport {
     pub kind: String,
     pub jobs_per_second: Option<f64>,
     pub concurrent: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeouts: Option<u32>,
     /// The settings of a circuit breaker.
     pub after: Option<u32>,
     pub rate: Option<u32>,

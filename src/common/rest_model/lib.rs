@@ -17,6 +17,7 @@ mod key;
 pub mod plans;
 pub mod problems;
 pub mod recent_jobs;
+pub mod timeouts;
 pub mod tree;
 mod whole;
 pub mod worker_shares;

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::recent_jobs::RecentJobs;
-use crate::workers::{JobTypeReport, TenantJobs, WorkerReport};
+use crate::workers::{JobTypeReport, WorkerReport};
 use beegate_model::DEFAULT_TENANT;
 
 /// All that a worker has of one tenant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Share {
-    pub jobs: TenantJobs,
+    pub in_progress: u64,
     pub last_minute: RecentJobs,
 }
 
@@ -22,10 +22,10 @@ impl WorkerReport {
         for tenant in &tenants {
             let share = if tenants.len() == 1 {
                 // This includes the results of jobs that were activated before a restart.
-                Share { jobs: self.all_jobs(), last_minute: self.last_minute.clone() }
+                Share { in_progress: self.jobs.in_progress, last_minute: self.last_minute.clone() }
             } else {
                 Share {
-                    jobs: self.jobs_of(tenant),
+                    in_progress: self.in_progress_of(tenant),
                     last_minute: self.last_minute.for_tenant(tenant),
                 }
             };
@@ -52,23 +52,12 @@ impl WorkerReport {
         names
     }
 
-    fn all_jobs(&self) -> TenantJobs {
-        TenantJobs {
-            in_progress: self.jobs.in_progress,
-            timeouts_ms_ago: self.timeouts_ms_ago.clone(),
-        }
-    }
-
-    fn jobs_of(&self, tenant: &str) -> TenantJobs {
+    fn in_progress_of(&self, tenant: &str) -> u64 {
         if tenant != DEFAULT_TENANT {
-            return self.tenants.get(tenant).cloned().unwrap_or_default();
+            return self.tenants.get(tenant).map_or(0, |jobs| jobs.in_progress);
         }
-        let mut rest = self.all_jobs();
-        for other in self.tenants.values() {
-            rest.in_progress = rest.in_progress.saturating_sub(other.in_progress);
-            rest.timeouts_ms_ago.retain(|age| !other.timeouts_ms_ago.contains(age));
-        }
-        rest
+        let others = self.tenants.values().map(|jobs| jobs.in_progress);
+        others.fold(self.jobs.in_progress, u64::saturating_sub)
     }
 }
 
@@ -77,6 +66,6 @@ impl JobTypeReport {
     pub fn in_progress_of(&self, tenant: Option<&str>) -> u64 {
         let Some(tenant) = tenant else { return self.jobs.in_progress };
         let shares = self.workers.iter().filter_map(|worker| worker.shares().remove(tenant));
-        shares.map(|share| share.jobs.in_progress).sum()
+        shares.map(|share| share.in_progress).sum()
     }
 }

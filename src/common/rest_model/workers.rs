@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::recent_jobs::RecentJobs;
+use crate::timeouts::JobTimeouts;
 
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
@@ -152,8 +153,6 @@ pub struct WorkerReport {
     pub last_minute: RecentJobs,
     /// For how long it has had its oldest job in progress.
     pub longest_held_ms: i64,
-    /// The times since its last three timeouts at each gateway.
-    pub timeouts_ms_ago: Vec<i64>,
     /// The gateways at which many of its jobs have timed out in the last minute.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timing_out_at: Vec<String>,
@@ -164,12 +163,11 @@ pub struct WorkerReport {
     pub clients: Vec<ClientReport>,
 }
 
-/// One tenant's part of a worker's `jobs.in_progress` and `timeouts_ms_ago`.
+/// One tenant's part of a worker's `jobs.in_progress`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TenantJobs {
     pub in_progress: u64,
-    pub timeouts_ms_ago: Vec<i64>,
 }
 
 /// The jobs of one task that are held or in their grace period.
@@ -225,6 +223,9 @@ pub struct JobTypeReport {
     pub breaker_open_ms: BTreeMap<String, i64>,
     /// The tasks whose jobs are being retried, the longest first.
     pub retrying: Vec<Retrying>,
+    /// The jobs that have timed out most often since they last failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub timed_out: Vec<JobTimeouts>,
     /// The jobs of the listed workers.
     pub jobs: JobCounts,
     /// The workers, by name.
@@ -272,6 +273,7 @@ impl Report {
                     *longest = open_ms.max(*longest);
                 }
                 all.retrying.extend(one.retrying);
+                all.timed_out.extend(one.timed_out);
                 all.workers.extend(one.workers);
             }
         }
@@ -296,6 +298,7 @@ impl JobTypeReport {
     /// Adds its workers' jobs to its own, and joins the entries that have the same name.
     pub fn summed(mut self) -> Self {
         Retrying::add_up(&mut self.retrying);
+        JobTimeouts::add_up(&mut self.timed_out);
         self.without_worker =
             is_without_worker(&self.name, self.announced_ms_ago, self.asked_ms_ago);
         self.workers.iter().for_each(|worker| self.jobs.add(&worker.jobs));
@@ -307,12 +310,10 @@ impl JobTypeReport {
                 all.jobs.add(&next.jobs);
                 all.last_minute.add(&next.last_minute);
                 all.longest_held_ms = all.longest_held_ms.max(next.longest_held_ms);
-                all.timeouts_ms_ago.append(&mut next.timeouts_ms_ago);
                 all.timing_out_at.append(&mut next.timing_out_at);
                 for (tenant, jobs) in std::mem::take(&mut next.tenants) {
                     let sum = all.tenants.entry(tenant).or_default();
                     sum.in_progress = sum.in_progress.saturating_add(jobs.in_progress);
-                    sum.timeouts_ms_ago.extend(jobs.timeouts_ms_ago);
                 }
                 all.clients.append(&mut next.clients);
             }

@@ -12,4 +12,5 @@ mod read_token;
 mod rules;
 mod support;
 mod teams;
+mod timeouts;
 mod trace;

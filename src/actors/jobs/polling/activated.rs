@@ -7,6 +7,7 @@ use crate::jobs::breaker::admit_or_hold;
 use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
+use crate::jobs::timeout_limit::admit_or_fail;
 use crate::shared::Shared;
 use beegate_jobs::job_rules::{Permit, Slots};
 use beegate_limits::response_bytes::Charge;
@@ -50,12 +51,15 @@ pub(super) fn split_front<T>(items: &mut Vec<T>, count: usize) -> Vec<T> {
 }
 
 impl Activated {
-    /// Removes the jobs that a circuit breaker holds, and returns their number.
+    /// Removes the jobs that a limit on timeouts fails or a circuit breaker holds, and returns their number.
     pub(super) fn hold_retries(&mut self, shared: &Shared, now: Millis) -> usize {
         let activated = self.jobs.len();
-        let breakers = &shared.job_rules().breakers;
+        let rules = shared.job_rules();
         // They all have one type.
-        if self.jobs.first().is_some_and(|job| breakers.protects(&job.record.job_type)) {
+        if self.jobs.first().is_some_and(|job| rules.timeout_limits.has(&job.record.job_type)) {
+            self.jobs.retain(|job| admit_or_fail(job, self.lock, shared, &self.returner));
+        }
+        if self.jobs.first().is_some_and(|job| rules.breakers.protects(&job.record.job_type)) {
             self.jobs.retain_mut(|job| admit_or_hold(job, self.lock, shared, &self.returner, now));
         }
         activated - self.jobs.len()

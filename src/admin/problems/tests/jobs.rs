@@ -42,23 +42,27 @@ impl Stage<'_> {
 
     /// One job with a timeout of five minutes has timed out three times.
     pub(super) fn hang(&mut self) {
-        self.facts.job_types[0].report.finished_ms_ago = Some(3_600_000);
-        self.worker().timeouts_ms_ago = vec![200_000, 500_000, 800_000];
-        self.worker().longest_held_ms = 200_000;
+        let job = json!({"job_key": "7", "process_instance_key": "5", "tenant": "acme", "timeouts": 3,
+            "workers": ["a", "b"], "last_ms_ago": 200_000, "timeout_ms": 300_000});
+        self.facts.job_types[0].report.timed_out = vec![serde_json::from_value(job).unwrap()];
     }
 }
 
 #[test]
 fn brief_retries_past_timeouts_and_a_rare_type_are_no_problem() {
-    let scenarios: [Scenario; 4] = [
+    let scenarios: [Scenario; 5] = [
         |stage| stage.retry(4_000),
         |stage| {
             stage.hang();
-            stage.worker().longest_held_ms = 0;
+            stage.facts.job_types[0].report.timed_out[0].last_ms_ago = 400_000;
         },
         |stage| {
             stage.hang();
-            stage.facts.job_types[0].report.finished_ms_ago = Some(300_000);
+            stage.facts.job_types[0].report.timed_out[0].timeouts = 1;
+        },
+        |stage| {
+            stage.hang();
+            stage.facts.may_wait = vec!["pay".into()];
         },
         |stage| {
             stage.misspell_rule();

@@ -53,6 +53,27 @@ fn a_worker_without_permission_is_stalled_whatever_other_tenants_do() {
     assert_eq!([&status["connectedWorkers"], &status["jobsInProgress"]], [1, 0]);
 }
 
+#[test]
+fn a_hanging_job_is_named_only_to_the_owner_of_its_workers() {
+    let evidence = |tenant: &str, workers: Value| {
+        let job = json!({"job_key": "77", "process_instance_key": "55", "tenant": tenant,
+            "timeouts": 3, "workers": ["mine", "theirs"]});
+        let report =
+            json!({"job_type": "pay", "workers": workers, "timed_out": [job], "asked_ms_ago": 0});
+        let viewer =
+            Viewer { name: Some("ann"), physical_tenant: "", tenant: "a", has_multi_tenancy: true };
+        let view = seen_by(viewer, serde_json::from_value(report).unwrap(), &[], Count::default());
+        status(&view, None, &Facts::default()).likely_cause.map(|cause| cause.evidence)
+    };
+    let mine = json!({"name": "mine", "clients": [client("ann", &["a"])]});
+    let theirs = json!({"name": "theirs", "clients": [client("robert", &["a"])]});
+    assert_eq!(evidence("b", json!([mine])), None);
+    let own = "Job 77 of instance 55 has timed out 3 times, at 'mine', '<hidden>'.";
+    assert_eq!(evidence("a", json!([mine])).unwrap(), own);
+    let shared = "Job <hidden> of instance <hidden> has timed out 3 times, at 'mine', '<hidden>'.";
+    assert_eq!(evidence("a", json!([mine, theirs])).unwrap(), shared);
+}
+
 /// The worker `default` of both `a` and `b`, with each one's counts of the last minute. It holds
 /// one job of `a`, and 11 of `b`.
 fn shared(a: Value, b: Value) -> Value {

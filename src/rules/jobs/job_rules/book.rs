@@ -69,6 +69,16 @@ impl StoredRules {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+
+    /// Moves the rules of one kind out.
+    pub fn take(&mut self, kind: RuleKind) -> Self {
+        Self(self.0.extract_if(.., |write| write.rule.kind() == kind).collect())
+    }
+
+    /// Adds the rules of `other`.
+    pub fn append(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
 }
 
 #[derive(Debug, Default)]

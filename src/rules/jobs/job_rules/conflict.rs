@@ -38,7 +38,9 @@ impl Conflict {
         if rule.key() == removed.key() && rule.source == Source::Configuration {
             let cause = match rule.kind() {
                 RuleKind::Pause => "paused by workers.paused",
-                RuleKind::Limit | RuleKind::Concurrency => "limited by workers.limits",
+                RuleKind::Limit | RuleKind::Concurrency | RuleKind::Timeouts => {
+                    "limited by workers.limits"
+                }
                 RuleKind::Breaker => "protected by workers.protected",
             };
             let gateway = rule.gateway.as_ref().or(removed.gateway.as_ref());
@@ -56,6 +58,7 @@ fn effect(rule: &Rule) -> String {
     match rule.effect {
         Effect::Limit(rate) => format!("limited to {rate} jobs per second"),
         Effect::Concurrency(jobs) => format!("limited to {jobs} jobs in progress"),
+        Effect::Timeouts(count) => format!("limited to {count} timeouts"),
         Effect::Breaker(_) => "protected".to_owned(),
         Effect::Pause => "paused".to_owned(),
     }

@@ -20,6 +20,8 @@ pub enum Effect {
     Concurrency(u32),
     /// The retries of failing jobs wait.
     Breaker(Protection),
+    /// A job that has timed out this often becomes an incident.
+    Timeouts(u32),
 }
 
 /// An [`Effect`] without its values. A scope can have one rule of each kind.
@@ -31,6 +33,7 @@ pub enum RuleKind {
     Limit,
     Concurrency,
     Breaker,
+    Timeouts,
 }
 
 impl Effect {
@@ -41,6 +44,7 @@ impl Effect {
             Self::Limit(_) => RuleKind::Limit,
             Self::Concurrency(_) => RuleKind::Concurrency,
             Self::Breaker(_) => RuleKind::Breaker,
+            Self::Timeouts(_) => RuleKind::Timeouts,
         }
     }
 
@@ -51,6 +55,7 @@ impl Effect {
             RuleKind::Limit => Self::Limit(1.0),
             RuleKind::Concurrency => Self::Concurrency(1),
             RuleKind::Breaker => Self::Breaker(Protection::default()),
+            RuleKind::Timeouts => Self::Timeouts(1),
         }
     }
 
@@ -59,6 +64,7 @@ impl Effect {
             Self::Pause => false,
             Self::Limit(own) => matches!(other, Self::Limit(other) if own < other),
             Self::Concurrency(own) => matches!(other, Self::Concurrency(other) if own < other),
+            Self::Timeouts(own) => matches!(other, Self::Timeouts(other) if own < other),
             Self::Breaker(own) => {
                 let rank = |it: Protection| (Reverse(it.grace), it.breaker);
                 matches!(other, Self::Breaker(other) if rank(own) < rank(other))
@@ -76,6 +82,8 @@ pub struct EffectFields {
     pub breaker: Option<BreakerSettings>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grace: Option<Millis>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeouts: Option<u32>,
 }
 
 impl From<Effect> for EffectFields {
@@ -85,6 +93,7 @@ impl From<Effect> for EffectFields {
             Effect::Pause => none,
             Effect::Limit(rate) => Self { jobs_per_second: Some(rate), ..none },
             Effect::Concurrency(jobs) => Self { concurrent: Some(jobs), ..none },
+            Effect::Timeouts(count) => Self { timeouts: Some(count), ..none },
             Effect::Breaker(Protection { breaker, grace }) => {
                 Self { breaker: Some(breaker), grace, ..none }
             }
@@ -93,12 +102,13 @@ impl From<Effect> for EffectFields {
 }
 
 impl From<EffectFields> for Effect {
-    fn from(EffectFields { jobs_per_second, concurrent, breaker, grace }: EffectFields) -> Self {
+    fn from(fields: EffectFields) -> Self {
+        let EffectFields { jobs_per_second, concurrent, breaker, grace, timeouts } = fields;
         match (jobs_per_second, concurrent, breaker) {
             (Some(rate), ..) => Self::Limit(rate),
             (None, Some(jobs), _) => Self::Concurrency(jobs),
             (None, None, Some(breaker)) => Self::Breaker(Protection { breaker, grace }),
-            (None, None, None) => Self::Pause,
+            (None, None, None) => timeouts.map_or(Self::Pause, Self::Timeouts),
         }
     }
 }

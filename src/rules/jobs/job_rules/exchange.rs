@@ -32,6 +32,9 @@ pub struct Exchange {
     pub(super) concurrency: RuleSet,
     /// Its circuit breakers.
     pub(super) breakers: RuleSet,
+    /// Its limits on timeouts. In another field, 0.2.0 would read them as pauses.
+    #[serde(default)]
+    pub(super) timeouts: RuleSet,
     /// The third gateways whose configured rules are in effect at the sender. It does not pass
     /// those rules on, so a new gateway has to hear from them.
     pub(super) configured_at: BTreeSet<String>,
@@ -54,6 +57,7 @@ impl Exchange {
             RuleKind::Pause | RuleKind::Limit => self.rules.get_or_insert_default(),
             RuleKind::Concurrency => &mut self.concurrency,
             RuleKind::Breaker => &mut self.breakers,
+            RuleKind::Timeouts => &mut self.timeouts,
         }
     }
 }

@@ -352,7 +352,9 @@ impl JobRules {
         self.breakers.merge(&message.evidence, now);
         self.breakers.merge_activity(&message.activity, now);
         if let Some((mut writes, mut configured)) = message.rules {
-            for (more_writes, more_configured) in [message.concurrency, message.breakers] {
+            for (more_writes, more_configured) in
+                [message.concurrency, message.breakers, message.timeouts]
+            {
                 writes.extend(more_writes);
                 configured.extend(more_configured);
             }
@@ -432,7 +434,7 @@ impl JobRules {
             match rule.effect {
                 Effect::Concurrency(jobs) => limits.push((&rule.scope, jobs)),
                 Effect::Breaker(settings) => protected.push((&rule.scope, settings)),
-                Effect::Pause | Effect::Limit(_) => {}
+                Effect::Pause | Effect::Limit(_) | Effect::Timeouts(_) => {}
             }
         }
         self.claims.set_limits(limits.into_iter(), now);
@@ -506,7 +508,7 @@ impl JobRules {
             let is_paused = self.active.contains_key(&(scope.clone(), RuleKind::Pause));
             let bound = match kind {
                 RuleKind::Pause => Some(Bound::Pause),
-                RuleKind::Breaker => None,
+                RuleKind::Breaker | RuleKind::Timeouts => None,
                 _ if is_paused => None,
                 RuleKind::Limit => self.buckets.get(scope).cloned().map(Bound::Rate),
                 RuleKind::Concurrency => self.claims.pool(scope).cloned().map(Bound::InProgress),

@@ -7,7 +7,7 @@
 //! [`JobRules`] holds the rules and exchanges them with the other gateways. It derives a [`Gate`],
 //! which the scheduler consults before each activation request. Job streams that a rule covers are
 //! served by polling, so there is no other enforcement point. Only a [breaker](crate::breaker)
-//! acts later, on activated jobs.
+//! and the [`TimeoutLimits`] act later, on activated jobs.
 //!
 //! Times are on the gateway's monotonic clock, so a rule lasts as long as it was set for, whatever
 //! the wall clocks do. Only the end of a configured rule is a wall-clock time.
@@ -31,6 +31,7 @@ mod rule;
 mod slots;
 #[cfg(test)]
 mod tests;
+mod timeout_limits;
 
 pub use book::{RULES_MAX, StoredRules, TooManyRules};
 pub use conflict::Conflict;
@@ -40,3 +41,4 @@ pub use fleet::{JobRules, RuleChange};
 pub use gate::{Admission, Coverage, Gate, Permit, UNKNOWN_TENANTS};
 pub use rule::{Rule, Scope, Source};
 pub use slots::Slots;
+pub use timeout_limits::TimeoutLimits;

@@ -4,6 +4,8 @@
 //! deadline. A result may pass another gateway, so gateways forward the results of jobs that they
 //! may not have activated.
 
+mod offers;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +18,7 @@ use super::observations::{
 };
 use super::pollers::{PollSize, PollerId, Pollers};
 use super::table::{Table, id};
+use super::timeouts::Timeouts;
 use crate::job_rules::{JobRules, Scope};
 use crate::job_timing::{POLLER_REMINDER, RESULT_FORWARDING};
 use beegate_model::last_minute::LastMinute;
@@ -27,12 +30,12 @@ use beegate_rest_model::workers::{
     WorkerReport,
 };
 
+pub use offers::Offer;
+
 /// Maximum number of workers with their own metric series.
 pub const SERIES_MAX: usize = 200;
 /// A worker that was seen this recently counts as connected, because it may be between two polls.
 const BETWEEN_POLLS: Millis = Millis(10_000);
-/// How many of a worker's timeouts are kept.
-const TIMEOUTS_MAX: usize = 3;
 /// The minimum interval between two searches for jobs that have timed out.
 const EXPIRY_INTERVAL: Millis = Millis(250);
 
@@ -49,8 +52,6 @@ struct WorkerState {
     worker: Arc<Worker>,
     jobs: JobCounts,
     recent: LastMinute<RecentJobs>,
-    /// When its last jobs timed out and their tenants, the latest first.
-    timeouts: Vec<(Millis, Option<Arc<str>>)>,
     has_series: bool,
     last_poll: Option<(PollerId, PollSize)>,
 }
@@ -112,6 +113,7 @@ pub struct Ledger {
     clients: Table<ClientState>,
     open: Vec<Arc<Calls>>,
     jobs: BTreeMap<(Key, Millis, TenantId), Activation>,
+    timeouts: Timeouts,
     /// When the workers that hold polled jobs are next recorded as pollers, if there may be any.
     next_reminder: Option<Millis>,
     /// No job is searched for timeouts before this time. `None` if there is no job.
@@ -179,7 +181,6 @@ impl Ledger {
             worker: Arc::clone(worker),
             jobs: JobCounts::default(),
             recent: LastMinute::default(),
-            timeouts: Vec::new(),
             has_series: false,
             last_poll: None,
         };
@@ -208,8 +209,6 @@ impl Ledger {
         let mut counts = TenantCounts::default();
         if result.outcome == Outcome::TimedOut {
             counts.timed_out = 1;
-            row.value.timeouts.truncate(TIMEOUTS_MAX - 1);
-            row.value.timeouts.insert(0, (result.at, job.tenant.clone()));
         } else {
             counts.finished = 1;
         }
@@ -321,16 +320,23 @@ impl Ledger {
     /// Applies a result to its activation. Returns false if that may be at another gateway.
     fn settle(&mut self, result: JobResult, traced: &mut Vec<TracedJob>) -> bool {
         let id = self.activation_of(&result).map(Activation::id);
+        if result.outcome.is_result() {
+            self.timeouts.reset(&result);
+            if id.is_none() {
+                self.exempt_overdue(&result);
+            }
+        }
         let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
         let is_own = result.broker_deadline.is_none() || job.has_deadline_of(&result);
         match result.outcome {
             Outcome::Extended(timeout) => {
-                self.track(Activation { deadline: result.at + timeout, ..job });
+                let lock_end = result.broker_deadline;
+                self.track(Activation { deadline: result.at + timeout, lock_end, ..job });
                 return is_own;
             }
             Outcome::ResultFailed => {
                 job.release();
-                self.track(job);
+                self.track(Activation { failure_state: None, ..job });
                 return is_own;
             }
             Outcome::Returned => {
@@ -341,6 +347,7 @@ impl Ledger {
                 job.watch.iter_mut().for_each(|watch| watch.timed_out = true);
                 let timed_out = JobCounts { timed_out: 1, ..JobCounts::default() };
                 self.count(job.worker.id, timed_out, result.at);
+                self.timeouts.add(&job);
                 self.count_end(&job, &result);
             }
             Outcome::Completed | Outcome::ErrorThrown if job.tenant.is_some() => {
@@ -375,6 +382,7 @@ impl Ledger {
     }
 
     fn trim(&mut self, cutoff: Millis, now: Millis) {
+        self.timeouts.trim(cutoff);
         self.types.0.retain(|_, row| !row.value.name.is_of_verify());
         let mut truncated = self.types.trim(cutoff, LIMITS.job_types);
         self.workers.0.retain(|_, row| self.types.0.contains_key(&row.value.worker.type_id));
@@ -501,30 +509,26 @@ impl Ledger {
             for (tenant, count) in held_of_tenant.remove(id).unwrap_or_default() {
                 tenants.entry(tenant.to_owned()).or_default().in_progress = count;
             }
-            for (at, tenant) in &row.value.timeouts {
-                if let Some(tenant) = tenant {
-                    tenants.entry(tenant.to_string()).or_default().timeouts_ms_ago.push(age(*at));
-                }
-            }
             workers.entry(row.value.worker.type_id).or_default().push(WorkerReport {
                 name: row.value.worker.name.clone(),
                 last_seen_ms_ago: age(row.last_seen),
                 jobs,
                 last_minute,
                 longest_held_ms: held_since.remove(id).map_or(0, age),
-                timeouts_ms_ago: row.value.timeouts.iter().map(|(at, _)| age(*at)).collect(),
                 timing_out_at,
                 tenants,
                 clients: clients.remove(id).unwrap_or_default(),
                 ..WorkerReport::default()
             });
         }
+        let mut timed_out = self.timeouts.report(now);
         let types = self.types.0.iter().filter(|(_, row)| wanted(&row.value.name));
         let job_types = types.map(|(id, row)| JobTypeReport {
             name: row.value.name.clone(),
             announced_ms_ago: row.value.announced.map(age),
             asked_ms_ago: row.value.asked.map(age),
             finished_ms_ago: row.value.finished.map(age),
+            timed_out: timed_out.remove(id).unwrap_or_default(),
             workers: workers.remove(id).unwrap_or_default(),
             ..JobTypeReport::default()
         });

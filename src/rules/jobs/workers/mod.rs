@@ -13,17 +13,20 @@ mod pollers;
 mod table;
 #[cfg(test)]
 mod tests;
+mod timeouts;
 mod watch;
 
 pub use beegate_model::text::NAME_MAX;
 pub use beegate_rest_model::problems::Problem;
+pub use beegate_rest_model::timeouts::JobTimeouts;
 pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     Retrying, WorkerReport,
 };
-pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
+pub use ledger::{Ledger, LimitedJob, Offer, SERIES_MAX, Series, TracedJob};
 pub use observations::{
     ClientRef, JobResult, NewJob, Observations, Outcome, Presence, TenantId, Urgency, WorkerRef,
 };
 pub use pollers::{PollSize, PollerId, Pollers};
+pub use timeouts::FailureState;
 pub use watch::{Observer, Watch};

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::pollers::{PollSize, PollerId};
 use super::table::id;
+use super::timeouts::FailureState;
 use super::watch::Watch;
 use beegate_model::text::shortened;
 use beegate_model::{DEFAULT_TENANT, Frontend, Key, Millis};
@@ -139,6 +140,13 @@ pub enum Outcome {
     TimedOut,
 }
 
+impl Outcome {
+    /// Whether somebody has sent a result for the job.
+    pub(super) fn is_result(self) -> bool {
+        !matches!(self, Self::Returned | Self::Extended(_) | Self::TimedOut)
+    }
+}
+
 /// The name of a physical tenant, in a form that needs no allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TenantId(u64);
@@ -203,6 +211,10 @@ pub struct NewJob<'a> {
     pub tenant: &'a str,
     /// Its deadline by the broker's clock, which distinguishes its activations.
     pub broker_deadline: Option<Millis>,
+    /// Its process instance.
+    pub instance: Key,
+    /// Its retries and error, if they are known.
+    pub failure_state: Option<FailureState>,
     /// Its trace context, if it is traced.
     pub traceparent: Option<Box<str>>,
     /// What counts it while it is in progress.
@@ -220,6 +232,11 @@ pub(super) struct Activation {
     pub(super) since: Millis,
     pub(super) deadline: Millis,
     pub(super) broker_deadline: Option<Millis>,
+    /// That deadline after any extension.
+    pub(super) lock_end: Option<Millis>,
+    pub(super) instance: Key,
+    /// `None` if the end of this attempt must not count as a timeout of its job.
+    pub(super) failure_state: Option<FailureState>,
     pub(super) worker: Arc<Worker>,
     pub(super) traceparent: Option<Box<str>>,
     pub(super) watch: Option<Box<Watch>>,
@@ -402,7 +419,8 @@ impl Observations {
     }
 
     fn track(&mut self, worker: Arc<Worker>, job: NewJob<'_>, timeout: Millis, now: Millis) {
-        let NewJob { key, tenant, broker_deadline, traceparent, watch } = job;
+        let NewJob { key, tenant, broker_deadline, instance, failure_state, traceparent, watch } =
+            job;
         let deadline = now + timeout;
         let job = Activation {
             key,
@@ -411,6 +429,9 @@ impl Observations {
             since: now,
             deadline,
             broker_deadline,
+            lock_end: broker_deadline,
+            instance,
+            failure_state,
             worker,
             traceparent,
             watch,

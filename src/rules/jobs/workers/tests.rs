@@ -3,6 +3,7 @@
 mod limits;
 mod retries;
 mod tenants;
+mod timeouts;
 
 use std::sync::Arc;
 
@@ -44,6 +45,8 @@ impl Gateway {
             key,
             tenant: name,
             broker_deadline: None,
+            instance: Key(0),
+            failure_state: None,
             traceparent: None,
             watch: None,
         };
@@ -337,7 +340,6 @@ fn the_most_common_error_survives_rare_ones_and_ends_after_a_minute() {
     assert_eq!((jobs.incidents, jobs.timed_out, jobs.job_errors.len()), (52, 1, 4));
     assert_eq!(jobs.job_errors[0], ("no order 1000".to_owned(), 26));
     assert_eq!(report(60_000).last_minute, Default::default());
-    assert_eq!(report(60_000).timeouts_ms_ago.len(), 1);
 }
 
 #[test]
@@ -401,6 +403,8 @@ fn an_adopted_job_times_out_for_its_observer_unless_its_worker_was_released() {
             key: Key(1),
             tenant: DEFAULT_TENANT,
             broker_deadline: None,
+            instance: Key(0),
+            failure_state: None,
             traceparent: Some("trace".into()),
             watch,
         };

@@ -41,6 +41,8 @@ fn a_new_limit_counts_the_running_jobs_of_its_scope_once() {
             key: Key(6),
             tenant: DEFAULT_TENANT,
             broker_deadline: None,
+            instance: Key(0),
+            failure_state: None,
             traceparent: None,
             watch: None,
         };
@@ -61,6 +63,8 @@ fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_it_names_none() {
         key: Key(1),
         tenant: DEFAULT_TENANT,
         broker_deadline: None,
+        instance: Key(0),
+        failure_state: None,
         traceparent: None,
         watch: None,
     };

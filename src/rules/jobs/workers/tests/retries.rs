@@ -41,6 +41,8 @@ impl Gateway {
                 key: JOB,
                 tenant: DEFAULT_TENANT,
                 broker_deadline,
+                instance: Key(0),
+                failure_state: None,
                 traceparent: None,
                 watch: None,
             };

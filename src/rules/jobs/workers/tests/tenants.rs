@@ -2,20 +2,26 @@
 
 use super::*;
 
-/// Each tenant's jobs of the worker `w`: in progress, finished, timed out, and the listed timeouts.
-fn shares(report: &Report) -> Vec<(&str, [u64; 4])> {
+/// Each tenant's jobs of the worker `w`: in progress, finished and timed out.
+fn shares(report: &Report) -> Vec<(&str, [u64; 3])> {
     let mut all = Vec::new();
     for (tenant, share) in report.job_types[0].workers[0].shares() {
         let recent = share.last_minute;
-        let listed = share.jobs.timeouts_ms_ago.len() as u64;
-        all.push((tenant, [share.jobs.in_progress, recent.finished, recent.timed_out, listed]));
+        all.push((tenant, [share.in_progress, recent.finished, recent.timed_out]));
     }
     all
 }
 
 fn activate(gateway: &mut Gateway, tenant: &str, key: i64, timeout: Millis) {
-    let job =
-        NewJob { key: Key(key), tenant, broker_deadline: None, traceparent: None, watch: None };
+    let job = NewJob {
+        key: Key(key),
+        tenant,
+        broker_deadline: None,
+        instance: Key(0),
+        failure_state: None,
+        traceparent: None,
+        watch: None,
+    };
     gateway.seen.activated(worker("t", "w"), [job].into_iter(), timeout, Millis(0));
 }
 
@@ -38,7 +44,7 @@ fn each_tenant_has_its_own_jobs_whichever_gateway_gets_their_results() {
         first.seen.forwarded(result);
     }
     let fleet = Report::merge([first.report(30_000), second.report(30_000)]);
-    let expected = [(DEFAULT_TENANT, [1, 1, 1, 1]), ("a", [1, 2, 0, 0]), ("b", [2, 0, 1, 1])];
+    let expected = [(DEFAULT_TENANT, [1, 1, 1]), ("a", [1, 2, 0]), ("b", [2, 0, 1])];
     assert_eq!(shares(&fleet), expected);
 }
 
@@ -47,5 +53,5 @@ fn the_only_tenant_of_a_worker_also_has_the_results_of_unknown_activations() {
     let mut gateway = Gateway::new(false);
     activate(&mut gateway, "a", 1, HOUR);
     gateway.finish("w", 2, Outcome::Completed, 10);
-    assert_eq!(shares(&gateway.report(20)), [("a", [1, 1, 0, 0])]);
+    assert_eq!(shares(&gateway.report(20)), [("a", [1, 1, 0])]);
 }

@@ -1,0 +1,40 @@
+//! Names the jobs that time out again and again, however many others succeed.
+
+use super::facts::{Facts, list};
+use beegate_rest_model::admin::JobType;
+use beegate_rest_model::timeouts::JobTimeouts;
+
+/// A single timeout follows any restart of a worker.
+const NOTICE_FROM: u32 = 2;
+pub(super) const WARNING_FROM: u32 = 3;
+
+pub(super) const NEXT_STEP: &str = "Look at the instance with `beegate instances describe`. Raise the job \
+    timeout if the job is only slow, and restart the worker if it hangs. `beegate job-types limit \
+    TYPE --timeouts 3` turns such a job into an incident.";
+
+/// Those jobs of a type, the one with the most timeouts first.
+pub(super) fn jobs<'a>(
+    job_type: &'a JobType,
+    facts: &Facts,
+) -> impl Iterator<Item = &'a JobTimeouts> {
+    let may_wait = facts.may_wait.contains(&job_type.report.name.job_type);
+    let timed_out = job_type.report.timed_out.iter();
+    timed_out.filter(move |job| !may_wait && job.timeouts >= NOTICE_FROM && job.is_current())
+}
+
+/// The sentences about the `worst` job and the `others`.
+pub(super) fn evidence<'a>(
+    worst: &JobTimeouts,
+    others: impl Iterator<Item = &'a JobTimeouts>,
+) -> String {
+    let JobTimeouts { job_key, process_instance_key, timeouts, .. } = worst;
+    let workers = list(worst.workers.iter().map(|name| format!("'{name}'")));
+    let mut evidence = format!(
+        "Job {job_key} of instance {process_instance_key} has timed out {timeouts} times, at {workers}."
+    );
+    let others = list(others.map(|job| &job.process_instance_key));
+    if !others.is_empty() {
+        evidence += &format!(" Other instances with such a job include {others}.");
+    }
+    evidence
+}

@@ -1,0 +1,70 @@
+//! Decides which of a job's attempts have timed out, when a broker offers the job again.
+
+use std::ops::RangeInclusive;
+
+use super::{Ledger, TracedJob};
+use crate::workers::{FailureState, JobResult, JobTimeouts, Outcome, TenantId};
+use beegate_model::{Key, Millis};
+
+/// A job that a broker has activated, and that no worker has got yet.
+#[derive(Clone, Copy, Debug)]
+pub struct Offer {
+    /// Its key.
+    pub key: Key,
+    /// Its physical tenant.
+    pub physical_tenant: TenantId,
+    /// Its retries and error.
+    pub failure_state: FailureState,
+    /// When it was activated, by the broker's clock.
+    pub activated_at: Millis,
+}
+
+/// The ids that the activations of a job can have.
+fn ids_of(key: Key) -> RangeInclusive<(Key, Millis, TenantId)> {
+    (key, Millis(i64::MIN), TenantId::FIRST)..=(key, Millis(i64::MAX), TenantId::LAST)
+}
+
+impl Ledger {
+    /// Whether an earlier attempt at this job may have timed out.
+    pub fn may_have_timed_out(&self, offer: &Offer) -> bool {
+        self.timeouts.contains(offer.key, offer.physical_tenant)
+            || self.jobs.range(ids_of(offer.key)).next().is_some()
+    }
+
+    /// The timeouts of a job since it last failed, and the traced attempts that have now ended.
+    ///
+    /// It does not wait for a result from another gateway, because the offer shows whether the job
+    /// has failed, and whether its last lock has run out.
+    pub fn offered(&mut self, offer: &Offer, now: Millis) -> (Option<JobTimeouts>, Vec<TracedJob>) {
+        let Offer { key, physical_tenant, failure_state, activated_at } = *offer;
+        let mut deadlines = Vec::new();
+        for (_, job) in self.jobs.range_mut(ids_of(key)) {
+            if job.worker.physical_tenant != physical_tenant {
+                continue;
+            }
+            let has_expired = job.lock_end.map_or(job.deadline <= now, |end| end <= activated_at);
+            if has_expired && job.failure_state == Some(failure_state) {
+                deadlines.push(job.deadline);
+            } else {
+                job.failure_state = None;
+            }
+        }
+        let mut traced = Vec::new();
+        for at in deadlines {
+            let timeout = JobResult::without_reply(physical_tenant, key, Outcome::TimedOut, at);
+            self.settle(timeout, &mut traced);
+        }
+        (self.timeouts.of(key, physical_tenant, failure_state, now), traced)
+    }
+
+    /// An attempt whose result comes after its deadline is not one of its job's timeouts.
+    pub(super) fn exempt_overdue(&mut self, result: &JobResult) {
+        for (_, job) in self.jobs.range_mut(ids_of(result.key)) {
+            if result.physical_tenant == Some(job.worker.physical_tenant)
+                && job.deadline <= result.at
+            {
+                job.failure_state = None;
+            }
+        }
+    }
+}

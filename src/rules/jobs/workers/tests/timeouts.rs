@@ -1,0 +1,146 @@
+//! Which attempts count as the timeouts of their job.
+
+use super::*;
+
+const JOB: Key = Key(7);
+const TIMEOUT: i64 = 1_000;
+/// The broker's clock is this far ahead of the gateway's.
+const AHEAD: i64 = 500_000;
+
+impl Gateway {
+    /// A broker offers the job with these retries. Returns its timeouts, and delivers it.
+    fn attempt(&mut self, name: &str, retries: i32, now: i64) -> u32 {
+        let failure_state = FailureState::new(retries, "");
+        let physical_tenant = TenantId::of("default");
+        let activated_at = Millis(now + AHEAD);
+        let offer = Offer { key: JOB, physical_tenant, failure_state, activated_at };
+        self.report(now);
+        let may_have = self.ledger.may_have_timed_out(&offer);
+        let count = self.ledger.offered(&offer, Millis(now)).0.map_or(0, |seen| seen.timeouts);
+        assert!(may_have || count == 0);
+        let job = NewJob {
+            key: JOB,
+            tenant: DEFAULT_TENANT,
+            broker_deadline: Some(activated_at + Millis(TIMEOUT)),
+            instance: Key(5),
+            failure_state: Some(failure_state),
+            traceparent: None,
+            watch: None,
+        };
+        // The gateway's deadline is later than the broker's, by the time that the job travels.
+        self.seen.activated(
+            worker("t", name),
+            [job].into_iter(),
+            Millis(TIMEOUT),
+            Millis(now + 20),
+        );
+        count
+    }
+
+    fn listed(&mut self, now: i64) -> Vec<JobTimeouts> {
+        self.report(now).job_types.remove(0).timed_out
+    }
+}
+
+#[test]
+fn each_timeout_counts_once_even_before_the_gateways_own_deadline() {
+    for in_fleet in [false, true] {
+        for interval in [TIMEOUT, 2 * TIMEOUT, 60 * TIMEOUT] {
+            let mut gateway = Gateway::new(in_fleet);
+            let counts = Vec::from_iter((0..4).map(|n| gateway.attempt("w", 3, n * interval)));
+            assert_eq!(counts, [0, 1, 2, 3], "{in_fleet} {interval}");
+            assert_eq!(gateway.report(5 * interval + 6_000).job_types[0].jobs.timed_out, 4);
+        }
+    }
+}
+
+#[test]
+fn a_failure_that_the_gateway_did_not_see_starts_the_count_again() {
+    for in_fleet in [false, true] {
+        let mut gateway = Gateway::new(in_fleet);
+        gateway.attempt("w", 3, 0);
+        assert_eq!(gateway.attempt("w", 3, 2_000), 1);
+        assert_eq!(gateway.attempt("w", 2, 4_000), 0, "it has lost a retry");
+        assert_eq!(gateway.attempt("w", 2, 4_500), 0, "its lock had not run out");
+        assert_eq!(gateway.attempt("w", 2, 20_000), 1);
+    }
+}
+
+#[test]
+fn an_attempt_with_a_result_does_not_count_even_if_that_is_late() {
+    for in_fleet in [false, true] {
+        for outcome in [Outcome::Failed, Outcome::ResultFailed, Outcome::Returned] {
+            let is_result = outcome != Outcome::Returned;
+            for at in [500].into_iter().chain([1_100, 8_000].into_iter().filter(|_| is_result)) {
+                let mut gateway = Gateway::new(in_fleet);
+                gateway.attempt("w", 3, 0);
+                gateway.report(at - 100);
+                gateway.finish("w", JOB.0, outcome, at);
+                assert_eq!(gateway.attempt("w", 3, 9_000), 0, "{in_fleet} {outcome:?} {at}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_extended_attempt_counts_only_after_its_new_deadline() {
+    for (offered_at, expected) in [(5_000, 0), (10_500, 1)] {
+        let mut gateway = Gateway::new(true);
+        gateway.attempt("w", 3, 0);
+        let extended = Outcome::Extended(Millis(10_000));
+        let result = JobResult::without_reply(TenantId::of("default"), JOB, extended, Millis(500));
+        let broker_deadline = Some(Millis(10_500 + AHEAD));
+        gateway.seen.finished(JobResult { broker_deadline, ..result }, None);
+        assert_eq!(gateway.attempt("w", 3, offered_at), expected);
+    }
+}
+
+#[test]
+fn a_fleet_adds_up_the_timeouts_of_a_job_until_it_gets_a_result() {
+    let [mut first, mut second] = [true; 2].map(Gateway::new);
+    first.attempt("a", 3, 0);
+    second.attempt("b", 3, 2_000);
+    first.attempt("a", 3, 4_000);
+    let fleet = Report::merge([first.report(20_000), second.report(20_000)]);
+    let expected = JobTimeouts {
+        job_key: "7".into(),
+        process_instance_key: "5".into(),
+        tenant: DEFAULT_TENANT.into(),
+        timeouts: 3,
+        workers: vec!["a".into(), "b".into()],
+        last_ms_ago: 14_980,
+        timeout_ms: TIMEOUT,
+    };
+    assert_eq!(fleet.job_types[0].timed_out, [expected]);
+    second.finish("b", JOB.0, Outcome::Completed, 21_000);
+    assert_eq!(second.listed(21_000), []);
+    first.seen.forwarded(second.ledger.take_results_to_forward().remove(0));
+    assert_eq!(first.listed(21_000), []);
+}
+
+#[test]
+fn a_hanging_job_is_listed_among_very_many_that_have_timed_out_once() {
+    let mut gateway = Gateway::new(false);
+    let job = |key| NewJob {
+        key: Key(key),
+        tenant: DEFAULT_TENANT,
+        broker_deadline: None,
+        instance: Key(key),
+        failure_state: Some(FailureState::new(3, "")),
+        traceparent: None,
+        watch: None,
+    };
+    let many = Vec::from_iter((100..25_100).map(job));
+    gateway.seen.activated(worker("t", "w"), many.into_iter(), Millis(TIMEOUT), Millis(0));
+    gateway.attempt("w", 3, 0);
+    gateway.attempt("w", 3, 2_000);
+    let listed = gateway.listed(4_000);
+    assert_eq!(listed.len(), JobTimeouts::LISTED_MAX);
+    assert_eq!((listed[0].job_key.as_str(), listed[0].timeouts), ("7", 2));
+    let is_kept = |key| {
+        let (physical_tenant, failure_state) = (TenantId::of("default"), FailureState::new(3, ""));
+        let offer = Offer { key, physical_tenant, failure_state, activated_at: Millis(0) };
+        gateway.ledger.may_have_timed_out(&offer)
+    };
+    assert_eq!((0..30_000).map(Key).filter(|key| is_kept(*key)).count(), 20_000);
+}

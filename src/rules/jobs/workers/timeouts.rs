@@ -1,0 +1,133 @@
+//! Counts how often each job has timed out since it last failed.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::observations::{Activation, JobResult, TenantId, Worker};
+use super::table::id;
+use beegate_model::{DEFAULT_TENANT, Key, Millis};
+use beegate_rest_model::timeouts::JobTimeouts;
+
+/// Beyond this many jobs, those whose last timeout is the oldest are dropped.
+const JOBS_MAX: usize = 20_000;
+
+/// A digest of a job's retries and error. If a broker offers the job with another one, somebody has
+/// failed it meanwhile, perhaps through a gateway that we do not see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailureState(u32);
+
+impl FailureState {
+    /// For a job with these retries and this error message.
+    pub fn new(retries: i32, error: &str) -> Self {
+        let error = if error.is_empty() { 0 } else { id(&error) as u32 };
+        Self(error ^ retries.cast_unsigned())
+    }
+}
+
+#[derive(Debug)]
+struct Entry {
+    state: FailureState,
+    instance: Key,
+    tenant: Option<Arc<str>>,
+    count: u32,
+    /// The last few different workers, the latest last.
+    workers: Vec<Arc<Worker>>,
+    last: Millis,
+    /// How long its last attempt took.
+    timeout: Millis,
+}
+
+impl Entry {
+    fn report(&self, key: Key, now: Millis) -> JobTimeouts {
+        JobTimeouts {
+            job_key: key.to_string(),
+            process_instance_key: self.instance.to_string(),
+            tenant: self.tenant.as_deref().unwrap_or(DEFAULT_TENANT).to_owned(),
+            timeouts: self.count,
+            workers: self.workers.iter().map(|worker| worker.name.clone()).collect(),
+            last_ms_ago: (now - self.last).0.max(0),
+            timeout_ms: self.timeout.0,
+        }
+    }
+}
+
+/// The jobs whose last attempt at this gateway has timed out.
+#[derive(Debug, Default)]
+pub(super) struct Timeouts(BTreeMap<(Key, TenantId), Entry>);
+
+impl Timeouts {
+    pub(super) fn add(&mut self, job: &Activation) {
+        let Some(state) = job.failure_state else { return };
+        let key = (job.key, job.worker.physical_tenant);
+        let earlier = self.0.remove(&key).filter(|entry| entry.state == state);
+        let (count, mut workers) = earlier.map_or_default(|entry| (entry.count, entry.workers));
+        workers.retain(|worker| worker.id != job.worker.id);
+        workers.push(Arc::clone(&job.worker));
+        if workers.len() > JobTimeouts::WORKERS_MAX {
+            workers.remove(0);
+        }
+        let entry = Entry {
+            state,
+            instance: job.instance,
+            tenant: job.tenant.clone(),
+            count: count.saturating_add(1),
+            workers,
+            last: job.deadline,
+            timeout: job.deadline - job.since,
+        };
+        self.0.insert(key, entry);
+    }
+
+    /// Ends the count of the job that has this result.
+    pub(super) fn reset(&mut self, result: &JobResult) {
+        if let Some(physical_tenant) = result.physical_tenant {
+            self.0.remove(&(result.key, physical_tenant));
+        }
+    }
+
+    pub(super) fn contains(&self, key: Key, physical_tenant: TenantId) -> bool {
+        self.0.contains_key(&(key, physical_tenant))
+    }
+
+    /// The timeouts of a job, unless it has failed since.
+    pub(super) fn of(
+        &self,
+        key: Key,
+        physical_tenant: TenantId,
+        state: FailureState,
+        now: Millis,
+    ) -> Option<JobTimeouts> {
+        let entry = self.0.get(&(key, physical_tenant))?;
+        (entry.state == state).then(|| entry.report(key, now))
+    }
+
+    /// Drops the jobs that would have timed out again before `cutoff`.
+    pub(super) fn trim(&mut self, cutoff: Millis) {
+        self.0.retain(|_, entry| entry.last + entry.timeout >= cutoff);
+        if self.0.len() > JOBS_MAX {
+            let mut times = Vec::from_iter(self.0.iter().map(|(key, it)| Reverse((it.last, *key))));
+            let Reverse(newest_dropped) = *times.select_nth_unstable(JOBS_MAX).1;
+            self.0.retain(|key, entry| (entry.last, *key) > newest_dropped);
+        }
+    }
+
+    /// The jobs with the most timeouts, by the id of their type.
+    pub(super) fn report(&self, now: Millis) -> BTreeMap<u64, Vec<JobTimeouts>> {
+        let mut by_type = BTreeMap::<_, Vec<_>>::new();
+        for ((key, _), entry) in &self.0 {
+            if let Some(worker) = entry.workers.last() {
+                by_type.entry(worker.type_id).or_default().push((*key, entry));
+            }
+        }
+        let report = |(type_id, mut jobs): (u64, Vec<(Key, &Entry)>)| {
+            jobs.sort_by_key(|(_, entry)| {
+                let is_current = JobTimeouts::is_recent((now - entry.last).0, entry.timeout.0);
+                Reverse((is_current, entry.count))
+            });
+            jobs.truncate(JobTimeouts::LISTED_MAX);
+            (type_id, jobs.into_iter().map(|(key, entry)| entry.report(key, now)).collect())
+        };
+        by_type.into_iter().map(report).collect()
+    }
+}
