@@ -59,14 +59,14 @@ impl Handshake {
     ) -> Option<(ClientIo, Option<ClientCertificate>)> {
         let io = SocketIo::new(Rc::clone(socket), early);
         let Some((acceptor, tls, surface)) = &self.acceptor else {
-            return Some((ClientIo::Plain(io), None));
+            return Some((ClientIo::Left(io), None));
         };
         let accepting =
             acceptor.accept_with(io, |connection| connection.set_buffer_limit(Some(SEND_BUFFER)));
         let error = match timeout_at(deadline, accepting).await {
             Ok(Ok(stream)) => {
                 let certificate = ClientCertificate::of(stream.get_ref().1, tls, surface);
-                return Some((ClientIo::Tls(Box::new(stream)), certificate));
+                return Some((ClientIo::Right(Box::new(stream)), certificate));
             }
             Ok(Err(error)) => Some(error),
             Err(_elapsed) => None,

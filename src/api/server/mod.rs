@@ -18,6 +18,7 @@
 
 pub(crate) mod addresses;
 pub mod descriptors;
+pub(crate) mod filtered;
 pub mod handshakes;
 pub mod limits;
 pub(crate) mod listeners;

@@ -85,8 +85,8 @@ pub fn serve(
                 .graceful_shutdown_signal(move || end.clone().cancelled_owned())
                 .on_connect_ext(|io: &Io, data| {
                     data.insert(LastBody::default());
-                    let Either::Left(Paced { inner, pipeline, .. }) = io else { return };
-                    data.insert(Rc::clone(pipeline));
+                    let Either::Left(Paced { filter, inner }) = io else { return };
+                    data.insert(Rc::clone(&filter.pipeline));
                     if let Either::Left(plain) = inner {
                         data.insert(Arrived::at(plain.local_addr().ok()));
                     }

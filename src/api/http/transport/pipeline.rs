@@ -10,9 +10,10 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Buf as _, Bytes};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, ReadBuf};
 
 use super::scanner::Scanner;
+use crate::server::filtered::{Filter, Filtered};
 
 /// How many requests may wait for their handler.
 const WAITING_MAX: usize = 8;
@@ -34,9 +35,12 @@ impl Pipeline {
     }
 }
 
+/// A connection whose input is paced.
+pub(crate) type Paced<T> = Filtered<Pacing, T>;
+
 /// Passes the input through a [`Scanner`], and holds back the requests that have no room.
-pub(crate) struct Paced<T> {
-    pub(crate) inner: T,
+#[derive(Default)]
+pub(crate) struct Pacing {
     pub(crate) pipeline: Rc<Pipeline>,
     scanner: Scanner,
     /// Input that was read, but not scanned.
@@ -45,24 +49,25 @@ pub(crate) struct Paced<T> {
 
 impl<T> Paced<T> {
     pub(crate) fn new(inner: T) -> Self {
-        Self { inner, pipeline: Rc::default(), scanner: Scanner::default(), held: Bytes::new() }
+        Self { filter: Pacing::default(), inner }
     }
 }
 
-impl<T: AsyncRead + Unpin> AsyncRead for Paced<T> {
+impl Filter for Pacing {
     fn poll_read(
-        self: Pin<&mut Self>,
+        &mut self,
+        mut inner: Pin<&mut impl AsyncRead>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Self { inner, pipeline, scanner, held } = self.get_mut();
+        let Self { pipeline, scanner, held } = self;
         let before = buffer.filled().len();
         // Returning without bytes would signal the end of the input.
         while buffer.filled().len() == before {
             let room = WAITING_MAX - pipeline.waiting.get();
             let is_new = held.is_empty();
             if is_new {
-                ready!(Pin::new(&mut *inner).poll_read(cx, buffer))?;
+                ready!(inner.as_mut().poll_read(cx, buffer))?;
             } else if room == 0 && scanner.is_between_requests() {
                 pipeline.reader.set(Some(cx.waker().clone()));
                 return Poll::Pending;
@@ -83,36 +88,6 @@ impl<T: AsyncRead + Unpin> AsyncRead for Paced<T> {
             buffer.set_filled(before + scanned.kept);
         }
         Poll::Ready(Ok(()))
-    }
-}
-
-impl<T: AsyncWrite + Unpin> AsyncWrite for Paced<T> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.inner.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_shutdown(cx)
     }
 }
 
@@ -144,7 +119,7 @@ mod tests {
             let mut paced = Paced::new(input.as_bytes());
             assert_eq!(available(&mut paced, size), requests[..WAITING_MAX].concat());
             for request in &requests[WAITING_MAX..] {
-                paced.pipeline.advance();
+                paced.filter.pipeline.advance();
                 assert_eq!(available(&mut paced, size / 2 + 1), *request, "{size}");
             }
         }

@@ -13,10 +13,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
 use super::frames::{Scanner, kind};
+use crate::server::filtered::{Filter, Filtered};
 
 /// The maximum stream id, which no client reaches.
 const NO_STREAM: u32 = 0x7fff_ffff;
@@ -30,10 +31,12 @@ const PAUSE: Duration = Duration::from_millis(1);
 /// port. Further pauses would slow a flood down so much that it might never exceed `abuse.resets`.
 const PAUSES_MAX: usize = 30;
 
-/// An I/O wrapper that raises the stream id of each GOAWAY that it reads, and spaces out resets.
+/// A connection whose input is corrected.
+pub(crate) type GoAwayIo<T> = Filtered<Corrections, T>;
+
+/// Raises the stream id of each GOAWAY that is read, and spaces out resets.
 #[derive(Debug)]
-pub struct GoAwayIo<T> {
-    inner: T,
+pub(crate) struct Corrections {
     incoming: Scanner,
     /// What replaces the next bytes read, which are the stream id in a client's GOAWAY.
     replacement: &'static [u8],
@@ -52,9 +55,8 @@ pub struct GoAwayIo<T> {
 
 impl<T> GoAwayIo<T> {
     /// Wraps a connection whose preface has not been read yet.
-    pub fn new(inner: T) -> Self {
-        Self {
-            inner,
+    pub(crate) fn new(inner: T) -> Self {
+        let filter = Corrections {
             incoming: Scanner::of_client(),
             replacement: &[],
             newest: 0,
@@ -63,9 +65,12 @@ impl<T> GoAwayIo<T> {
             pause: None,
             pauses: 0,
             held: Bytes::new(),
-        }
+        };
+        Self { filter, inner }
     }
+}
 
+impl Corrections {
     fn must_pause(&self) -> bool {
         self.resets >= RESETS_MAX && self.pauses < PAUSES_MAX
     }
@@ -104,64 +109,34 @@ impl<T> GoAwayIo<T> {
     }
 }
 
-impl<T: AsyncRead + Unpin> AsyncRead for GoAwayIo<T> {
+impl Filter for Corrections {
     fn poll_read(
-        self: Pin<&mut Self>,
+        &mut self,
+        inner: Pin<&mut impl AsyncRead>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        if this.must_pause() {
-            ready!(this.poll_pause(cx));
+        if self.must_pause() {
+            ready!(self.poll_pause(cx));
         }
         let before = buffer.filled().len();
-        if this.held.is_empty() {
-            if Pin::new(&mut this.inner).poll_read(cx, buffer)?.is_pending() {
-                this.pauses = 0;
+        if self.held.is_empty() {
+            if inner.poll_read(cx, buffer)?.is_pending() {
+                self.pauses = 0;
                 return Poll::Pending;
             }
         } else {
-            let length = this.held.len().min(buffer.remaining());
-            buffer.put_slice(&this.held.split_to(length));
+            let length = self.held.len().min(buffer.remaining());
+            buffer.put_slice(&self.held.split_to(length));
         }
         let end = buffer.filled().len();
-        let rest = this.rewrite(buffer.filled_mut().get_mut(before..).unwrap_or_default());
+        let rest = self.rewrite(buffer.filled_mut().get_mut(before..).unwrap_or_default());
         let passed = end - rest.len();
         if !rest.is_empty() {
-            this.held = [rest, &this.held[..]].concat().into();
+            self.held = [rest, &self.held[..]].concat().into();
         }
         buffer.set_filled(passed);
         Poll::Ready(Ok(()))
-    }
-}
-
-impl<T: AsyncWrite + Unpin> AsyncWrite for GoAwayIo<T> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.inner.is_write_vectored()
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().inner).poll_flush(cx)
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().inner).poll_shutdown(cx)
     }
 }
 

@@ -9,5 +9,5 @@ pub(crate) mod close_wait;
 pub mod flood;
 pub mod frame_guard;
 pub mod frames;
-pub mod goaway;
+pub(crate) mod goaway;
 pub mod unsent;

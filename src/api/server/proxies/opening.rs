@@ -7,12 +7,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use super::header::{self, LENGTH_MAX, Read};
 use super::trusted::Proxies;
+use crate::server::filtered::{Filter, Filtered};
 use beegate_config::ProxyProtocol;
 use beegate_metrics::connections::{Connections, Reason};
 
@@ -136,61 +137,30 @@ pub(crate) async fn read_more(
 }
 
 /// A connection from which some bytes were already read.
+pub(crate) type Early<T> = Filtered<Prefix, T>;
+
+/// The bytes that were already read.
 #[derive(Debug)]
-pub(crate) struct Early<T> {
-    early: Bytes,
-    inner: T,
-}
+pub(crate) struct Prefix(Bytes);
 
 impl<T> Early<T> {
     /// Yields `early` before reading from `inner`.
     pub(crate) fn new(early: Bytes, inner: T) -> Self {
-        Self { early, inner }
+        Self { filter: Prefix(early), inner }
     }
 }
 
-impl<T: AsyncRead + Unpin> AsyncRead for Early<T> {
+impl Filter for Prefix {
     fn poll_read(
-        self: Pin<&mut Self>,
+        &mut self,
+        inner: Pin<&mut impl AsyncRead>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        if this.early.is_empty() {
-            return Pin::new(&mut this.inner).poll_read(cx, buffer);
+        if self.0.is_empty() {
+            return inner.poll_read(cx, buffer);
         }
-        let now = this.early.split_to(this.early.len().min(buffer.remaining()));
-        buffer.put_slice(&now);
+        buffer.put_slice(&self.0.split_to(self.0.len().min(buffer.remaining())));
         Poll::Ready(Ok(()))
-    }
-}
-
-impl<T: AsyncWrite + Unpin> AsyncWrite for Early<T> {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().inner).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().inner).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.inner.is_write_vectored()
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().inner).poll_flush(cx)
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().inner).poll_shutdown(cx)
     }
 }
