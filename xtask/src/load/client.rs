@@ -88,6 +88,21 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 impl Client {
     /// Opens a new connection. If its task fails, the calls fail too.
     pub async fn connect(target: &Target, load: Load, request: Request) -> Result<Self> {
+        Self::connect_for(target, load, &[request]).await
+    }
+
+    /// Opens a new connection, and makes these calls on it.
+    pub async fn after_calls(target: &Target, load: Load, requests: &[Request]) -> Result<Self> {
+        let mut client = Self::connect_for(target, load, requests).await?;
+        for request in requests {
+            client.request = request.clone();
+            client.call().await?;
+        }
+        Ok(client)
+    }
+
+    async fn connect_for(target: &Target, load: Load, requests: &[Request]) -> Result<Self> {
+        let request = requests.first().context("no request")?.clone();
         let mut headers = HeaderMap::new();
         if target.sends_java_headers {
             let java = if load.call.is_rest() { JAVA_REST_HEADERS } else { JAVA_GRPC_HEADERS };
@@ -111,7 +126,7 @@ impl Client {
         http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
         let mut socket = dial(target, target.grpc, b"h2", load.offer).await?;
         if load.indexes_token {
-            socket = with_indexing(socket, &request, &std::mem::take(&mut headers));
+            socket = with_indexing(socket, requests, &std::mem::take(&mut headers));
         }
         let (sender, connection) = http.handshake(socket).await?;
         tokio::spawn(connection);
@@ -163,16 +178,21 @@ async fn dial(
 }
 
 /// Gives each call on this socket the same headers as [`rpc`] would, from HPACK's table.
-fn with_indexing(socket: Box<dyn Socket>, request: &Request, own: &HeaderMap) -> Box<dyn Socket> {
+fn with_indexing(
+    socket: Box<dyn Socket>,
+    requests: &[Request],
+    own: &HeaderMap,
+) -> Box<dyn Socket> {
+    let paths = Vec::from_iter(requests.iter().map(|request| request.uri.path()));
     let mut headers: Vec<(&str, &[u8])> = vec![
         (":method", b"POST"),
         (":scheme", b"http"),
         (":authority", b"localhost"),
-        (":path", request.uri.path().as_bytes()),
+        (":path", paths[0].as_bytes()),
     ];
     headers.extend(own.iter().map(|(name, value)| (name.as_str(), value.as_bytes())));
     headers.extend(GRPC_HEADERS.iter().map(|(name, value)| (*name, value.as_bytes())));
-    Box::new(indexing::relay(socket, &headers))
+    Box::new(indexing::relay(socket, &headers, &paths))
 }
 
 /// Sends a call, and returns the size of the response.

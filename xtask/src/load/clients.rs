@@ -7,7 +7,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 use super::client::{Client, Target};
-use super::request::{Load, Request};
+use super::request::{Call, Load, Request};
 use super::usage::{self, CpuTimer};
 
 /// A runtime with one thread.
@@ -30,17 +30,17 @@ pub fn connection_cost(target: &Target, load: Load, duration: Duration) -> Resul
     Ok(cpu.elapsed()?.as_secs_f64() * 1e6 / f64::from(connections))
 }
 
-/// The server's memory in bytes for a connection that is idle after one call. `count` of them are
-/// measured, after half as many have filled what the server had allocated before.
-pub fn connection_memory(target: &Target, load: Load, count: usize) -> Result<f64> {
+/// The server's memory in bytes for a connection that is idle after these calls, which have the
+/// protocol of `load`. `count` of them are measured, after half as many have filled what the server
+/// had allocated before.
+pub fn connection_memory(target: &Target, load: Load, calls: &[Call], count: usize) -> Result<f64> {
     let runtime = thread()?;
-    let request = Request::new(load)?;
+    let requests = calls.iter().map(|&call| Request::new(Load { call, ..load }));
+    let requests: Vec<_> = requests.collect::<Result<_>>()?;
     let mut open = Vec::new();
     let mut memory_after = |connections: usize| -> Result<f64> {
         for _ in 0..connections {
-            let mut client = runtime.block_on(Client::connect(target, load, request.clone()))?;
-            runtime.block_on(client.call())?;
-            open.push(client);
+            open.push(runtime.block_on(Client::after_calls(target, load, &requests))?);
         }
         target.pids.iter().map(|&pid| usage::anonymous(pid)).sum()
     };

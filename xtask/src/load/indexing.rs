@@ -17,28 +17,45 @@ const HEAD: usize = 9;
 const HEADERS: u8 = 1;
 /// The index of the newest entry in the dynamic table.
 const NEWEST: usize = 62;
+/// The first byte of a literal header, by whether it enters that table.
+const INDEXED: u8 = 0x40;
+const NOT_INDEXED: u8 = 0;
 const BUFFER: usize = 256 << 10;
 
-/// The header blocks of a connection's first request, and of all later ones.
+/// The header blocks of a connection's requests.
 struct Blocks {
     first: Vec<u8>,
-    later: Vec<u8>,
+    /// One for each path, once the first block has filled the table.
+    later: Vec<Vec<u8>>,
 }
 
 impl Blocks {
     /// The headers must fit into the default table of 4,096 bytes.
-    fn new(headers: &[(&str, &[u8])]) -> Self {
+    fn new(headers: &[(&str, &[u8])], paths: &[&str]) -> Self {
         let mut first = Vec::new();
-        let mut later = Vec::new();
-        for (position, (name, value)) in headers.iter().enumerate() {
-            // A literal with a new name, which enters the table.
-            first.push(0x40);
-            push_string(&mut first, name.as_bytes());
-            push_string(&mut first, value);
-            push_integer(&mut later, 0x80, NEWEST + headers.len() - 1 - position);
+        for (name, value) in headers {
+            push_literal(&mut first, INDEXED, name, value);
         }
-        Self { first, later }
+        let later = |path: &&str| {
+            let mut block = Vec::new();
+            for (position, &(name, value)) in headers.iter().enumerate() {
+                if name == ":path" && value != path.as_bytes() {
+                    push_literal(&mut block, NOT_INDEXED, name, path.as_bytes());
+                } else {
+                    push_integer(&mut block, 0x80, NEWEST + headers.len() - 1 - position);
+                }
+            }
+            block
+        };
+        Self { first, later: paths.iter().map(later).collect() }
     }
+}
+
+/// Appends a header with a new name.
+fn push_literal(block: &mut Vec<u8>, indexing: u8, name: &str, value: &[u8]) {
+    block.push(indexing);
+    push_string(block, name.as_bytes());
+    push_string(block, value);
 }
 
 /// Appends a string without Huffman coding.
@@ -58,13 +75,14 @@ fn push_integer(block: &mut Vec<u8>, flag: u8, value: usize) {
     block.push(rest as u8);
 }
 
-/// Returns a stream for h2, on which every request gets these headers. If the relay fails, that
-/// stream closes.
+/// Returns a stream for h2, on which every request gets these headers, and the `paths` in turn. If
+/// the relay fails, that stream closes.
 pub(super) fn relay(
     socket: impl AsyncRead + AsyncWrite + Send + 'static,
     headers: &[(&str, &[u8])],
+    paths: &[&str],
 ) -> DuplexStream {
-    let blocks = Blocks::new(headers);
+    let blocks = Blocks::new(headers, paths);
     let (near, far) = tokio::io::duplex(BUFFER);
     let (requests, mut to_client) = tokio::io::split(far);
     let (responses, to_server) = tokio::io::split(socket);
@@ -89,6 +107,7 @@ async fn replace_headers(
     from.read_exact(&mut payload).await?;
     to.write_all(&payload).await?;
     let mut block = &blocks.first;
+    let mut requests = 0;
     loop {
         // Frames that h2 has written together stay in one write.
         if from.buffer().is_empty() {
@@ -104,7 +123,8 @@ async fn replace_headers(
         if head[3] == HEADERS {
             payload.clone_from(block);
             head[..3].copy_from_slice(&(block.len() as u32).to_be_bytes()[1..]);
-            block = &blocks.later;
+            requests += 1;
+            block = &blocks.later[requests % blocks.later.len()];
         }
         to.write_all(&head).await?;
         to.write_all(&payload).await?;
@@ -124,18 +144,23 @@ mod tests {
             (":path", b"/rpc"),
             ("authorization", &token),
         ];
-        assert_eq!(Blocks::new(&headers).later, [0x80 + 65, 0x80 + 64, 0x80 + 63, 0x80 + 62]);
+        let paths = ["/rpc", "/second"];
+        assert_eq!(
+            Blocks::new(&headers, &paths).later[0],
+            [0x80 + 65, 0x80 + 64, 0x80 + 63, 0x80 + 62]
+        );
 
         let (near, far) = tokio::io::duplex(BUFFER);
-        let (mut sender, connection) = h2::client::handshake(relay(near, &headers)).await.unwrap();
+        let near = relay(near, &headers, &paths);
+        let (mut sender, connection) = h2::client::handshake(near).await.unwrap();
         tokio::spawn(connection);
         let mut server = h2::server::handshake(far).await.unwrap();
-        for _ in 0..3 {
+        for path in ["/rpc", "/second", "/rpc"] {
             sender = sender.ready().await.unwrap();
             let request = http::Request::post("http://localhost/other").body(()).unwrap();
             let _open = sender.send_request(request, true).unwrap();
             let (request, _response) = server.accept().await.unwrap().unwrap();
-            assert_eq!(request.uri().path(), "/rpc");
+            assert_eq!(request.uri().path(), path);
             assert_eq!(request.headers()["authorization"], token[..]);
         }
     }
