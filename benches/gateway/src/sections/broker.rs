@@ -154,10 +154,18 @@ pub struct Broker {
 
 impl Broker {
     pub fn start(run: &Run, persistent: bool) -> Result<Self> {
+        Self::with_config(run, persistent, "")
+    }
+
+    /// Starts one with this configuration file.
+    pub fn with_config(run: &Run, persistent: bool, config: &str) -> Result<Self> {
         // Not in the system's temporary directory, which may be in memory.
         let folder = TempDir::new_in(cache()?)?;
         let setting = format!("broker.data={}", folder.path().join("data").display());
-        let settings: &[&str] = if persistent { &[&setting] } else { &[] };
+        let file = folder.path().join("config.toml");
+        std::fs::write(&file, config)?;
+        let file = format!("--config={}", file.display());
+        let settings: &[&str] = if persistent { &[&file, &setting] } else { &[&file] };
         let log = folder.path().join("beegate.log");
         let gateway = Gateway::start(&run.binary, Backend::Embedded, settings, log)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

@@ -58,6 +58,7 @@ pub const TABLES: [Table; 10] = [
         sections: &[
             ("fleets", sizes::gateways::fleets),
             ("teams", sizes::gateways::teams),
+            ("lookups", sizes::lookups::definitions),
             ("stored", sizes::embedded::stored),
             ("models", sizes::embedded::models),
         ],

@@ -3,6 +3,7 @@
 
 pub mod embedded;
 pub mod gateways;
+pub mod lookups;
 
 use std::process::Command;
 use std::time::{Duration, Instant};

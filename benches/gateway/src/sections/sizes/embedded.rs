@@ -134,7 +134,7 @@ impl Embedded {
 }
 
 /// A key, which a response has as a string or as a number.
-fn key(value: &Json) -> Result<String> {
+pub(super) fn key(value: &Json) -> Result<String> {
     match value {
         Json::String(key) => Ok(key.clone()),
         _ => Ok(value.as_i64().with_context(|| format!("{value} is no key"))?.to_string()),

@@ -4,8 +4,11 @@ use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use beegate_proto::gateway as pb;
+use pb::gateway_client::GatewayClient;
 use serde_json::Value as Json;
 use tempfile::TempDir;
+use tonic::Code;
 use xtask::gateway::http_request;
 use xtask::load::usage::CpuTimer;
 use xtask::load::{Call, Clients, Load, Mode, Rig, Security, Setup, Target};
@@ -17,7 +20,11 @@ use crate::sections::broker::TIMEOUT;
 /// A busy machine must not make a gateway refuse calls.
 const NO_SHEDDING: &str = "limits.max_queue_time=0s";
 
-const FLEETS: [Scene<Gateways>; 2] = [
+const DENY_CREATIONS: &str = "[[access.rules]]\neffect = \"deny\"\noperations = [\"start\"]\n";
+/// The ideal ratio of work for each gateway of the two fleets.
+const EACH_GATEWAY: u8 = 6;
+
+const FLEETS: [Scene<Gateways>; 3] = [
     Scene {
         sizes: [2, 12],
         start: |run, gateways| fleet(run, gateways, ""),
@@ -26,6 +33,15 @@ const FLEETS: [Scene<Gateways>; 2] = [
             ("gRPC: the same with a new idempotency key", CONSTANT, keyed_grpc_creation),
             ("REST: the same with a new idempotency key", CONSTANT, keyed_rest_creation),
         ],
+    },
+    Scene {
+        sizes: [2, 12],
+        start: |run, gateways| fleet(run, gateways, DENY_CREATIONS),
+        operations: &[(
+            "gRPC: a denied creation whose key is looked up in a fleet of N",
+            EACH_GATEWAY,
+            denied_keyed_creation,
+        )],
     },
     Scene {
         sizes: [20, 200],
@@ -202,6 +218,27 @@ fn keyed_grpc_creation(run: &Run, gateways: &Gateways) -> Result<Duration> {
 
 fn keyed_rest_creation(run: &Run, gateways: &Gateways) -> Result<Duration> {
     gateways.cost(run, Load { has_keys: true, ..Load::full(Call::RestCreate) })
+}
+
+/// An earlier attempt with the key would get its reply, so each call asks the other gateways.
+fn denied_keyed_creation(run: &Run, gateways: &Gateways) -> Result<Duration> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let address = format!("http://127.0.0.1:{}", gateways.rigs[0].gateway.grpc);
+    let mut client = runtime.block_on(GatewayClient::connect(address))?;
+    let calls = u32::try_from(run.count(500))?;
+    let cpu = CpuTimer::start(&gateways.pids())?;
+    for key in 0..calls {
+        let mut request = tonic::Request::new(pb::CreateProcessInstanceRequest {
+            bpmn_process_id: "order".to_owned(),
+            version: -1,
+            ..Default::default()
+        });
+        request.metadata_mut().insert("x-idempotency-key", key.into());
+        let result = runtime.block_on(client.create_process_instance(request));
+        let is_denied = result.as_ref().is_err_and(|it| it.code() == Code::PermissionDenied);
+        ensure!(is_denied, "expected that the rule denies a creation, got {result:?}");
+    }
+    Ok(cpu.elapsed()? / calls)
 }
 
 fn idle(run: &Run, gateways: &Gateways) -> Result<Duration> {
