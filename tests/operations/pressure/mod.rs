@@ -13,3 +13,4 @@ mod proxies;
 mod rest;
 mod restart;
 mod strangers;
+mod unread;

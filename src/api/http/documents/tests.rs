@@ -55,7 +55,7 @@ async fn content(document: Document) -> String {
     let bytes = match document.content {
         Content::Memory(bytes) => bytes.to_vec(),
         Content::File(file) => {
-            let chunks = chunks(file, document.info.size);
+            let chunks = chunks(file, document.info.size, 5);
             let whole = chunks.try_fold(Vec::new(), |mut whole, chunk| async move {
                 whole.extend_from_slice(&chunk);
                 Ok(whole)

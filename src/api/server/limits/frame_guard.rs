@@ -66,6 +66,11 @@ impl<T> FrameGuard<T> {
         }
     }
 
+    /// The counters of its connection.
+    pub(crate) fn activity(&self) -> &Arc<Activity> {
+        &self.activity
+    }
+
     /// Changes when the client resets a stream, and closes with the connection.
     pub(crate) fn resets(&mut self) -> watch::Receiver<()> {
         self.resets.get_or_insert_default().subscribe()

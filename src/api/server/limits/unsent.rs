@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 
+use actix_web::body::{BodySize, BoxBody, MessageBody as _};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -19,30 +20,60 @@ use beegate_actors::gateway::Activity;
 const FLOOR: usize = 256;
 /// How many more all connections may have together.
 const BUDGET: usize = 50_000;
-/// About what each takes, in bytes. So much of forwarded bodies counts as a further response.
+/// About what each takes, in bytes. So much of a [`Weight`] counts as a further response.
 const RESPONSE_BYTES: usize = 5 << 10;
+
+/// Memory of a response that counts for its connection until this is dropped.
+#[must_use]
+pub(crate) struct Weight {
+    bytes: usize,
+    activity: Arc<Activity>,
+}
+
+impl Weight {
+    pub(crate) fn new(bytes: usize, activity: &Arc<Activity>) -> Self {
+        activity.unsent_bytes.fetch_add(bytes, Relaxed);
+        Self { bytes, activity: Arc::clone(activity) }
+    }
+}
+
+impl Drop for Weight {
+    fn drop(&mut self) {
+        self.activity.unsent_bytes.fetch_sub(self.bytes, Relaxed);
+    }
+}
 
 /// Copies a chunk of a forwarded body, and counts it for its connection until it is sent or dropped.
 /// The original would keep the whole buffer into which it was read.
 pub(crate) fn counted(chunk: &[u8], activity: &Arc<Activity>) -> Bytes {
-    activity.unsent_bytes.fetch_add(chunk.len(), Relaxed);
-    Bytes::from_owner(Counted { chunk: chunk.into(), activity: Arc::clone(activity) })
+    with_weight(Bytes::copy_from_slice(chunk), activity)
+}
+
+/// Counts a body that was made for this response. Streams are left alone, and so is what all
+/// responses share, such as a page's file.
+pub(crate) fn counted_body(body: BoxBody, activity: &Arc<Activity>) -> BoxBody {
+    if !matches!(body.size(), BodySize::Sized(bytes) if bytes > RESPONSE_BYTES as u64) {
+        return body;
+    }
+    match body.try_into_bytes() {
+        Ok(own) if own.is_unique() => with_weight(own, activity).boxed(),
+        Ok(shared) => shared.boxed(),
+        Err(stream) => stream,
+    }
+}
+
+fn with_weight(bytes: Bytes, activity: &Arc<Activity>) -> Bytes {
+    Bytes::from_owner(Counted { _weight: Weight::new(bytes.len(), activity), bytes })
 }
 
 struct Counted {
-    chunk: Box<[u8]>,
-    activity: Arc<Activity>,
+    bytes: Bytes,
+    _weight: Weight,
 }
 
 impl AsRef<[u8]> for Counted {
     fn as_ref(&self) -> &[u8] {
-        &self.chunk
-    }
-}
-
-impl Drop for Counted {
-    fn drop(&mut self) {
-        self.activity.unsent_bytes.fetch_sub(self.chunk.len(), Relaxed);
+        &self.bytes
     }
 }
 
@@ -116,13 +147,13 @@ pub(super) struct Unsent {
     newest: u32,
     /// The client's resets since the last flush. The library keeps their streams until then.
     cancelled: usize,
-    /// Its [`counted`] chunks, in responses.
-    forwarded: usize,
+    /// The sum of its [`Weight`]s, in responses.
+    weight: usize,
 }
 
 impl Unsent {
     pub fn new(shares: &'static Mutex<Shares>) -> Self {
-        Self { shares, holder: None, open: BTreeSet::new(), newest: 0, cancelled: 0, forwarded: 0 }
+        Self { shares, holder: None, open: BTreeSet::new(), newest: 0, cancelled: 0, weight: 0 }
     }
 
     /// Records a frame from the client.
@@ -148,15 +179,15 @@ impl Unsent {
         self.cancelled = 0;
     }
 
-    /// Records how much of forwarded bodies waits.
+    /// Records the weight of its responses.
     pub fn weigh(&mut self, activity: &Activity) {
-        self.forwarded = activity.unsent_bytes.load(Relaxed) / RESPONSE_BYTES;
+        self.weight = activity.unsent_bytes.load(Relaxed) / RESPONSE_BYTES;
     }
 
     /// Updates its share, with `calls` running. Returns `false` if the connection must close. Its
     /// `task` is woken when it should call this again.
     pub fn update(&mut self, calls: usize, task: &Waker) -> bool {
-        let unsent = self.open.len() + self.cancelled + self.forwarded;
+        let unsent = self.open.len() + self.cancelled + self.weight;
         let share = unsent.saturating_sub(calls + FLOOR);
         if share == 0 && self.holder.is_none() {
             return true;
@@ -282,5 +313,21 @@ mod tests {
         drop(rest);
         unsent.weigh(&activity);
         assert_eq!(total_after_update(&mut unsent, 0), 0);
+    }
+
+    #[test]
+    fn only_a_body_that_no_other_response_shares_counts() {
+        let activity = Activity::new();
+        let stored = Bytes::from(vec![7; 9_000]);
+        let own = vec![7; 8_000].boxed();
+        let bodies = [own, stored.clone().boxed(), [7; 7_000].as_slice().boxed()];
+        let bodies = bodies.map(|body| counted_body(body, &activity));
+        assert_eq!(activity.unsent_bytes.load(Relaxed), 8_000);
+        assert_eq!(bodies.map(|body| body.size()), [8_000, 9_000, 7_000].map(BodySize::Sized));
+        assert_eq!(activity.unsent_bytes.load(Relaxed), 0);
+        assert_eq!(
+            counted_body(actix_web::body::None::new().boxed(), &activity).size(),
+            BodySize::None
+        );
     }
 }
