@@ -2,7 +2,6 @@
 //! definition's key. The embedded broker shows the definitions, and its time counts too.
 
 use std::cell::Cell;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -70,7 +69,9 @@ impl Servers for Definitions {
 impl Definitions {
     fn start(run: &Run, size: usize) -> Result<Self> {
         let broker = Broker::with_config(run, false, RULES)?;
-        Caller::connect(run, &broker)?.deploy("processes.bpmn", &processes(size)?)?;
+        let resources = (0..size).map(process).collect();
+        let request = pb::DeployResourceRequest { resources, ..Default::default() };
+        broker.runtime.block_on(Caller::connect(run, &broker)?.grpc.deploy_resource(request))?;
         // That may outlast an unused connection.
         broker.settle(run)?;
         let mut caller = Caller::connect(run, &broker)?;
@@ -106,18 +107,14 @@ impl Definitions {
     }
 }
 
-/// Processes whose instances end at once.
-fn processes(count: usize) -> Result<String> {
-    let mut model =
-        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="bench">"#
-            .to_owned();
-    for n in 0..count {
-        write!(
-            model,
-            r#"<process id="process-{n}" isExecutable="true"><startEvent id="s{n}"/></process>"#
-        )?;
-    }
-    Ok(model + "</definitions>")
+/// A file with a process whose instances end at once.
+fn process(number: usize) -> pb::Resource {
+    let model = format!(
+        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="bench">
+           <process id="process-{number}" isExecutable="true"><startEvent id="start"/></process>
+           </definitions>"#
+    );
+    pb::Resource { name: format!("process-{number}.bpmn"), content: model.into() }
 }
 
 fn key_of(caller: &mut Caller<'_>, process: &str) -> Result<i64> {
