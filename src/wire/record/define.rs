@@ -57,13 +57,21 @@ macro_rules! record {
             fn read(
                 input: &mut $crate::msgpack::Reader<'_>,
             ) -> Result<Self, $crate::error::DecodeError> {
+                Self::read_after(input, None)
+            }
+
+            fn read_after(
+                input: &mut $crate::msgpack::Reader<'_>,
+                previous: Option<&Self>,
+            ) -> Result<Self, $crate::error::DecodeError> {
                 $(let mut $field: Option<$ty> = None;)*
                 $($(let mut $added: Option<$nty> = None;)*)?
                 let mut left = input.map()?;
                 // Brokers write all properties in the declared order: one comparison for each.
                 $(
                     if left > 0 && input.name_if($property) {
-                        let value = <$ty as $crate::record::property::Property>::read(input)
+                        let previous = previous.map(|record| &record.$field);
+                        let value = <$ty as $crate::record::property::Property>::read_after(input, previous)
                             .map_err(|e| e.in_property($property))?;
                         $field = Some(value);
                         left -= 1;
@@ -72,7 +80,8 @@ macro_rules! record {
                 for _ in 0..left {
                     match input.str_bytes()? {
                         $(name if name == $property.as_bytes() => {
-                            let value = <$ty as $crate::record::property::Property>::read(input)
+                            let previous = previous.map(|record| &record.$field);
+                            let value = <$ty as $crate::record::property::Property>::read_after(input, previous)
                                 .map_err(|e| e.in_property($property))?;
                             $field = Some(value);
                         })*

@@ -39,6 +39,12 @@ pub trait Property: Sized {
 
     /// Reads a value.
     fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError>;
+
+    /// Reads a value in a list, whose `previous` element often has the same one.
+    #[inline]
+    fn read_after(input: &mut Reader<'_>, _previous: Option<&Self>) -> Result<Self, DecodeError> {
+        Self::read(input)
+    }
 }
 
 /// A map with a fixed set of properties.
@@ -126,6 +132,15 @@ impl Property for Name {
     fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.str().map(Self::new)
     }
+
+    /// A comparison costs less than checking for UTF-8, and a clone shares a long name.
+    fn read_after(input: &mut Reader<'_>, previous: Option<&Self>) -> Result<Self, DecodeError> {
+        let name = input.str_bytes()?;
+        match previous {
+            Some(previous) if previous.as_bytes() == name => Ok(previous.clone()),
+            _ => input.checked(name).map(Self::new),
+        }
+    }
 }
 
 impl Property for Symbol {
@@ -162,7 +177,7 @@ impl<T: Property> Property for Vec<T> {
         let len = input.list::<T>()?;
         let mut elements = Vec::with_capacity(len);
         for _ in 0..len {
-            elements.push(T::read(input)?);
+            elements.push(T::read_after(input, elements.last())?);
         }
         Ok(elements)
     }
@@ -218,6 +233,16 @@ mod tests {
             let read = JobRecord::from_bytes(&sent.to_bytes()).unwrap().element_id;
             assert_eq!((read.as_str(), read.is_heap_allocated()), (name.as_str(), is_allocated));
         }
+    }
+
+    #[test]
+    fn the_jobs_of_a_batch_share_a_long_name_and_keep_different_ones() {
+        let names = ["a".repeat(30), "a".repeat(30), "a".repeat(29) + "b", "c".to_owned()];
+        let jobs = names.map(|name| JobRecord { element_id: name.into(), ..Default::default() });
+        let sent = JobBatchRecord { jobs: jobs.into(), ..Default::default() };
+        let read = JobBatchRecord::from_bytes(&sent.to_bytes()).unwrap();
+        assert_eq!(read, sent);
+        assert_eq!(read.jobs[0].element_id.as_ptr(), read.jobs[1].element_id.as_ptr());
     }
 
     #[test]
