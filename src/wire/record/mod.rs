@@ -46,7 +46,7 @@ pub use job::{
 };
 pub use message::{MessageCorrelationRecord, MessageRecord};
 pub use process_instance::{
-    ActivateInstruction, BusinessIdRecord, CreationInstructions, CreationLabels,
+    ActivateInstruction, BusinessIdRecord, CreationInstructions, CreationLabels, CreationReply,
     CreationVersionTag, MappingInstruction, ModificationByElement, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord,

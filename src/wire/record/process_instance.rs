@@ -33,6 +33,18 @@ record! {
         variables: Document = "variables" or Document::empty();
     }
 
+    /// What a client gets of the reply to a creation, whether its result was awaited or not.
+    pub struct CreationReply {
+        bpmn_process_id: String = "bpmnProcessId" or String::new();
+        process_definition_key: i64 = "processDefinitionKey" or -1;
+        process_instance_key: i64 = "processInstanceKey" or -1;
+        version: i32 = "version" or -1;
+        variables: Document = "variables" or Document::empty();
+        tenant_id: String = "tenantId" or DEFAULT_TENANT.to_owned();
+        tags: Vec<String> = "tags" or Vec::new();
+        business_id: String = "businessId" or String::new();
+    }
+
     /// An element instance; for CANCEL only its key matters.
     pub struct ProcessInstanceRecord {
         bpmn_element_type: Symbol = "bpmnElementType" or Symbol::Borrowed("UNSPECIFIED");
@@ -88,7 +100,7 @@ record! {
         mapping_instructions: Vec<MappingInstruction> = "mappingInstructions" or Vec::new();
     }
 
-    /// The tags (8.8) and business id (8.9) in a creation or result record.
+    /// The tags (8.8) and business id (8.9) in a creation record.
     pub struct CreationLabels {
         tags: Vec<String> = "tags" or Vec::new();
         business_id: String = "businessId" or String::new();

@@ -11,11 +11,10 @@ use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
-    ActivateInstruction, BusinessIdRecord, CreationLabels, MappingInstruction, MoveInstruction,
+    ActivateInstruction, BusinessIdRecord, CreationReply, MappingInstruction, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
-    ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord,
-    RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
-    VariableInstruction,
+    ProcessInstanceModificationRecord, ProcessInstanceRecord, RuntimeInstruction, StartInstruction,
+    TerminateByElement, TerminateInstruction, VariableInstruction,
 };
 use pb::modify_process_instance_request as modification;
 use pb::process_instance_creation_runtime_instruction::Instruction;
@@ -80,16 +79,15 @@ pub fn create(
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
 pub fn created(reply: &Reply) -> Result<pb::CreateProcessInstanceResponse, GatewayError> {
-    let record: ProcessInstanceCreationRecord = read(reply)?;
-    let CreationLabels { tags, business_id } = read(reply)?;
+    let record: CreationReply = read(reply)?;
     Ok(pb::CreateProcessInstanceResponse {
         process_definition_key: record.process_definition_key,
         bpmn_process_id: record.bpmn_process_id,
         version: record.version,
         process_instance_key: record.process_instance_key,
         tenant_id: record.tenant_id,
-        tags,
-        business_id: (!business_id.is_empty()).then_some(business_id),
+        tags: record.tags,
+        business_id: Some(record.business_id).filter(|id| !id.is_empty()),
     })
 }
 
@@ -124,8 +122,7 @@ pub fn create_with_result(
 pub fn created_with_result(
     reply: &Reply,
 ) -> Result<pb::CreateProcessInstanceWithResultResponse, GatewayError> {
-    let record: ProcessInstanceResultRecord = read(reply)?;
-    let CreationLabels { tags, business_id } = read(reply)?;
+    let record: CreationReply = read(reply)?;
     Ok(pb::CreateProcessInstanceWithResultResponse {
         process_definition_key: record.process_definition_key,
         bpmn_process_id: record.bpmn_process_id,
@@ -133,8 +130,8 @@ pub fn created_with_result(
         process_instance_key: record.process_instance_key,
         variables: document_json(&record.variables)?,
         tenant_id: record.tenant_id,
-        tags,
-        business_id: (!business_id.is_empty()).then_some(business_id),
+        tags: record.tags,
+        business_id: Some(record.business_id).filter(|id| !id.is_empty()),
     })
 }
 
