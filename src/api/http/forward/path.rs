@@ -13,6 +13,9 @@ const DECODING_DEPTH: usize = 3;
 ///
 /// Returns `None` for a path that climbs above the root or hides a dot segment.
 pub(super) fn normalise(path: &str) -> Option<String> {
+    if is_plain(path) {
+        return Some(path.to_owned());
+    }
     let mut segments = Vec::new();
     for raw in path.strip_prefix('/')?.split('/') {
         let decoded = percent_decode_str(raw).decode_utf8_lossy();
@@ -33,6 +36,16 @@ pub(super) fn normalise(path: &str) -> Option<String> {
 /// Whether `path` is `prefix` or lies below it.
 pub(super) fn is_under(path: &str, prefix: &str) -> bool {
     path.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Whether a path is normal at first sight, as nearly all are.
+fn is_plain(path: &str) -> bool {
+    let is_plain = |segment: &[u8]| {
+        !matches!(segment, b"" | b"." | b"..")
+            && segment.iter().all(|it| is_unreserved((*it).into()))
+    };
+    let rest = path.as_bytes().strip_prefix(b"/");
+    rest.is_some_and(|rest| rest.split(|byte| *byte == b'/').all(is_plain))
 }
 
 fn is_unreserved(c: char) -> bool {
@@ -58,6 +71,8 @@ mod tests {
     fn equivalent_spellings_have_one_form() {
         for (given, expected) in [
             ("/", "/"),
+            ("/v2/users/a.b", "/v2/users/a.b"),
+            ("/v2/users/.", "/v2/users"),
             ("//v2///users/./a", "/v2/users/a"),
             ("/v2/../actuator", "/actuator"),
             ("/v2/%2e%2E/actuator/", "/actuator/"),
