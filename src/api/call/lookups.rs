@@ -387,8 +387,9 @@ fn scope_of_session(gateway: &Gateway, cookie: Cookie<'_>) -> Scope {
 /// brokers have appeared that may be of another installation.
 fn scope(gateway: &Gateway, kind: [&str; 2], caller: &[u8]) -> Scope {
     let view = gateway.view();
-    let installation = (&view.cluster_id, view.replaced_at, &view.unconfirmed_brokers);
-    // `Debug` quotes each text, so the parts cannot run into each other.
-    let place = format!("{:?}", (kind, gateway.physical_tenant(), installation));
+    let installation = (view.cluster_id.as_deref(), view.replaced_at, &view.unconfirmed_brokers);
+    // JSON quotes each text, so the parts cannot run into each other.
+    let place = serde_json::to_vec(&(kind, &**gateway.physical_tenant(), installation));
+    let place = place.expect("it has no map");
     Sha256::new().chain_update(*SALT).chain_update(place).chain_update(caller).finalize().into()
 }
