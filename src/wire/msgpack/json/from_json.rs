@@ -34,21 +34,30 @@ pub fn json_to_msgpack(text: &str, dialect: JsonDialect) -> Result<Bytes, JsonEr
 
 /// Converts the first value, and also returns the number of input bytes consumed.
 fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError> {
+    match dialect {
+        JsonDialect::Lenient => convert_in::<true>(text, dialect),
+        JsonDialect::Strict => convert_in::<false>(text, dialect),
+    }
+}
+
+/// Compiled for each dialect, because the lenient one skips the search for duplicates.
+fn convert_in<const LENIENT: bool>(
+    text: &str,
+    dialect: JsonDialect,
+) -> Result<(Bytes, usize), JsonError> {
     if text.len() > MAX_TEXT {
         return Err(JsonError::TooLong { limit: MAX_TEXT });
     }
-    if dialect == JsonDialect::Lenient && text.trim_start().is_empty() {
+    if LENIENT && text.trim_start().is_empty() {
         return Ok((Bytes::from_static(&[EMPTY_MAP]), text.len()));
     }
     let mut out = Vec::with_capacity(text.len() + MAX_STR_HEADER + WINDOW);
     let mut patches = Patches::default();
-    let lenient = dialect == JsonDialect::Lenient;
-    let pos = if lenient && text.starts_with('\u{feff}') { 3 } else { 0 };
-    let mut converter = Converter {
+    let pos = if LENIENT && text.starts_with('\u{feff}') { 3 } else { 0 };
+    let mut converter = Converter::<LENIENT> {
         json: text,
         text: text.as_bytes(),
         pos,
-        lenient,
         out: Output::new(&mut out, text.len()),
     };
     match converter.run(dialect.max_depth(), &mut patches) {
@@ -102,27 +111,26 @@ impl Open {
     }
 }
 
-struct Converter<'a> {
+struct Converter<'a, const LENIENT: bool> {
     json: &'a str,
     /// The bytes of `json`.
     text: &'a [u8],
     pos: usize,
-    lenient: bool,
     out: Output<'a>,
 }
 
 // Everything is inlined so that the positions stay in registers.
-impl Converter<'_> {
+impl<const LENIENT: bool> Converter<'_, LENIENT> {
     #[inline(always)]
     fn run(&mut self, limit: usize, patches: &mut Patches) -> Result<(), Stop> {
         let mut inner = Open::default();
         let mut outer = Vec::new();
         // Output offsets of the entries of the open maps, recorded only to find duplicates.
-        let mut entries = Vec::with_capacity(if self.lenient { 0 } else { 32 });
+        let mut entries = Vec::with_capacity(if LENIENT { 0 } else { 32 });
         loop {
             inner.size += 1;
             if inner.is_map {
-                if !self.lenient {
+                if !LENIENT {
                     entries.push(self.out.len() as u32);
                 }
                 self.name()?;
@@ -179,7 +187,7 @@ impl Converter<'_> {
     fn name(&mut self) -> Result<(), Stop> {
         if self.consume(b'"') {
             self.string(b'"')?;
-        } else if self.lenient && self.consume(b'\'') {
+        } else if LENIENT && self.consume(b'\'') {
             self.any_string(b'\'')?;
         } else {
             return self.fault("a quoted name was expected");
@@ -203,7 +211,7 @@ impl Converter<'_> {
             Some(b't') => self.word(b"true", 0xc3)?,
             Some(b'f') => self.word(b"false", 0xc2)?,
             Some(b'n') => self.word(b"null", NIL)?,
-            Some(b'\'') if self.lenient => {
+            Some(b'\'') if LENIENT => {
                 self.pos += 1;
                 self.any_string(b'\'')?;
             }

@@ -45,7 +45,7 @@ impl From<Fault> for Stop {
 
 /// Parses the number at `start`, and returns it with its end. A `top_level` number must be followed
 /// by whitespace or the end of the input.
-#[inline]
+#[inline(always)]
 pub(super) fn number(json: &str, start: usize, top_level: bool) -> Result<(Number, usize), Stop> {
     let bytes = json.as_bytes();
     let negative = bytes.get(start) == Some(&b'-');
