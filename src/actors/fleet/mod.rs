@@ -9,6 +9,7 @@
 //! It loses only the list of vanished gateways.
 
 mod board;
+pub(crate) mod client;
 mod handle;
 #[cfg(test)]
 mod tests;
