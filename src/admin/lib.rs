@@ -12,6 +12,7 @@
 mod access;
 mod access_rules;
 mod actors;
+mod attempts;
 mod audit;
 mod auth_metrics;
 mod backlog;
@@ -277,6 +278,7 @@ impl Admin {
             Endpoint::EndSession => sessions::end(request, gateway, variable),
             Endpoint::Workers => workers::all(request, gateway, backlog).await,
             Endpoint::DisconnectWorker => workers::delete(request, gateway, variable).await,
+            Endpoint::Attempts => attempts::list(request, gateway, variable).await,
             Endpoint::JobRules => job_types::all(gateway),
             Endpoint::JobType => job_type::details(request, gateway, backlog, variable).await,
             Endpoint::ChangeJobRule => {

@@ -36,6 +36,8 @@ pub(super) static ROUTES: &[Route] = &[
         .listed("job types and their workers in the whole fleet: ?job_type=, ?scope=local"),
     any(DecodedRest("/workers/{name}"), Endpoint::DisconnectWorker)
         .listed("DELETE closes the connections of this worker: ?job_type=, ?scope=local"),
+    get(DecodedSegment("/attempts/{key}"), Endpoint::Attempts)
+        .listed("the attempts at the jobs of a process instance: ?physical_tenant="),
     get(Exact("/job-types"), Endpoint::JobRules)
         .listed("the pauses, limits and circuit breakers of job types"),
     any(DecodedSegment("/job-types/{type}"), Endpoint::JobType)
@@ -92,6 +94,7 @@ pub(super) enum Endpoint {
     EndSession,
     Workers,
     DisconnectWorker,
+    Attempts,
     JobRules,
     JobType,
     ChangeJobRule,

@@ -57,6 +57,14 @@ pub fn split(path: &str) -> (&str, &str) {
     named.unwrap_or((DEFAULT_PHYSICAL_TENANT, path))
 }
 
+/// A `/v2` path in a physical tenant. Clusters before 8.10 do not know the default one's prefix.
+pub(crate) fn join(physical_tenant: &str, path: &str) -> String {
+    match physical_tenant {
+        DEFAULT_PHYSICAL_TENANT => path.to_owned(),
+        name => format!("{PATH}{name}{path}"),
+    }
+}
+
 /// The physical tenant at the start of any path, unless it is the default one.
 pub(crate) fn named_in(path: &str) -> Option<&str> {
     written_in(path).filter(|name| *name != DEFAULT_PHYSICAL_TENANT)

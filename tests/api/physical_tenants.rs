@@ -231,6 +231,29 @@ async fn a_search_is_forwarded_only_to_the_physical_tenant_in_which_its_caller_h
 }
 
 #[tokio::test]
+async fn attempts_need_the_instance_from_their_own_physical_tenant() {
+    let mut config = config();
+    config.rest.reads_from = vec![harness::mock::serve(|request| {
+        let instance = json!({"processInstanceKey": "7", "processDefinitionKey": "1",
+            "processDefinitionId": "p", "state": "ACTIVE", "tenantId": "<default>"});
+        match request.path.as_str() {
+            "/physical-tenants/billing/v2/process-instances/7" | "/v2/process-instances/8" => {
+                harness::mock::Response::json(&instance)
+            }
+            "/v2/process-instances/9" => harness::mock::Response::new(302),
+            _ => harness::mock::Response::new(404),
+        }
+    })];
+    let (fixture, _default, _billing) = two_tenants(config).await;
+    for (prefix, key, status) in
+        [("/physical-tenants/billing", 7, 200), ("", 7, 404), ("", 8, 502), ("", 9, 502)]
+    {
+        let path = format!("{prefix}/v2/process-instances/{key}/attempts");
+        assert_eq!(get(fixture.rest, &path).await.status, status, "{path}");
+    }
+}
+
+#[tokio::test]
 async fn metrics_distinguish_physical_tenants() {
     let (fixture, _default, _billing) = two_tenants(config()).await;
     let mut client = fixture.client().await;

@@ -24,7 +24,15 @@ async fn searches_give_the_same_tree_as_the_broker() {
     let own = call(&dev, "", &format!("GET /v2/process-instances/{key}/tree"), json!({})).await;
     assert_eq!(own.1["items"].as_array().map(Vec::len), Some(11));
     let request = format!("POST /page/instances/{key}/nodes");
-    assert_eq!(call(&dev, "", &request, json!({"selected": []})).await, own);
+    for is_embedded in [false, true] {
+        let options = json!({"selected": [], "isEmbedded": is_embedded});
+        let mut tree = call(&dev, "", &request, options).await;
+        let nodes = tree.1["items"].as_array_mut().expect("nodes").iter_mut();
+        let times = nodes.filter_map(|node| node.as_object_mut()?.remove("times"));
+        let attempts = times.filter_map(|times| times["attempts"].as_array().map(Vec::len));
+        assert_eq!(attempts.sum::<usize>(), 1, "a called instance has had an attempt");
+        assert_eq!(tree, own);
+    }
 }
 
 #[tokio::test]

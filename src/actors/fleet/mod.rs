@@ -6,7 +6,7 @@
 //! [`beegate_fleet`].
 //!
 //! Invariant: the view is derived from the members' properties, so a restarted actor rebuilds it.
-//! It loses only the list of vanished gateways.
+//! It loses only what it knew of departed gateways.
 
 mod board;
 pub(crate) mod client;

@@ -12,6 +12,7 @@
 //! admin port never waits for one.
 
 pub(crate) mod actor;
+mod attempts;
 pub(crate) mod handle;
 mod handover;
 mod metrics;

@@ -58,12 +58,14 @@ pub(super) enum Body {
 /// What serves an endpoint.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Handler {
-    /// Reads the whole body, and runs an action. The gateway itself can call only these endpoints.
+    /// Reads the whole body, and runs an action. The gateway itself can call these endpoints.
     Action(Action),
     /// Runs an operation on documents, which streams their content.
     Documents(DocumentAction),
     /// Runs an operation for the web page, as several calls of the REST API.
     Page(PageAction),
+    /// Lists the attempts at the jobs of an instance, if the cluster lets the caller read that.
+    Attempts,
     /// Returns the OpenAPI document.
     OpenApi,
 }
@@ -182,7 +184,7 @@ impl Endpoint {
             }
             Handler::Documents(_) => CallKind::ChangeDocuments,
             // Each of its commands has a log entry of its own.
-            Handler::Page(_) => CallKind::Forwarded { changes: false },
+            Handler::Page(_) | Handler::Attempts => CallKind::Forwarded { changes: false },
             Handler::OpenApi => CallKind::State,
         }
     }
@@ -209,7 +211,7 @@ impl Endpoint {
                 | Action::Markdown
                 | Action::Spellings,
             ) => false,
-            Handler::Action(_) => true,
+            Handler::Action(_) | Handler::Attempts => true,
             Handler::Documents(_) | Handler::Page(_) | Handler::OpenApi => false,
         }
     }

@@ -9,9 +9,13 @@ use serde_json::json;
 use super::listing::report_omitted;
 use crate::client::{Client, not_ended, open_tasks};
 use crate::error::CallError;
-use crate::output::{cell, explanation, json_line, print, print_json, shortened, table, tree};
+use crate::output::{
+    attempts, cell, explanation, json_line, print, print_json, shortened, table, tree,
+};
+use beegate_operations::attempts::add_times;
 use beegate_operations::tree::{Searcher, open_incidents};
 use beegate_operations::{ITEMS_MAX, Rest as _, if_served, waits};
+use beegate_rest_model::attempts::Attempts;
 use beegate_rest_model::explanation::Explanation;
 use beegate_rest_model::items::{
     Element, Incident, Instance, Job, Subscription, UserTask, Variable,
@@ -43,6 +47,8 @@ struct Description {
     /// Including those of called processes.
     incidents: Vec<Whole<Incident>>,
     jobs: Vec<Whole<Job>>,
+    /// Only beegate records them.
+    attempts: Option<Whole<Attempts>>,
     user_tasks: Vec<Whole<UserTask>>,
     message_subscriptions: Vec<Whole<Subscription>>,
     variables: Object,
@@ -53,10 +59,10 @@ struct Description {
 
 pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError> {
     let instance = client.find_instance(key).await?;
-    let explanation: Option<Whole<_>> =
+    let explanation: Option<Whole<Explanation>> =
         if_served(client.get(&format!("process-instances/{key}/explanation")).await)?;
     if !client.json {
-        print(text(client, &instance, explanation.as_deref()).await?);
+        print(text(client, &instance, explanation.map(|whole| whole.known)).await?);
         return Ok(ExitCode::SUCCESS);
     }
     // Of a long history, the end matters most.
@@ -70,6 +76,7 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
         element_instances: elements.items.into_iter().rev().collect(),
         incidents: open_incidents(client, key).await?,
         jobs: client.all(own("endTime", not_ended())).await?,
+        attempts: if_served(client.get(&format!("process-instances/{key}/attempts")).await)?,
         user_tasks: client.all(own("state", open_tasks())).await?,
         message_subscriptions,
         variables: client.variables(key).await?,
@@ -112,7 +119,7 @@ async fn locals(client: &Client, key: Key, max: usize) -> Result<BTreeMap<Key, O
 async fn text(
     client: &Client,
     instance: &Instance,
-    explained: Option<&Explanation>,
+    mut explained: Option<Explanation>,
 ) -> Result<String, CallError> {
     let key = instance.process_instance_key;
     let version = cell(&instance.process_definition_version);
@@ -130,11 +137,14 @@ async fn text(
     let facts = facts.0.iter().filter(|(_, value)| cell(value) != "-");
     let mut out: String =
         facts.map(|(name, fact)| format!("{name:<12} {}\n", cell(fact))).collect();
-    let tree = match explained {
-        Some(explained) => &explained.tree,
-        None => &Searcher::new(client).tree(key, &[], wall()).await?,
+    let is_searched = explained.is_none();
+    let tree = match &mut explained {
+        Some(explained) => &mut explained.tree,
+        None => &mut Searcher::new(client).tree(key, &[], wall()).await?,
     };
+    add_times(client, tree, is_searched, wall()).await;
     out += &tree::text(tree, &client.statuses_of(tree).await);
+    out += &attempts::text(tree);
     let mut scopes = vec![(String::new(), client.variables(key).await?)];
     for (scope, variables) in locals(client, key, LOCALS_MAX).await? {
         let node = tree.items.iter().find(|node| node.key == scope);
@@ -151,8 +161,8 @@ async fn text(
         })
     }));
     let unexplained = "\nOnly the embedded broker explains gateways, messages and variables.\n\
-        A cluster does not report whether a worker has taken a job, or when a backoff ends.\n";
-    Ok(out + &explained.map_or(unexplained.to_owned(), explanation::text))
+        A cluster does not report when a backoff ends.\n";
+    Ok(out + &explained.as_ref().map_or(unexplained.to_owned(), explanation::text))
 }
 
 fn tool_row(Tool { element_id, element_name, parameters }: &Tool) -> Object {

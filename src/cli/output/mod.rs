@@ -1,5 +1,6 @@
 //! What commands print: text, tables and JSON, and the API's trees and explanations as text.
 
+pub(crate) mod attempts;
 pub(crate) mod explanation;
 pub(crate) mod hints;
 pub(crate) mod terminal;

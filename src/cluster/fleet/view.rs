@@ -1,9 +1,9 @@
 //! The fleet's membership, derived from gossip.
 //!
-//! Invariant: apart from the vanished gateways, the view depends only on the members' current
+//! Invariant: apart from the departed gateways, the view depends only on the members' current
 //! properties and on when each value was first seen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
@@ -169,6 +169,8 @@ pub struct FleetView {
     pub unauthenticated: Vec<UnauthenticatedPeer>,
     /// The gateways that failed in the last five minutes, and have not returned.
     pub vanished: Vec<VanishedGateway>,
+    /// When a gateway last stopped, failed or was replaced by a restart.
+    pub last_departure: Option<Millis>,
 }
 
 impl FleetView {
@@ -340,7 +342,11 @@ impl Fleet {
             return false;
         }
         let shape_changed = !alike(&|(one, two)| one.shape() == two.shape());
+        let process = |one: &FleetMember| (one.gossip_id.clone(), one.announcement.started);
+        let running = BTreeSet::from_iter(members.iter().map(process));
+        let has_departure = old.members.iter().any(|it| !it.own && !running.contains(&process(it)));
         self.view = Arc::new(FleetView {
+            last_departure: has_departure.then_some(now).or(old.last_departure),
             version: old.version + 1,
             shape: old.shape + u64::from(shape_changed),
             cluster_id: self.cluster_id.clone(),

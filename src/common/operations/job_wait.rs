@@ -35,8 +35,14 @@ fn locked_until(job: &Job, now: Millis) -> Option<Millis> {
     (is_current && deadline > now).then_some(deadline)
 }
 
-/// `recorded` is `None` on a cluster.
-pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, is_suspended: bool, now: Millis) -> Wait {
+/// `recorded` is `None` on a cluster, unless a gateway has the running attempt.
+pub(crate) fn of(
+    job: &Job,
+    worker: Option<&str>,
+    recorded: Option<&Attempts>,
+    is_suspended: bool,
+    now: Millis,
+) -> Wait {
     let searched = Attempts { locked_until: locked_until(job, now), ..Attempts::default() };
     let Attempts { locked_until, retry_at, timeouts } = *recorded.unwrap_or(&searched);
     let (delay, error) = split_error(job.error_message.as_deref().unwrap_or_default());
@@ -49,7 +55,7 @@ pub(crate) fn of(job: &Job, recorded: Option<&Attempts>, is_suspended: bool, now
     if is_suspended {
         parts.push(format!("the resumption of its instance, which is suspended with {its_job}"));
     } else if locked_until.is_some() {
-        parts.push(match job.worker.as_deref().unwrap_or_default() {
+        parts.push(match worker.unwrap_or_default() {
             "" => format!("the worker that has {its_job}"),
             worker => format!("the worker '{worker}', which has {its_job}"),
         });

@@ -3,6 +3,7 @@
 //! They reach the API through [`Rest`]. The commands implement it with an HTTP client. The gateway
 //! implements it for its web page and its MCP server, with calls on behalf of their caller.
 
+pub mod attempts;
 mod connector;
 pub mod incidents;
 pub mod job_wait;

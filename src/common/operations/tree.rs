@@ -40,7 +40,7 @@ pub fn arrange(mut nodes: Vec<Node>) -> Tree {
         items.push(node);
     }
     let is_truncated = items.iter().any(|node| node.omitted_children > 0);
-    Tree { items, is_truncated, stopped_clock: None }
+    Tree { items, is_truncated, stopped_clock: None, attempt_notices: Vec::new() }
 }
 
 /// The items of the searches that belong to nodes.

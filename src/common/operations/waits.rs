@@ -105,7 +105,7 @@ fn job(job: &Job, facts: &Facts<'_>) -> Wait {
         return user_task(job.task_header("assignee"), None, Some(job.job_key));
     }
     let attempts = facts.recorded.as_ref().and_then(|recorded| recorded.attempts.get(&job.job_key));
-    job_wait::of(job, attempts, facts.is_suspended, facts.now)
+    job_wait::of(job, job.worker.as_deref(), attempts, facts.is_suspended, facts.now)
 }
 
 fn user_task(assignee: Option<&String>, user_task_key: Option<Key>, job_key: Option<Key>) -> Wait {

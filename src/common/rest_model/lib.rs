@@ -7,6 +7,7 @@
 )]
 
 pub mod admin;
+pub mod attempts;
 pub mod callers;
 pub mod error_message;
 pub mod explanation;

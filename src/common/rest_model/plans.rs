@@ -26,9 +26,13 @@ pub struct Spellings {
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct TreeOptions {
     /// The nodes whose children are searched first.
     pub selected: Vec<Key>,
+    /// Whether to ask the embedded broker for the tree, instead of searching.
+    #[serde(default)]
+    pub is_embedded: bool,
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]

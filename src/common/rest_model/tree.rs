@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::attempts::TaskTimes;
 use crate::items::{Element, Incident, Instance, Job, State, UserTask};
 use crate::{Key, Whole};
 
@@ -16,6 +17,9 @@ pub struct Tree {
     /// If the embedded broker's clock is stopped, says so and how to start it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped_clock: Option<String>,
+    /// Sentences about the attempts that the nodes' `times` may lack.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attempt_notices: Vec<String>,
 }
 
 #[derive(Debug, Deserialize, Serialize, JsonSchema)]
@@ -54,6 +58,9 @@ pub struct Node {
     /// Only the embedded broker records them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nulls: Vec<NullResult>,
+    /// Only the web page's tree has them, for elements with jobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub times: Option<TaskTimes>,
 }
 
 /// The name of an element on one line, or its id if it has none.
@@ -86,6 +93,7 @@ impl From<Element> for Node {
             incidents: Vec::new(),
             waits: Vec::new(),
             nulls: Vec::new(),
+            times: None,
         }
     }
 }

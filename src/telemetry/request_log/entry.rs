@@ -214,6 +214,8 @@ pub struct Note {
     pub operation: Operation,
     /// The key of the entity that the call addresses.
     pub key: Option<Key>,
+    /// The process instance of the job that it addresses.
+    pub process_instance: Option<Key>,
     /// The named entity that it is about.
     pub about: Option<About>,
     /// The names of what it changes, by their field in the entry.

@@ -140,6 +140,9 @@ impl Entry {
         if let Some(key) = note.key {
             visit("key", Value::Key(key.0));
         }
+        if let Some(key) = note.process_instance {
+            visit("process_instance_key", Value::Key(key.0));
+        }
         if let Some(about) = &note.about {
             let (name, text) = about.parts();
             visit(name, Value::String(&text.marked()));

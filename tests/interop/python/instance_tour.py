@@ -7,6 +7,7 @@ test case. Screenshots go to BEEGATE_ARTIFACTS.
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -301,6 +302,31 @@ def stands_in(page: Page) -> None:
     has(page, "a null is explained", "nulls", "agnet.responseJson", "Did you mean “agent”?")
 
 
+def shows_attempts(page: Page) -> None:
+    model = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="slow" isExecutable="true">
+        <startEvent id="start" name="Ordered"/><sequenceFlow id="flow" sourceRef="start" targetRef="weigh"/>
+        <serviceTask id="weigh" name="Weigh"><extensionElements><zeebe:taskDefinition type="weigh"/>
+        </extensionElements></serviceTask></process></definitions>"""
+
+    def activate(worker: str, timeout: int) -> str:
+        poll = {"type": "weigh", "worker": worker, "timeout": timeout, "maxJobsToActivate": 1, "requestTimeout": 30000}
+        return post("jobs/activation", poll)["jobs"][0]["jobKey"]
+
+    open_new(page, "slow", model)
+    has(page, "a new task has only waited", "attempts-rows", "Weigh", "worked 0 ms", "No attempt is recorded.")
+    activate("pod-1", 1000)
+    job = activate(HOSTILE, 60000)
+    has(page, "its attempts appear", "attempts-rows", "pod-1: timed out, ", f"{HOSTILE}: running, ")
+    post(f"jobs/{job}/completion", {})
+    has(page, "and end", "attempts-rows", f"{HOSTILE}: completed, ")
+    times = page.text("attempts-rows")
+    check(re.search(r"Waited [\d.]+ m?s, worked [\d.]+ s", times), "with the task's times", times)
+    looks(page, "attempts")
+    select(page, "Ordered")
+    eventually("an element without jobs has none", lambda: page.browser.run("return attempts.hidden"))
+
+
 def opens_readable(page: Page) -> None:
     steps = "".join(
         f'<userTask id="s{n + 1}"/><sequenceFlow id="f{n}" sourceRef="s{n}" targetRef="s{n + 1}"/>' for n in range(30)
@@ -347,6 +373,7 @@ def main() -> None:
             downloads_a_test,
             tries_a_decision,
             stands_in,
+            shows_attempts,
             opens_readable,
             lists_where_large_instances_are,
             logs_in_with_any_password,

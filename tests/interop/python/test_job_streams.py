@@ -3,7 +3,8 @@
 BEEGATE_WORKERS is a JSON object of job types and the commands of their workers. Each command is given
 the gRPC address, a URL for tokens and a file to cache them in. It uses its library's OAuth provider, and
 completes its jobs. The libraries also poll, which would hide a lost stream, so the test reads the
-gateway's count of accepted pushes.
+gateway's count of accepted pushes. Each worker must also appear in the attempts of its instances, both
+for a pushed job and for one that existed before its stream.
 """
 
 import json
@@ -15,9 +16,10 @@ import time
 from contextlib import ExitStack
 from http.server import ThreadingHTTPServer
 from pathlib import Path
+from typing import Any
 
 from identity_provider import AUDIENCE, Provider, signer
-from launcher import TIMEOUT, gateway, request, until
+from launcher import TIMEOUT, Gateway, gateway, request, until
 
 WORKERS = json.loads(os.environ["BEEGATE_WORKERS"])
 TOKEN_SECONDS = 8
@@ -58,13 +60,26 @@ def wait_for_stream(front, library):
     until(f"{library} has a stream", is_registered)
 
 
+def check_attempt(front: Gateway, instance: dict[str, Any], library: str, how: str) -> None:
+    def ended() -> list[dict[str, Any]]:
+        items = request(f"{front.admin}/attempts/{instance['processInstanceKey']}")["items"]
+        return [item for item in items if item["endTime"]]
+
+    found = until(f"the attempt of {library} has ended", ended)
+    workers = request(f"{front.admin}/workers?job_type={library}")["job_types"][0]["workers"]
+    expected = [(workers[0]["name"], library, "task", "completed")]
+    assert [(item["worker"], item["type"], item["elementId"], item["outcome"]) for item in found] == expected, found
+    print(f"ok - {library} has the attempt {expected[0]} by {how}", flush=True)
+
+
 def check_push(broker, front, library, event):
     wait_for_stream(front, library)
     before = streams(front)["accepted"]
     creation = {"processDefinitionId": "work", "variables": {"library": library}, "awaitCompletion": True}
-    request(f"{broker.rest}/v2/process-instances", creation)
+    instance = request(f"{broker.rest}/v2/process-instances", creation)
     until(f"the job of {library} was pushed", lambda: streams(front)["accepted"] == before + 1)
     print(f"ok - {library} gets a push after {event}", flush=True)
+    check_attempt(front, instance, library, "a stream")
 
 
 def deploy(broker):
@@ -86,7 +101,11 @@ def main(stack):
         f"authentication.issuer={issuer_url}/realm", f"authentication.audience={AUDIENCE}",
     ]
     front = stack.enter_context(gateway(*settings))
+    waiting = {}
     for library, command in WORKERS.items():
+        # Brokers push only new jobs, so this one needs a poll.
+        creation = {"processDefinitionId": "work", "variables": {"library": library}}
+        waiting[library] = request(f"{broker.rest}/v2/process-instances", creation)
         cache = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "tokens"
         worker = subprocess.Popen([*command, front.grpc, f"{issuer_url}/token", cache], stdin=subprocess.PIPE)
         stack.callback(stack.enter_context(worker).kill)
@@ -96,6 +115,7 @@ def main(stack):
     Issuer.lifetime = 3600
     time.sleep(TOKEN_SECONDS + 2)
     for library in WORKERS:
+        check_attempt(front, waiting[library], library, "a poll")
         check_push(broker, front, library, "its token has expired")
 
     front.process.terminate()

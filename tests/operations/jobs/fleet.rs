@@ -11,7 +11,7 @@ use super::support::{DEPLOYED, QUIET, Worker, admin, change, connected, create, 
 
 pub const SECRET: &str = "the secret of this fleet";
 
-async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
+pub async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
     let (secret, previous) = secret.split_once(" replaces ").unwrap_or((secret, ""));
     let previous = format!("fleet.previous_secret={previous}");
     let name = format!("fleet.member_id={name}");
@@ -21,7 +21,7 @@ async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
     Process::with_broker(Arc::clone(broker), &settings).await
 }
 
-async fn sees(gateway: &Process, members: usize) {
+pub async fn sees(gateway: &Process, members: usize) {
     until(gateway, "/fleet", |it| it["members"].as_array().map(Vec::len) == Some(members)).await;
 }
 

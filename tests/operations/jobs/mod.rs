@@ -1,5 +1,6 @@
 //! Tests of the list of workers and of job rules, with gateways as processes.
 
+mod attempts;
 mod backlog;
 mod breaker;
 mod callers;

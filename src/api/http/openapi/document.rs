@@ -10,7 +10,7 @@ use super::super::v2::ENDPOINTS;
 use super::paths::{paths, reference};
 use beegate_config::BasePath;
 use beegate_rest_model::items::Items;
-use beegate_rest_model::{job_status, plans, schema, tree};
+use beegate_rest_model::{attempts, job_status, plans, schema, tree};
 
 const COMPONENTS: &str = include_str!("components.json");
 
@@ -41,6 +41,7 @@ pub(super) fn generate(base_path: &str) -> Json {
     for (name, mut derived) in [
         ("JobTypes", schema::<job_status::JobTypes>()),
         ("JobTypeStatuses", schema::<Items<job_status::JobTypeStatus>>()),
+        ("Attempts", schema::<attempts::Attempts>()),
         ("Markdown", schema::<plans::Markdown>()),
         ("TypedValue", schema::<plans::TypedValue>()),
         ("Spellings", schema::<plans::Spellings>()),

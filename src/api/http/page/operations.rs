@@ -12,7 +12,7 @@ use super::super::request::media::PROBLEM;
 use super::patient::Patient;
 use beegate_operations::incidents::Check;
 use beegate_operations::tree::Searcher;
-use beegate_operations::{Rest as _, incidents, is_outage, plans, stand_in};
+use beegate_operations::{Rest as _, attempts, incidents, is_outage, plans, stand_in};
 use beegate_rest_model::plans::{Resolution, TreeOptions};
 use beegate_rest_model::{Key, Object};
 use beegate_runtime::clock::wall;
@@ -39,8 +39,13 @@ async fn run(
     let mut ok = HttpResponse::Ok();
     Ok(match action {
         PageAction::Tree => {
-            let TreeOptions { selected } = from_slice(body).map_err(invalid)?;
-            ok.json(Searcher::new(api).tree(key, &selected, wall()).await?)
+            let TreeOptions { selected, is_embedded } = from_slice(body).map_err(invalid)?;
+            let mut tree = match is_embedded {
+                true => api.get(&format!("process-instances/{key}/tree")).await?,
+                false => Searcher::new(api).tree(key, &selected, wall()).await?,
+            };
+            attempts::add_times(api, &mut tree, !is_embedded, wall()).await;
+            ok.json(tree)
         }
         PageAction::PlanMigration => {
             ok.json(plans::migration(api, key, &from_slice(body).map_err(invalid)?).await?)

@@ -113,6 +113,11 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
             "Get the state of these job types for a tenant, and the likely cause of a problem.")
             .tag("jobs").takes("JobTypes").returns("JobTypeStatuses")
             .outcome("The status of each type that the caller may work on, in the whole fleet.")),
+    extra(Method::GET, "/v2/process-instances/{processInstanceKey}/attempts", Body::None,
+        Handler::Attempts,
+        doc("getProcessInstanceAttempts", "List the attempts at the jobs of an instance.")
+            .tag("process instances").returns("Attempts")
+            .outcome("The attempts that the gateways of the fleet have recorded.")),
     extra(Method::GET, "/v2/authentication/me", Body::None, action(Action::CurrentUser),
         doc("getAuthentication", "Get the current user.").tag("cluster").returns("Myself")
             .outcome("The caller; `anonymous` without authentication.")),
@@ -128,7 +133,7 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
             .tag("page").takes("TypedValue").returns("Spellings")),
     extra(Method::POST, "/page/instances/{processInstanceKey}/nodes", Body::Required,
         Handler::Page(PageAction::Tree),
-        doc("searchTree", "Build the tree of an instance from a cluster's searches.")
+        doc("searchTree", "Build the tree of an instance, with the times of its tasks.")
             .tag("page").takes("TreeOptions").returns("Tree")),
     extra(Method::POST, "/page/instances/{processInstanceKey}/migration-plan", Body::Required,
         Handler::Page(PageAction::PlanMigration),

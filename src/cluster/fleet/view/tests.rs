@@ -181,3 +181,23 @@ fn the_fleet_size_is_bounded() {
     assert_eq!((fleet.view().members.len(), fleet.view().ignored.surplus), (256, 45));
     assert!(fleet.view().own().is_some());
 }
+
+#[test]
+fn only_the_end_of_a_process_is_a_departure() {
+    use MemberState::{Alive, Suspect};
+    let mut fleet = Fleet::new("blue", Secret::none());
+    let mut gossip = Gossip::default();
+    let mut departure = |gossip: &Gossip, now| {
+        fleet.update(Millis(now), None, gossip.peers());
+        fleet.view().last_departure
+    };
+    gossip.set("g-1", Alive, &announcement("b", 1));
+    assert_eq!(departure(&gossip, 1), None);
+    gossip.set("g-1", Suspect, &announcement("b", 2));
+    assert_eq!(departure(&gossip, 2), None);
+    gossip.set("g-1", Alive, &Announcement { started: 3, ..announcement("b", 2) });
+    assert_eq!(departure(&gossip, 3), Some(Millis(3)));
+    gossip.set("g-2", Alive, &announcement("c", 1));
+    assert_eq!(departure(&gossip, 4), Some(Millis(3)));
+    assert_eq!(departure(&Gossip::default(), 5), Some(Millis(5)));
+}

@@ -13,11 +13,13 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use serde::{Deserialize, Serialize};
 
+use super::history::History;
 use super::observations::{
     Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, TenantId, Worker,
 };
 use super::pollers::{PollSize, PollerId, Pollers};
-use super::table::{Table, id};
+use super::record::Record;
+use super::table::{SERIES_MAX, Table, id};
 use super::timeouts::Timeouts;
 use crate::job_rules::{JobRules, Scope};
 use crate::job_timing::{POLLER_REMINDER, RESULT_FORWARDING};
@@ -32,8 +34,6 @@ use beegate_rest_model::workers::{
 
 pub use offers::Offer;
 
-/// Maximum number of workers with their own metric series.
-pub const SERIES_MAX: usize = 200;
 /// A worker that was seen this recently counts as connected, because it may be between two polls.
 const BETWEEN_POLLS: Millis = Millis(10_000);
 /// The minimum interval between two searches for jobs that have timed out.
@@ -125,6 +125,8 @@ pub struct Ledger {
     series: usize,
     to_forward: Vec<JobResult>,
     truncated_at: Option<Millis>,
+    /// The attempts that have ended.
+    pub history: History,
 }
 
 impl Ledger {
@@ -148,6 +150,7 @@ impl Ledger {
         if observed.iter().any(|one| one.lost_results) {
             // Missing a timeout is better than reporting a false one.
             self.jobs.retain(|_, job| job.is_limited());
+            self.history.missed(now);
         }
         if self.next_expiry.is_some_and(|at| at <= now) {
             self.expire(now, &mut traced);
@@ -163,6 +166,7 @@ impl Ledger {
     pub fn sweep(&mut self, retention: Millis, now: Millis) {
         self.update_calls(now);
         self.trim(now - retention, now);
+        self.history.trim(now - retention);
         self.assign_series(now - BETWEEN_POLLS);
     }
 
@@ -245,7 +249,12 @@ impl Ledger {
         for job in observed.activations.drain(..) {
             if self.jobs.len() < JOBS_MAX || job.is_limited() {
                 self.track(job);
+            } else {
+                observed.lost_activations = true;
             }
+        }
+        if observed.lost_activations {
+            self.history.missed(now);
         }
     }
 
@@ -322,11 +331,12 @@ impl Ledger {
         let id = self.activation_of(&result).map(Activation::id);
         if result.outcome.is_result() {
             self.timeouts.reset(&result);
-            if id.is_none() {
-                self.exempt_overdue(&result);
-            }
         }
-        let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
+        let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else {
+            self.exempt_overdue(&result);
+            self.history.ended_late(&mut self.jobs, &result);
+            return false;
+        };
         let is_own = result.broker_deadline.is_none() || job.has_deadline_of(&result);
         match result.outcome {
             Outcome::Extended(timeout) => {
@@ -355,6 +365,7 @@ impl Ledger {
             }
             _ => {}
         }
+        self.history.ended(&mut job, &result);
         if let Activation { traceparent: Some(traceparent), worker, .. } = job {
             let job_type = worker.job_type.job_type.clone();
             let worker = worker.name.clone();
@@ -449,6 +460,11 @@ impl Ledger {
             Some(LimitedJob { key, worker, time_left: deadline - now, broker_deadline, scopes })
         };
         self.jobs.values().filter(|job| job.is_limited()).filter_map(limited).collect()
+    }
+
+    /// The ended and running attempts of a process instance.
+    pub fn attempts(&self, physical_tenant: TenantId, instance: Key) -> Record {
+        self.history.of(&self.jobs, physical_tenant, instance)
     }
 
     /// Removes the polls that other gateways should learn of.

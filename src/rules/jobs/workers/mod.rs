@@ -7,9 +7,12 @@
 //! Calls only append to the [`Observations`] of their thread. The [`Ledger`] collects them
 //! several times per second, and reports the end of each job to its [`Watch`]. Names come from clients, so every table here has a limit.
 
+mod history;
 mod ledger;
 mod observations;
 mod pollers;
+mod record;
+mod ring;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -23,10 +26,14 @@ pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     Retrying, WorkerReport,
 };
-pub use ledger::{Ledger, LimitedJob, Offer, SERIES_MAX, Series, TracedJob};
+pub use history::History;
+pub use ledger::{Ledger, LimitedJob, Offer, Series, TracedJob};
 pub use observations::{
-    ClientRef, JobResult, NewJob, Observations, Outcome, Presence, TenantId, Urgency, WorkerRef,
+    ClientRef, JobResult, NewJob, Observations, Outcome, Place, Presence, TenantId, Urgency,
+    WorkerRef,
 };
 pub use pollers::{PollSize, PollerId, Pollers};
+pub use record::{Record, Recorded};
+pub use table::SERIES_MAX;
 pub use timeouts::FailureState;
 pub use watch::{Observer, Watch};

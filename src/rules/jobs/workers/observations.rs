@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 
 use super::pollers::{PollSize, PollerId};
 use super::table::id;
@@ -148,7 +149,7 @@ impl Outcome {
 }
 
 /// The name of a physical tenant, in a form that needs no allocation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TenantId(u64);
 
 impl TenantId {
@@ -202,6 +203,17 @@ impl JobResult {
     }
 }
 
+/// Where a job belongs.
+#[derive(Debug)]
+pub struct Place {
+    /// Its process instance.
+    pub instance: Key,
+    /// Its element instance.
+    pub element_instance: Key,
+    /// The id of its element.
+    pub element: SmolStr,
+}
+
 /// A job that is on its way to a worker.
 #[derive(Debug)]
 pub struct NewJob<'a> {
@@ -209,10 +221,10 @@ pub struct NewJob<'a> {
     pub key: Key,
     /// Its tenant.
     pub tenant: &'a str,
+    /// Without it, the attempt is not recorded.
+    pub place: Option<Place>,
     /// Its deadline by the broker's clock, which distinguishes its activations.
     pub broker_deadline: Option<Millis>,
-    /// Its process instance.
-    pub instance: Key,
     /// Its retries and error, if they are known.
     pub failure_state: Option<FailureState>,
     /// Its trace context, if it is traced.
@@ -226,6 +238,8 @@ pub(super) struct Activation {
     pub(super) key: Key,
     /// `None` for the default tenant.
     pub(super) tenant: Option<Arc<str>>,
+    /// `None` if another gateway activated it, or once its attempt is in the history.
+    pub(super) place: Option<Place>,
     /// Whether its worker is done with it or was disconnected, so that no limit counts it.
     pub(super) is_released: bool,
     /// When it was activated.
@@ -234,7 +248,6 @@ pub(super) struct Activation {
     pub(super) broker_deadline: Option<Millis>,
     /// That deadline after any extension.
     pub(super) lock_end: Option<Millis>,
-    pub(super) instance: Key,
     /// `None` if the end of this attempt must not count as a timeout of its job.
     pub(super) failure_state: Option<FailureState>,
     pub(super) worker: Arc<Worker>,
@@ -305,6 +318,8 @@ pub struct Observations {
     pub(super) results: Vec<(JobResult, bool)>,
     /// Whether results were dropped.
     pub(super) lost_results: bool,
+    /// Whether activations were dropped.
+    pub(super) lost_activations: bool,
     /// What has been requested since the last collection began.
     requested: Option<Urgency>,
 }
@@ -340,6 +355,7 @@ impl Observations {
             announced: std::mem::take(&mut self.announced),
             // The list keeps its capacity for the next jobs.
             activations: self.activations.split_off(0),
+            lost_activations: std::mem::take(&mut self.lost_activations),
             ..Self::default()
         }
     }
@@ -400,7 +416,10 @@ impl Observations {
         timeout: Millis,
         now: Millis,
     ) {
-        let Some(activity) = self.activity(worker, now) else { return };
+        let Some(activity) = self.activity(worker, now) else {
+            self.lost_activations = true;
+            return;
+        };
         activity.jobs.activated += jobs.len() as u64;
         let worker = Arc::clone(&activity.worker);
         jobs.for_each(|job| self.track(Arc::clone(&worker), job, timeout, now));
@@ -419,18 +438,17 @@ impl Observations {
     }
 
     fn track(&mut self, worker: Arc<Worker>, job: NewJob<'_>, timeout: Millis, now: Millis) {
-        let NewJob { key, tenant, broker_deadline, instance, failure_state, traceparent, watch } =
-            job;
+        let NewJob { key, tenant, place, broker_deadline, failure_state, traceparent, watch } = job;
         let deadline = now + timeout;
         let job = Activation {
             key,
             tenant: (tenant != DEFAULT_TENANT).then(|| self.shared_name(tenant)),
+            place,
             is_released: false,
             since: now,
             deadline,
             broker_deadline,
             lock_end: broker_deadline,
-            instance,
             failure_state,
             worker,
             traceparent,
@@ -438,6 +456,8 @@ impl Observations {
         };
         if self.activations.len() < JOBS_MAX || job.is_limited() {
             self.activations.push(job);
+        } else {
+            self.lost_activations = true;
         }
     }
 

@@ -6,6 +6,9 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use beegate_model::Millis;
 
+/// Maximum number of workers, or of job types, with their own series of a metric.
+pub const SERIES_MAX: usize = 200;
+
 /// The id of the row with this name.
 pub(super) fn id(value: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one(value)

@@ -1,5 +1,6 @@
 //! Tests of the ledger and of merged reports.
 
+mod attempts;
 mod limits;
 mod retries;
 mod tenants;
@@ -44,8 +45,8 @@ impl Gateway {
         let job = |key| NewJob {
             key,
             tenant: name,
+            place: None,
             broker_deadline: None,
-            instance: Key(0),
             failure_state: None,
             traceparent: None,
             watch: None,
@@ -402,8 +403,8 @@ fn an_adopted_job_times_out_for_its_observer_unless_its_worker_was_released() {
         let job = NewJob {
             key: Key(1),
             tenant: DEFAULT_TENANT,
+            place: None,
             broker_deadline: None,
-            instance: Key(0),
             failure_state: None,
             traceparent: Some("trace".into()),
             watch,

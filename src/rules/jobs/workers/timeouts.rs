@@ -58,7 +58,7 @@ pub(super) struct Timeouts(BTreeMap<(Key, TenantId), Entry>);
 
 impl Timeouts {
     pub(super) fn add(&mut self, job: &Activation) {
-        let Some(state) = job.failure_state else { return };
+        let (Some(state), Some(place)) = (job.failure_state, &job.place) else { return };
         let key = (job.key, job.worker.physical_tenant);
         let earlier = self.0.remove(&key).filter(|entry| entry.state == state);
         let (count, mut workers) = earlier.map_or_default(|entry| (entry.count, entry.workers));
@@ -69,7 +69,7 @@ impl Timeouts {
         }
         let entry = Entry {
             state,
-            instance: job.instance,
+            instance: place.instance,
             tenant: job.tenant.clone(),
             count: count.saturating_add(1),
             workers,

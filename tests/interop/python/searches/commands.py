@@ -94,6 +94,22 @@ def describes_and_finds(cluster: Cluster) -> None:
     cluster.run(f"instances cancel {key} {as_text} {other}", f"instance {other} is canceled")
 
 
+def describes_attempts(cluster: Cluster) -> None:
+    task = '<serviceTask id="step"><extensionElements><zeebe:taskDefinition type="weigh"/></extensionElements></serviceTask>'
+    cluster.run(f"deploy {cluster.write('weigh.bpmn', one_step('weigh', task))}")
+    key = cluster.start("weigh")
+    poll = {"type": "weigh", "worker": "pod-1", "timeout": 600_000, "maxJobsToActivate": 1}
+    (job,) = request(f"{cluster.gateway.rest}/v2/jobs/activation", poll)["jobs"]
+    cluster.relay.catch_up()
+    line = f"instances describe {key}"
+    cluster.run(line, "waits for the worker 'pod-1', which has its job", "pod-1: running", "such as Camunda's")
+    attempts = json.loads(cluster.run(f"{line} --json"))["attempts"]["items"]
+    check([one["worker"] for one in attempts] == ["pod-1"], "the JSON has the attempts too", attempts)
+    cluster.post(f"jobs/{job['jobKey']}/completion", {})
+    cluster.relay.catch_up()
+    cluster.run(line, "its element ended without a result that beegate saw")
+
+
 def changes_and_migrates(cluster: Cluster) -> None:
     key = cluster.start("shipment", **LETTER)
     cluster.run(f"""instances set {key} --variables '{{"weight": 4}}'""", "1 variable set")
@@ -251,6 +267,7 @@ STEPS = [
     deploys_and_lists,
     follows_and_reruns,
     describes_and_finds,
+    describes_attempts,
     changes_and_migrates,
     ends_waits,
     repairs,

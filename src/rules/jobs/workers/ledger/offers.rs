@@ -60,7 +60,8 @@ impl Ledger {
     /// An attempt whose result comes after its deadline is not one of its job's timeouts.
     pub(super) fn exempt_overdue(&mut self, result: &JobResult) {
         for (_, job) in self.jobs.range_mut(ids_of(result.key)) {
-            if result.physical_tenant == Some(job.worker.physical_tenant)
+            if result.outcome.is_result()
+                && result.physical_tenant == Some(job.worker.physical_tenant)
                 && job.deadline <= result.at
             {
                 job.failure_state = None;

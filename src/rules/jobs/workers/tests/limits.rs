@@ -40,8 +40,8 @@ fn a_new_limit_counts_the_running_jobs_of_its_scope_once() {
         let other = NewJob {
             key: Key(6),
             tenant: DEFAULT_TENANT,
+            place: None,
             broker_deadline: None,
-            instance: Key(0),
             failure_state: None,
             traceparent: None,
             watch: None,
@@ -62,8 +62,8 @@ fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_it_names_none() {
     let twin = NewJob {
         key: Key(1),
         tenant: DEFAULT_TENANT,
+        place: None,
         broker_deadline: None,
-        instance: Key(0),
         failure_state: None,
         traceparent: None,
         watch: None,

@@ -40,8 +40,8 @@ impl Gateway {
             let job = NewJob {
                 key: JOB,
                 tenant: DEFAULT_TENANT,
+                place: None,
                 broker_deadline,
-                instance: Key(0),
                 failure_state: None,
                 traceparent: None,
                 watch: None,

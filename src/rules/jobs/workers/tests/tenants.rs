@@ -16,8 +16,8 @@ fn activate(gateway: &mut Gateway, tenant: &str, key: i64, timeout: Millis) {
     let job = NewJob {
         key: Key(key),
         tenant,
+        place: None,
         broker_deadline: None,
-        instance: Key(0),
         failure_state: None,
         traceparent: None,
         watch: None,

@@ -7,6 +7,10 @@ const TIMEOUT: i64 = 1_000;
 /// The broker's clock is this far ahead of the gateway's.
 const AHEAD: i64 = 500_000;
 
+fn place(instance: i64) -> Place {
+    Place { instance: Key(instance), element_instance: Key(1), element: "task".into() }
+}
+
 impl Gateway {
     /// A broker offers the job with these retries. Returns its timeouts, and delivers it.
     fn attempt(&mut self, name: &str, retries: i32, now: i64) -> u32 {
@@ -22,7 +26,7 @@ impl Gateway {
             key: JOB,
             tenant: DEFAULT_TENANT,
             broker_deadline: Some(activated_at + Millis(TIMEOUT)),
-            instance: Key(5),
+            place: Some(place(5)),
             failure_state: Some(failure_state),
             traceparent: None,
             watch: None,
@@ -125,7 +129,7 @@ fn a_hanging_job_is_listed_among_very_many_that_have_timed_out_once() {
         key: Key(key),
         tenant: DEFAULT_TENANT,
         broker_deadline: None,
-        instance: Key(key),
+        place: Some(place(key)),
         failure_state: Some(FailureState::new(3, "")),
         traceparent: None,
         watch: None,

@@ -1,7 +1,7 @@
 // The tree of an instance: its element instances and those of the instances that it called.
 // The nodes are a list in depth-first order. A process instance is a node of the type PROCESS.
 
-import { OPERATIONS, get, query } from '../client/api.js';
+import { OPERATIONS, query } from '../client/api.js';
 
 /** On a cluster, the nodes that the user has selected stay searched, so that their children stay in the tree. */
 const selected = new Set();
@@ -10,15 +10,15 @@ const selected = new Set();
 export async function loadTree(instance, { explains, selectedKey }, signal) {
   if (/^\d{1,18}$/.test(selectedKey)) selected.add(selectedKey);
   const key = instance.processInstanceKey;
-  const { items, isTruncated, stoppedClock } = explains
-    ? await get(`process-instances/${key}/tree`, signal)
-    : await query(`${OPERATIONS}/instances/${key}/nodes`, { selected: [...selected] }, signal);
+  const options = { selected: [...selected], isEmbedded: explains };
+  const tree = await query(`${OPERATIONS}/instances/${key}/nodes`, options, signal);
+  const { items, isTruncated, stoppedClock, attemptNotices = [] } = tree;
   const byKey = new Map(items.map((node) => [node.key, node]));
   for (const node of items) {
     node.parent = byKey.get(node.parentKey);
     node.process = byKey.get(node.processInstanceKey);
   }
-  return { nodes: items, byKey, isTruncated, isClockStopped: Boolean(stoppedClock) };
+  return { nodes: items, byKey, isTruncated, attemptNotices, isClockStopped: Boolean(stoppedClock) };
 }
 
 export const isProcess = (node) => node.type === 'PROCESS';

@@ -128,9 +128,7 @@ export async function drawWaits({ node: top, inside, explains, select, isClockSt
     all.length > shown.length &&
       `${count(all.length - shown.length)} more waits are not shown; select them in the tree.`,
     !explains && all.some(({ wait }) => wait.kind === 'TIMER') && 'A cluster does not report when timers are due.',
-    !explains &&
-      all.some(({ wait }) => wait.needsWorker) &&
-      'A cluster does not report whether a worker has taken a job, or when a backoff ends.',
+    !explains && all.some(({ wait }) => wait.needsWorker) && 'A cluster does not report when a backoff ends.',
   ];
   text($('waits-more'), notes.filter(Boolean).join(' '));
 }
