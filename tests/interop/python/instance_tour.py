@@ -304,7 +304,7 @@ def stands_in(page: Page) -> None:
 
 def shows_attempts(page: Page) -> None:
     model = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="slow" isExecutable="true">
+        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="test"><process id="slow" isExecutable="true">
         <startEvent id="start" name="Ordered"/><sequenceFlow id="flow" sourceRef="start" targetRef="weigh"/>
         <serviceTask id="weigh" name="Weigh"><extensionElements><zeebe:taskDefinition type="weigh"/>
         </extensionElements></serviceTask></process></definitions>"""
