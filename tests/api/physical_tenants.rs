@@ -236,9 +236,9 @@ async fn attempts_need_the_instance_from_their_own_physical_tenant() {
     config.rest.reads_from = vec![harness::mock::serve(|request| {
         let instance = json!({"processInstanceKey": "7", "processDefinitionKey": "1",
             "processDefinitionId": "p", "state": "ACTIVE", "tenantId": "<default>"});
-        match request.path.as_str() {
+        match request.url.path() {
             "/physical-tenants/billing/v2/process-instances/7" | "/v2/process-instances/8" => {
-                harness::mock::Response::json(&instance)
+                harness::mock::Response::new(200).set_body_json(instance)
             }
             "/v2/process-instances/9" => harness::mock::Response::new(302),
             _ => harness::mock::Response::new(404),

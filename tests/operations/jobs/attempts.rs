@@ -58,7 +58,8 @@ async fn listed(gateway: &Process, instance: &str, expected: &[&str]) -> Value {
 }
 
 fn describe(gateway: &Process, instance: &str) -> String {
-    let (grpc, rest) = (address(&gateway.grpc), &gateway.rest);
+    let grpc = address(&gateway.grpc);
+    let rest = &gateway.rest;
     let arguments = ["instances", "describe", instance, "--address", grpc, "--rest-address", rest];
     let (code, out, errors) = run(beegate().args(arguments).args(["--timeout", "60s"]));
     assert_eq!(code, 0, "{errors}");

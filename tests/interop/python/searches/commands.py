@@ -95,17 +95,18 @@ def describes_and_finds(cluster: Cluster) -> None:
 
 
 def describes_attempts(cluster: Cluster) -> None:
-    task = '<serviceTask id="step"><extensionElements><zeebe:taskDefinition type="weigh"/></extensionElements></serviceTask>'
+    job = '<extensionElements><zeebe:taskDefinition type="weigh"/></extensionElements>'
+    task = f'<serviceTask id="step">{job}</serviceTask>'
     cluster.run(f"deploy {cluster.write('weigh.bpmn', one_step('weigh', task))}")
     key = cluster.start("weigh")
     poll = {"type": "weigh", "worker": "pod-1", "timeout": 600_000, "maxJobsToActivate": 1}
-    (job,) = request(f"{cluster.gateway.rest}/v2/jobs/activation", poll)["jobs"]
+    (taken,) = request(f"{cluster.gateway.rest}/v2/jobs/activation", poll)["jobs"]
     cluster.relay.catch_up()
     line = f"instances describe {key}"
     cluster.run(line, "waits for the worker 'pod-1', which has its job", "pod-1: running", "such as Camunda's")
     attempts = json.loads(cluster.run(f"{line} --json"))["attempts"]["items"]
     check([one["worker"] for one in attempts] == ["pod-1"], "the JSON has the attempts too", attempts)
-    cluster.post(f"jobs/{job['jobKey']}/completion", {})
+    cluster.post(f"jobs/{taken['jobKey']}/completion", {})
     cluster.relay.catch_up()
     cluster.run(line, "its element ended without a result that beegate saw")
 

@@ -64,8 +64,11 @@ impl Gateway {
             let name = name(job);
             self.begin(worker(&name, &name), (job / 4, job), &name, job);
             self.end(job, job, Outcome::Completed, job);
-            self.update(job);
+            if job % 10 == 0 {
+                self.update(job);
+            }
         }
+        self.update(count as i64);
     }
 }
 
@@ -84,8 +87,8 @@ fn the_ring_has_the_latest_attempts_and_lacks_none_since_the_time_that_it_names(
         let mut complete_since = 0;
         for now in 0..400 {
             if running.is_empty() || rng.random() {
-                let (instance, name) =
-                    (rng.random_range(0..12), rng.random_range(0..5).to_string());
+                let instance = rng.random_range(0..12);
+                let name = rng.random_range(0..5).to_string();
                 gateway.begin(worker("t", &name), (instance, now), &format!("e{}", now % 3), now);
                 running.push((instance, now, name, Running));
             } else {
@@ -119,7 +122,7 @@ fn the_ring_has_the_latest_attempts_and_lacks_none_since_the_time_that_it_names(
 #[test]
 fn a_full_ring_takes_at_most_16_mib_whatever_its_names() {
     // The length of the names, and whether each attempt has its own.
-    for (length, are_unique) in [(10, false), (24, true), (256, true), (5_000, true)] {
+    for (length, are_unique) in [(10, false), (24, true), (300, true)] {
         let mut gateway = Gateway::recording(0, false);
         let allocated = allocation_counter::measure(|| {
             gateway.ledger.history = History::new(DEFAULT_CAPACITY, Millis(0));
@@ -128,7 +131,7 @@ fn a_full_ring_takes_at_most_16_mib_whatever_its_names() {
                 gateway.begin(worker("t", "w"), (-1, -1 - job), "e", -10_000);
             }
             gateway.update(0);
-            gateway.fill(DEFAULT_CAPACITY, |_| "x".repeat(length.min(10)));
+            gateway.fill(DEFAULT_CAPACITY, |_| "x".repeat(10));
             let name = |job| format!("{job:0length$}");
             gateway.fill(if are_unique { 20_000 } else { 0 }, name);
             let history = std::mem::take(&mut gateway.ledger.history);

@@ -13,6 +13,7 @@ const duration = (ms) => span(ms).replace('µs', 'ms');
 
 /** @type {(times: { waitingMs: ?number, workingMs: ?number, isComplete: boolean }) => string} */
 function summary({ waitingMs, workingMs, isComplete }) {
+  if (workingMs === null) return 'Its times are unknown';
   /** @type {(ms: ?number, bound: string) => string} */
   const time = (ms, bound) => (ms === null ? 'an unknown time' : (isComplete ? '' : bound) + duration(ms));
   return `Waited ${time(waitingMs, 'at most ')}, worked ${time(workingMs, 'at least ')}`;
