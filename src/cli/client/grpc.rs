@@ -48,6 +48,7 @@ pub(super) async fn connect(
     let invalid = || CallError::Address(address.as_str().into());
     let origin: Uri = to.sibling(to.port).url().parse().map_err(|_| invalid())?;
     let endpoint = transport::Endpoint::from_shared(format!("http://{address}"));
+    let endpoint = endpoint.and_then(|endpoint| endpoint.user_agent(beegate_tls::USER_AGENT));
     let endpoint = endpoint.map_err(|_| invalid())?.origin(origin.clone());
     let connected = if let Some(mut config) = tls {
         config.alpn_protocols = vec![b"h2".to_vec()];
