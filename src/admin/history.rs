@@ -27,6 +27,7 @@ struct Point {
     time: Millis,
     requests_per_second: f64,
     errors_per_second: f64,
+    denied_per_second: f64,
     /// Calls and connections that a gateway-wide limit refused.
     refused_per_second: f64,
     p50_ms: Option<f64>,
@@ -50,6 +51,7 @@ struct Totals {
     time: Millis,
     requests: u64,
     errors: u64,
+    denied: u64,
     refused: u64,
     latency: Distribution,
 }
@@ -64,7 +66,8 @@ impl Totals {
             .for_each(|row| commands.add(row));
         let (requests, errors) = gateway.request_log().totals();
         let refused = gateway.limits().iter().map(|limit| limit.refused).sum();
-        Self { time: gateway.now(), requests, errors, refused, latency: commands.latency }
+        let denied = gateway.request_log().denials();
+        Self { time: gateway.now(), requests, errors, denied, refused, latency: commands.latency }
     }
 
     fn since(&self, earlier: &Self) -> Point {
@@ -75,6 +78,7 @@ impl Totals {
             time: self.time,
             requests_per_second: rate(self.requests, earlier.requests),
             errors_per_second: rate(self.errors, earlier.errors),
+            denied_per_second: rate(self.denied, earlier.denied),
             refused_per_second: rate(self.refused, earlier.refused),
             p50_ms: latency.estimate_ms(0.5),
             p99_ms: latency.estimate_ms(0.99),

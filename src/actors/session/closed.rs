@@ -21,6 +21,7 @@ struct Agent {
     frontend: Frontend,
     name: Option<String>,
     connections: LastMinute<u64>,
+    calls: u64,
     last_address: Option<IpAddr>,
     last_closed: Millis,
 }
@@ -31,13 +32,15 @@ pub struct ClosedConnections {
     frontend: &'static str,
     user_agent: Option<String>,
     connections: u64,
+    /// The commands and polls of its closed connections. A minute without any resets the count.
+    calls: u64,
     last_address: Option<IpAddr>,
     last_closed_ms_ago: i64,
 }
 
 impl Closed {
-    /// Counts a connection. Only the first of a user agent copies its name.
-    pub(super) fn add(&mut self, frontend: Frontend, client: &Client, now: Millis) {
+    /// Counts a connection and its calls. Only the first of a user agent copies its name.
+    pub(super) fn add(&mut self, frontend: Frontend, client: &Client, calls: u64, now: Millis) {
         let name = client.user_agent();
         let is_same = |agent: &Agent| agent.frontend == frontend && agent.name.as_deref() == name;
         let mut agent = match self.0.iter().rposition(is_same) {
@@ -46,10 +49,15 @@ impl Closed {
                 frontend,
                 name: name.map(str::to_owned),
                 connections: LastMinute::default(),
+                calls: 0,
                 last_address: None,
                 last_closed: now,
             },
         };
+        if agent.connections.values(now).sum::<u64>() == 0 {
+            agent.calls = 0;
+        }
+        agent.calls += calls;
         *agent.connections.current(now) += 1;
         agent.last_address = client.forwarded_for().or(client.peer.map(|peer| peer.ip()));
         agent.last_closed = now;
@@ -65,6 +73,7 @@ impl Closed {
             frontend: super::state::frontend_name(agent.frontend),
             user_agent: agent.name.clone(),
             connections: agent.connections.values(now).sum(),
+            calls: agent.calls,
             last_address: agent.last_address,
             last_closed_ms_ago: (now - agent.last_closed).0.max(0),
         };
@@ -89,12 +98,12 @@ mod tests {
             let agent = format!("tool/{number}");
             let headers = Headers { user_agent: Some(agent.as_bytes()), ..Headers::default() };
             drop(log.begin(&client, Frontend::Rest, Operation::default(), headers));
-            closed.add(Frontend::Rest, &client, Millis(0));
+            closed.add(Frontend::Rest, &client, 3, Millis(0));
         }
         let listed = closed.list(Millis(59_999));
         assert_eq!(listed.len(), AGENTS_MAX);
         assert_eq!(listed[0].user_agent.as_deref(), Some("tool/1"));
-        assert_eq!(listed[0].connections, 2);
+        assert_eq!((listed[0].connections, listed[0].calls), (2, 6));
         assert_eq!(listed[AGENTS_MAX - 1].user_agent.as_deref(), Some("tool/2"));
         assert!(closed.list(Millis(60_000)).is_empty());
     }

@@ -36,7 +36,7 @@ impl Sessions {
     pub(super) fn remove(&self, state: &SessionState, now: Millis) {
         self.open.lock().remove(&state.id);
         if state.has_recent_call() {
-            self.closed.lock().add(state.info.frontend, &state.client, now);
+            self.closed.lock().add(state.info.frontend, &state.client, state.calls(), now);
         }
     }
 

@@ -96,6 +96,7 @@ pub(super) struct Writer {
     pub sinks: Arc<Sinks>,
     pub calls: AtomicU64,
     pub outages: AtomicU64,
+    pub denials: AtomicU64,
     /// Only a scrape locks it from another thread.
     pub usage: Mutex<Table>,
 }
@@ -225,12 +226,14 @@ impl Call {
         let Some(entry) = &mut self.entry else { return };
         (entry.status, entry.total, entry.time) = (status, total, time);
         self.writer.calls.fetch_add(1, Relaxed);
+        let is_refused = entry.note.refused_by.is_some() && !entry.note.is_streaming;
         if status.is_outage() {
             self.writer.outages.fetch_add(1, Relaxed);
+        } else if is_refused || status.is_denial() {
+            self.writer.denials.fetch_add(1, Relaxed);
         }
         self.writer.count(entry, status.is_success(), |counts| {
             if !entry.note.has_parts {
-                let is_refused = entry.note.refused_by.is_some() && !entry.note.is_streaming;
                 counts.add_request(status, is_refused);
             }
             counts.request_bytes += entry.note.request_bytes;

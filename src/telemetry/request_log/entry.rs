@@ -84,6 +84,12 @@ impl Status {
         }
     }
 
+    /// Whether the caller lacked credentials or a permission.
+    pub fn is_denial(self) -> bool {
+        // PERMISSION_DENIED and UNAUTHENTICATED.
+        matches!(self, Self::Grpc(7 | 16) | Self::Http(401 | 403))
+    }
+
     /// Whether the call succeeded.
     pub fn is_success(self) -> bool {
         match self {

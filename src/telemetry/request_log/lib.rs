@@ -79,6 +79,7 @@ impl RequestLog {
             sinks: Arc::clone(&self.sinks),
             calls: AtomicU64::new(0),
             outages: AtomicU64::new(0),
+            denials: AtomicU64::new(0),
             usage: Mutex::default(),
         };
         let writer = Arc::clone(self.writers.local_or(new));
@@ -88,6 +89,11 @@ impl RequestLog {
     /// The number of finished calls, and of those that [failed](Status::is_outage).
     pub fn totals(&self) -> (u64, u64) {
         (self.writers.sum(|writer| &writer.calls), self.writers.sum(|writer| &writer.outages))
+    }
+
+    /// The number of calls that authentication, a permission or an access rule has refused.
+    pub fn denials(&self) -> u64 {
+        self.writers.sum(|writer| &writer.denials)
     }
 
     /// What each caller has used since the start, ordered by caller, tenant and operation.

@@ -23,6 +23,8 @@ const QUEUE: usize = 256;
 pub struct Filter {
     /// Only this method, as it appears in entries; for REST the path template alone is enough.
     pub method: Option<String>,
+    /// Only methods that contain each of these words, in any case.
+    pub method_words: Vec<String>,
     /// Only calls with this outcome.
     pub status: Option<Outcome>,
     /// Only this partition.
@@ -54,6 +56,7 @@ impl Default for Filter {
     fn default() -> Self {
         Self {
             method: None,
+            method_words: Vec::new(),
             status: None,
             partition: None,
             session: None,
@@ -66,8 +69,8 @@ impl Default for Filter {
 }
 
 impl Filter {
-    /// Parses the query parameters `method`, `status` (`success`, `error` or one status),
-    /// `partition`, `session`, `min_ms`, `sample` and `payloads`.
+    /// Parses the query parameters `method`, `method_contains`, `status` (`success`, `error` or one
+    /// status), `partition`, `session`, `min_ms`, `sample` and `payloads`.
     ///
     /// # Errors
     /// A message that names the invalid parameter.
@@ -77,6 +80,9 @@ impl Filter {
             let invalid = || format!("'{value}' is not a valid value for '{name}'");
             match name {
                 "method" => filter.method = Some(value.to_owned()),
+                "method_contains" => {
+                    filter.method_words = value.split_whitespace().map(str::to_owned).collect();
+                }
                 "status" => {
                     filter.status = Some(match value.to_ascii_lowercase().as_str() {
                         "error" => Outcome::Error,
@@ -99,8 +105,8 @@ impl Filter {
                 "payloads" => filter.payloads = value.parse().map_err(|_| invalid())?,
                 other => {
                     return Err(format!(
-                        "'{other}' is not one of method, status, partition, session, min_ms, sample, \
-                         payloads"
+                        "'{other}' is not one of method, method_contains, status, partition, \
+                         session, min_ms, sample, payloads"
                     ));
                 }
             }
@@ -115,6 +121,11 @@ impl Filter {
             Some((verb, name)) => operation.verb == verb && operation.name == name,
             None => operation.name == *wanted,
         };
+        let has_word = |word: &String| {
+            let mut parts = operation.name.as_bytes().windows(word.len());
+            parts.any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
+                || operation.verb.eq_ignore_ascii_case(word)
+        };
         let has_outcome = |wanted: &Outcome| match wanted {
             Outcome::Error => !entry.status.is_success(),
             Outcome::Success => entry.status.is_success(),
@@ -122,6 +133,7 @@ impl Filter {
         };
         entry.total >= self.min
             && self.method.as_ref().is_none_or(has_method)
+            && self.method_words.iter().all(has_word)
             && self.status.as_ref().is_none_or(has_outcome)
             && self.partition.is_none_or(|wanted| entry.partition().is_some_and(|p| p.0 == wanted))
             && self.session.is_none_or(|wanted| entry.client.session == wanted)
@@ -295,6 +307,9 @@ mod tests {
             ("", true),
             ("method=CreateProcessInstance", true),
             ("method=CompleteJob", false),
+            ("method=Create", false),
+            ("method_contains=processinst", true),
+            ("method_contains=job", false),
             ("status=ok", true),
             ("status=success", true),
             ("status=error", false),
@@ -313,6 +328,8 @@ mod tests {
         (rest.note.operation.verb, rest.note.operation.name) = ("POST", "/v2/jobs/activation");
         assert!(filter("method=/v2/jobs/activation").unwrap().matches(&rest));
         assert!(filter("method=POST /v2/jobs/activation").unwrap().matches(&rest));
+        assert!(filter("method_contains=post Jobs").unwrap().matches(&rest));
+        assert!(!filter("method_contains=get jobs").unwrap().matches(&rest));
         assert!(!filter("method=GET /v2/jobs/activation").unwrap().matches(&rest));
     }
 

@@ -44,8 +44,7 @@ impl Counts {
             _ if is_refused => self.denied += 1,
             _ if status.is_success() => self.ok += 1,
             Status::Cancelled => self.cancelled += 1,
-            // PERMISSION_DENIED and UNAUTHENTICATED.
-            Status::Grpc(7 | 16) | Status::Http(401 | 403) => self.denied += 1,
+            _ if status.is_denial() => self.denied += 1,
             _ if status.is_outage() => self.failed += 1,
             _ => self.rejected += 1,
         }
