@@ -36,8 +36,8 @@ macro_rules! files {
 pub use files;
 
 const SHARED: &[File] = files!(
-    "assets": "action.js", "dom.js", "format.js", "icon.svg", "newest.js", "page.css", "theme.js",
-    "token.js",
+    "assets": "action.js", "dom.js", "format.js", "frame.js", "icon.svg", "input.js", "newest.js",
+    "page.css", "token.js",
 );
 
 /// The files of a page. The first is its HTML document.

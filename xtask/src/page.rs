@@ -43,6 +43,8 @@ pub fn run_tour() -> Result<()> {
         "fidelity_tour.py",
         "actions_tour.py",
         "completion_tour.py",
+        "input_tour.py",
+        "counts_tour.py",
         "releases_tour.py",
         "login_tour.py",
     ] {

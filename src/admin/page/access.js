@@ -1,6 +1,6 @@
 // The access rules with their refusals, and the usage by caller, in the whole fleet.
 
-import { $, free, num, rows, state, text } from './dom.js';
+import { $, alarming, free, num, rows, state, text } from './dom.js';
 import { NONE, bytes, count } from './format.js';
 import { show } from './gateway.js';
 import { onAddress } from './router.js';
@@ -8,7 +8,6 @@ import { onAddress } from './router.js';
 const ROWS_MAX = 200;
 const CONDITIONS = ['operations', 'callers', 'groups', 'names', 'tenants', 'larger_than'];
 
-const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
 const date = (moment) => new Date(moment).toLocaleString();
 
 /** Says which gateways the sums lack. */

@@ -1,7 +1,7 @@
 // Small charts of the last minutes: requests, errors and broker latency.
 
 import { $, text } from './dom.js';
-import { NONE, count, span } from './format.js';
+import { perSecond, span } from './format.js';
 import { show } from './gateway.js';
 
 const MINUTE = 60000;
@@ -9,11 +9,9 @@ const MINUTE = 60000;
 const WIDTH = 600;
 const HEIGHT = 100;
 
-const perSecond = (value) => (typeof value === 'number' ? `${count(value)}/s` : NONE);
-
 const CHARTS = [
   { id: 'chart-rate', format: perSecond, fields: ['requests_per_second'] },
-  { id: 'chart-errors', format: perSecond, fields: ['errors_per_second'] },
+  { id: 'chart-errors', format: perSecond, fields: ['unserved'] },
   { id: 'chart-latency', format: span, fields: ['p99_ms', 'p50_ms'] },
 ];
 
@@ -41,7 +39,9 @@ function draw(history) {
   const { now } = history;
   const minutes = [2, 5].find((limit) => now - (history.points[0]?.time ?? now) <= limit * MINUTE) ?? 10;
   const period = minutes * MINUTE;
-  const points = history.points.filter((point) => now - point.time <= period);
+  const points = history.points
+    .filter((point) => now - point.time <= period)
+    .map((point) => ({ ...point, unserved: point.errors_per_second + point.denied_per_second }));
   for (const { id, format, fields } of CHARTS) {
     const figure = $(id);
     const peak = Math.max(0, ...points.map((point) => point[fields[0]] ?? 0));

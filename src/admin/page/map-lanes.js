@@ -1,14 +1,15 @@
 // Turns the admin port's JSON into the lanes of the map: one for each kind of client, and one for each broker.
 
-import { NONE, count, plural, span, sum } from './format.js';
+import { count, perSecond, plural, span, sum } from './format.js';
 
 /**
  * @typedef {{ key: string, label: string, name: string, tone: string, filter?: string }} Chip
  *   A session or a leader connection; with `filter`, the sessions that have no chip.
  * @typedef {{ key: string, title: string, note: string, chips: Chip[], rate: number, wire: string, tone: string }} Lane
  * @typedef {{ id: number, frontend: string, user_agent: string | null, commands: number, polls: number,
- *   open_polls: number, open_streams: number, peer: string | null }} Session
- * @typedef {{ frontend: string, user_agent: string | null, connections: number, last_address: string }} Closed
+ *   open_polls: number, open_streams: number, peer: string | null, age_ms: number }} Session
+ * @typedef {{ frontend: string, user_agent: string | null, connections: number, calls: number,
+ *   last_address: string }} Closed
  * @typedef {{ id: number, leader: number | null, health?: string, requests: number, latency_ms?: number,
  *   connection?: { state: string } }} Partition
  * @typedef {{ missing_brokers: string[], brokers: { id: number, internal_address: string }[],
@@ -24,28 +25,38 @@ const SESSION_CHIPS = 8;
 const SLOW_MS = 250;
 const FAULTS = { silent: 'not responding', stuck: 'not responding' };
 
-/** @type {(rate: number) => string} */
-export const perSecond = (rate) => (Number.isNaN(rate) ? NONE : `${count(rate < 10 ? rate : Math.round(rate))}/s`);
+/** @typedef {{ id: number | string, total: number, ageMs?: number, addsTo?: string }} Counter */
 
 /** Derives rates from counters that are read at each refresh. After the first reading they are NaN. */
 class Rates {
-  /** @type {Map<number, number>} */
-  #totals = new Map();
+  /** @type {Counter[]} */
+  #counters = [];
   #at = 0;
 
-  /** @param {[number, number][]} totals Each id with its counter. */
-  update(totals) {
-    const isFirst = this.#at === 0;
-    const [before, seconds] = [this.#totals, (performance.now() - this.#at) / 1000];
-    [this.#totals, this.#at] = [new Map(totals), performance.now()];
-    if (isFirst) return new Map(totals.map(([id]) => [id, Number.NaN]));
+  /**
+   * A counter that is younger than the last reading began at 0. When one ends, its total goes to the counter `addsTo`.
+   * @param {Counter[]} counters
+   */
+  update(counters) {
+    const [isFirst, ms] = [this.#at === 0, performance.now() - this.#at];
+    const before = new Map(this.#counters.map(({ id, total }) => [id, total]));
+    const ids = new Set(counters.map(({ id }) => id));
+    for (const { id, total, addsTo } of this.#counters) {
+      if (addsTo && !ids.has(id)) before.set(addsTo, (before.get(addsTo) ?? 0) + total);
+    }
+    [this.#counters, this.#at] = [counters, performance.now()];
     // A counter that decreased means that the gateway restarted.
-    return new Map(totals.map(([id, total]) => [id, Math.max(0, total - (before.get(id) ?? total)) / seconds || 0]));
+    const increase = ({ id, total, ageMs = Infinity }) =>
+      Math.max(0, total - (before.get(id) ?? (ageMs <= ms ? 0 : total)));
+    return new Map(counters.map((one) => [one.id, isFirst ? Number.NaN : (increase(one) / ms) * 1000 || 0]));
   }
 }
 
 const sessionRates = new Rates();
 const partitionRates = new Rates();
+
+/** @type {(client: Session | Closed) => string} */
+const agentOf = (client) => `${client.frontend} ${client.user_agent}`;
 
 /** The session that deploys watched models has no address. */
 function library({ user_agent: agent, peer, last_address: address }) {
@@ -69,7 +80,15 @@ function sessionChips(title, open) {
  * @returns {Lane[]}
  */
 export function clientLanes({ sessions, closed }) {
-  const rates = sessionRates.update(sessions.map((one) => [one.id, one.commands + one.polls]));
+  const rates = sessionRates.update([
+    ...sessions.map((one) => ({
+      id: one.id,
+      total: one.commands + one.polls,
+      ageMs: one.age_ms,
+      addsTo: agentOf(one),
+    })),
+    ...closed.map((one) => ({ id: agentOf(one), total: one.calls, ageMs: 0 })),
+  ]);
   /** @type {any[]} */
   const all = [...sessions.toSorted((a, b) => a.id - b.id), ...closed];
   const groups = [...Map.groupBy(all, library)].sort(([a], [b]) => NATURAL.compare(a, b));
@@ -83,7 +102,7 @@ export function clientLanes({ sessions, closed }) {
     const open = group.filter((one) => 'id' in one);
     const gone = sum(group, (one) => one.connections ?? 0);
     const counts = [open.length > 0 && plural(open.length, 'session'), gone > 0 && `${count(gone)} closed`];
-    const rate = sum(open, (one) => rates.get(one.id));
+    const rate = sum(group, (one) => rates.get(one.id ?? agentOf(one)));
     const awaitsJobs = open.some((one) => one.open_polls + one.open_streams > 0);
     const idle = awaitsJobs ? 'awaits jobs' : gone > 0 && `${count(gone)}/min`;
     return {
@@ -135,7 +154,7 @@ export function brokerStates({ brokers, members, missing_brokers: missing }) {
  * @returns {Lane[]}
  */
 export function brokerLanes(cluster, partitions) {
-  const rates = partitionRates.update(partitions.map((one) => [one.id, one.requests]));
+  const rates = partitionRates.update(partitions.map(({ id, requests }) => ({ id, total: requests })));
   // An idle connection still has the latency of its last requests.
   /** @type {(all: Partition[]) => number[]} */
   const latencies = (all) => all.filter((one) => rates.get(one.id) > 0).map((one) => one.latency_ms ?? 0);

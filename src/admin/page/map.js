@@ -2,11 +2,11 @@
 
 import { drawPanel } from './actor-panel.js';
 import { health } from './cluster.js';
-import { $, make, text, tone } from './dom.js';
+import { $, arrange, make, text, tone } from './dom.js';
 import { VANISHED, connections, status, urls } from './fleet.js';
-import { count, plural, span, sum } from './format.js';
+import { count, perSecond, plural, span, sum } from './format.js';
 import { show } from './gateway.js';
-import { brokerLanes, clientLanes, perSecond } from './map-lanes.js';
+import { brokerLanes, clientLanes } from './map-lanes.js';
 import { go, onAddress, parameter, setParameter } from './router.js';
 
 /**
@@ -40,12 +40,11 @@ const buttonsIn = (id) => [...$(id).querySelectorAll('button')];
  */
 function keyed(parent, items, create, update) {
   const known = new Map([...parent.children].map((child) => [child.getAttribute('data-key'), child]));
-  for (const [key, child] of known) if (!items.some((item) => item.key === key)) child.remove();
-  items.forEach((item, index) => {
-    const child = known.get(item.key) ?? create();
-    child.setAttribute('data-key', item.key);
-    if (parent.children[index] !== child) parent.insertBefore(child, parent.children[index] ?? null);
-    update(child, item);
+  const children = items.map((item) => known.get(item.key) ?? create());
+  arrange(parent, children);
+  children.forEach((child, index) => {
+    child.setAttribute('data-key', items[index].key);
+    update(child, items[index]);
   });
 }
 

@@ -1,7 +1,7 @@
 // Runs the operator's actions, and shows their outcomes over every view: one may arrive after its view was left.
 
 import { isBusy, runAction, wireActions } from './action.js';
-import { $, make } from './dom.js';
+import { $, button, make } from './dom.js';
 import { refreshNow, show } from './gateway.js';
 
 /** @import { Outcome } from './action.js' */
@@ -28,9 +28,7 @@ function remove(isOver) {
 /** @param {Outcome} outcome */
 function report(outcome) {
   const dismiss = () => remove((one) => one === outcome);
-  const button = make('button', { type: 'button' }, 'Dismiss');
-  button.addEventListener('click', dismiss);
-  const notice = make('p', {}, make('span', { class: outcome.tone }, outcome.message), button);
+  const notice = make('p', {}, make('span', { class: outcome.tone }, outcome.message), button('Dismiss', dismiss));
   shown.set(notice, outcome);
   $('notices').append(notice);
   if (outcome.tone === 'good') setTimeout(dismiss, SUCCESS_MS);

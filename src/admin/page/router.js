@@ -69,9 +69,5 @@ export function startRouter() {
   $('main').addEventListener('input', ({ target }) => {
     if (target.name) setParameter(target.name, target.type === 'checkbox' && !target.checked ? '' : target.value);
   });
-  document.querySelector('.skip').addEventListener('click', (event) => {
-    event.preventDefault();
-    $('main').focus();
-  });
   route();
 }

@@ -1,8 +1,9 @@
 // Job types and their workers, and the controls that pause, throttle and protect them.
 
-import { $, buttons, free, num, rows, state, text } from './dom.js';
+import { $, alarming, buttons, free, num, rows, state, text } from './dom.js';
 import { NONE, count, plural, span } from './format.js';
 import { change, queries, show } from './gateway.js';
+import { readNumber } from './input.js';
 import { removeOutdated, rowButton, submit } from './notices.js';
 import { onAddress } from './router.js';
 import { steadyRows } from './steady.js';
@@ -57,7 +58,6 @@ let latest = null;
 const keyOf = (type) => JSON.stringify([type.physical_tenant, type.job_type]);
 const nameOf = (type) => type.job_type + (type.physical_tenant === 'default' ? '' : ` (${type.physical_tenant})`);
 const ago = (ms) => (typeof ms === 'number' ? `${span(ms)} ago` : NONE);
-const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
 /** A duration as the configuration has it: in the largest unit that needs no rounding. */
 function exact(ms) {
   const [unit, size] = Object.entries(UNITS).find(([, size]) => ms % size === 0);
@@ -282,22 +282,18 @@ $('rule-kind').addEventListener('change', () => {
 $('rule-form').addEventListener('submit', (event) => {
   event.preventDefault();
   const value = (id) => ($(id).disabled ? null : $(id).value.trim() || null);
-  const number = (id) => value(id) && Number(value(id).replace(',', '.'));
   const rule = {
     job_type: $('rule-type').value.trim(),
     physical_tenant: 'default',
     tenant: value('rule-tenant'),
     kind: value('rule-kind'),
   };
-  const options = {
-    jobs_per_second: number('rule-rate'),
-    concurrent: number('rule-concurrent'),
-    grace: value('rule-grace'),
-    duration: value('rule-duration'),
-    reason: value('rule-reason'),
-  };
+  const options = { grace: value('rule-grace'), duration: value('rule-duration'), reason: value('rule-reason') };
+  const [rate, concurrent] = [value('rule-rate'), value('rule-concurrent')];
   const subject = `Setting the ${KINDS[rule.kind].noun} of ${nameOf(rule)}`;
-  submit($('rule-apply'), [rule, options], subject, () => setRule(rule, options));
+  const perform = () =>
+    setRule(rule, { ...options, jobs_per_second: readNumber(rate), concurrent: readNumber(concurrent) });
+  submit($('rule-apply'), [rule, options, rate, concurrent], subject, perform);
 });
 onAddress(draw);
 queries.set('/workers', () => `?limit=${ROWS_MAX}&prefer=${encodeURIComponent($('workers-filter').value.trim())}`);

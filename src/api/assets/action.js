@@ -9,6 +9,8 @@ import { count, plural } from './format.js';
 
 /** @type {{ report: (outcome: Outcome) => void, refresh: () => unknown }} */
 let page;
+/** How many actions are sending their requests. */
+let running = 0;
 
 /**
  * Ignores the second click of a double click, and a held Enter key. The first click may have redrawn the
@@ -36,6 +38,14 @@ function ignoreRepeats() {
 }
 
 /**
+ * Lets the browser ask before a reload, or before the tab is closed.
+ * @param {() => boolean} isAtRisk Whether that would lose something now.
+ */
+export function askBeforeLeaving(isAtRisk) {
+  addEventListener('beforeunload', (event) => isAtRisk() && event.preventDefault());
+}
+
+/**
  * Called once by a page. `report` shows an outcome outside of any dialog. `refresh` redraws the view,
  * and returns a promise for the end of that.
  * @param {typeof page} hooks
@@ -43,6 +53,8 @@ function ignoreRepeats() {
 export function wireActions(hooks) {
   page = hooks;
   ignoreRepeats();
+  // An action with several requests would stop halfway.
+  askBeforeLeaving(() => running > 0);
 }
 
 /** What an action returns if it has sent no change, so that there is nothing to report or refresh. */
@@ -71,11 +83,14 @@ export async function runAction({ control, subject, perform, showFailure, report
   try {
     let outcome;
     try {
+      running += 1;
       outcome = await perform();
     } catch (error) {
       // The user can correct the input and try again at once.
       if (showFailure?.(error.message)) return;
       outcome = /** @type {Outcome} */ ({ tone: 'bad', message: `${subject} failed: ${error.message}` });
+    } finally {
+      running -= 1;
     }
     if (typeof outcome === 'symbol') return;
     if (outcome) report(outcome);

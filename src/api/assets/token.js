@@ -4,6 +4,7 @@
 import { $, make, text } from './dom.js';
 
 const STORAGE_KEY = 'beegate-token';
+const LOGIN_KEY = 'beegate-login';
 
 const signOut = make('button', { id: 'sign-out', type: 'button' }, 'Sign out');
 
@@ -15,6 +16,14 @@ export function authHeaders() {
   if (!token) return {};
   const utf8 = String.fromCharCode(...new TextEncoder().encode(token));
   return { authorization: isPassword(token) ? `Basic ${btoa(utf8)}` : `Bearer ${token}` };
+}
+
+/** Differs after each login. Null before the first. */
+export const loginId = () => sessionStorage.getItem(LOGIN_KEY);
+
+/** Removes what the tab stores under the keys with this prefix. */
+export function clearStorage(/** @type {string} */ prefix) {
+  for (const key of Object.keys(sessionStorage)) if (key.startsWith(prefix)) sessionStorage.removeItem(key);
 }
 
 /** Whether the login form is visible. */
@@ -33,9 +42,7 @@ export function showLogin() {
 
 /** Removes the credentials and the inputs that the tab remembers. The reload clears the data that it shows. */
 function endSession() {
-  for (const key of Object.keys(sessionStorage)) {
-    if (key.startsWith('beegate-')) sessionStorage.removeItem(key);
-  }
+  clearStorage('beegate-');
   location.reload();
 }
 
@@ -51,6 +58,7 @@ export function login(then) {
     if (!isPassword(value) && !/^[\x21-\x7e]+$/.test(value))
       return text($('login-why'), 'A token consists of visible ASCII characters.');
     sessionStorage.setItem(STORAGE_KEY, value);
+    sessionStorage.setItem(LOGIN_KEY, String(Math.random()));
     $('token').value = '';
     $('login').hidden = true;
     signOut.hidden = false;

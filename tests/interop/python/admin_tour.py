@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 from checks import check
-from launcher import TIMEOUT, Gateway, gateway, request
+from launcher import TIMEOUT, Gateway, gateway, member, request
 from pages import Page, eventually, tour
 
 RULES = """
@@ -37,6 +37,19 @@ window.fetch = async (path, options) => {
 # The first click of a double click, or the second.
 CLICK = """document.querySelector(arguments[0])
   .dispatchEvent(new MouseEvent('click', { bubbles: true, cancelable: true, detail: arguments[1] }))"""
+# The rates of a lane after each of some refreshes, which are 2 s apart.
+RATES = """return import('/page/map-lanes.js').then(({ clientLanes }) => {
+  const client = { frontend: 'rest', user_agent: 'script/1', polls: 0, open_polls: 0, open_streams: 0 };
+  const now = performance.now();
+  const rates = arguments[0].map(([open, calls], index) => {
+    performance.now = () => now + index * 2000;
+    const sessions = open.map(([id, commands, age_ms]) => ({ ...client, id, commands, age_ms }));
+    return clientLanes({ sessions, closed: calls ? [{ ...client, connections: 1, calls }] : [] })[0].rate;
+  });
+  delete performance.now;
+  return rates.slice(1);
+})"""
+HIDDEN_WIDTHS = "return [...document.querySelectorAll('.scroll')].map((one) => one.scrollWidth - one.clientWidth)"
 # Agrees to every question, and keeps it.
 AGREE = "window.questions = []; window.confirm = (question) => questions.push(question) > 0"
 
@@ -140,6 +153,21 @@ def quick_submissions(page: Page, gate: Gateway) -> None:
         request(f"{gate.admin}/job-types/{name}/resume", {})
 
 
+def ambiguous_numbers(page: Page, gate: Gateway) -> None:
+    load(page, gate, "workers")
+    for kind, id in [("Limit t", "rate"), ("Limit j", "concurrent")]:
+        page.focus("#rule-kind")
+        page.browser.write(kind)
+        page.focus(f"#rule-{id}")
+        page.browser.write("1,000")
+        submit_rule(page, type=id)
+        shows(page, "notices", f"of {id} failed: “1,000” is ambiguous. Write 1000, or 1.000")
+    check(not rules(gate), "no limit is set", rules(gate))
+    load(page, gate, "requests?min_ms=1,000")
+    click(page, "#tap-start")
+    shows(page, "tap-state", "is ambiguous")
+
+
 def moving_rows(page: Page, gate: Gateway) -> None:
     order = lambda: page.browser.run("return [...document.querySelectorAll('#rule-rows th')].map((th) => th.innerText)")
     request(f"{gate.admin}/job-types/b/pause", {})
@@ -209,7 +237,7 @@ def live_requests(page: Page, gate: Gateway) -> None:
     page.focus("#tap-status")
     page.browser.press("E")
     page.focus("#tap-method")
-    page.browser.press("ENTER")
+    page.browser.press(*"Process-Inst", "ENTER")
     shows(page, "tap-state", "^watching")
     call(gate, "topology")
     call(gate, "process-instances", missing)
@@ -254,6 +282,11 @@ def clients(page: Page, gate: Gateway) -> None:
         load(page, gate, "live-map")
         shows(page, "map-clients", r"curl\s+REST · 3 closed")
         shows(page, "map-clients", r"pool\s+REST · 10 sessions")
+        # A new session, then it closes, then connections that no refresh has seen, then an old session is listed.
+        old = [1, 9, 9000]
+        readings = [([old], 0), ([old, [2, 8, 500]], 0), ([old], 10), ([], 25), ([[3, 7, 9000]], 25)]
+        rates = page.browser.run(RATES, readings)
+        check([round(rate) for rate in rates] == [4, 1, 3, 0], "each call counts once in its client's rate", rates)
         click(page, "[data-key='leader-connection 1']")
         observed = request(f"{gate.admin}/actors?kind=leader-connection")[0]["observed"]
         shows(page, "map-actor", r"address\s+127\.0\.0\.1:\d+")
@@ -285,16 +318,44 @@ def explanations(page: Page, gate: Gateway) -> None:
     shows(page, "cluster-note", "1 of 1 broker, 1 partition,")
 
 
+def refusals(page: Page, gate: Gateway) -> None:
+    load(page, gate, "overview")
+
+    def is_charted() -> bool:
+        call(gate, "signals/broadcast", {"signalName": "go"})
+        return re.search(r"refused\s+[1-9]", page.text("chart-errors")) is not None
+
+    eventually("calls that a rule refuses are in the chart", is_charted, TIMEOUT)
+
+
+def refusals_of_another(page: Page, gate: Gateway, config: Path) -> None:
+    with gateway(*member(gate, "one"), config=config) as one, gateway(*member(gate, "two"), config=config) as two:
+        for _ in range(3):
+            call(one, "signals/broadcast", {"signalName": "go"})
+        load(page, two, "access")
+        shows(page, "access-rows", r"in effect\s+3\s")
+        shows(page, "access-note", "From 2 of 2 gateways")
+
+
+def narrow_window(page: Page, gate: Gateway) -> None:
+    page.browser.size(700, 900)
+    for fragment, rows in [("events", "event-rows"), ("config?filter=beegate_admin_port", "config-rows")]:
+        load(page, gate, fragment)
+        eventually(f"#{fragment} has rows", lambda: page.rows(rows), TIMEOUT)
+        check(max(hidden := page.browser.run(HIDDEN_WIDTHS)) == 0, "and no column is cut off", hidden)
+
+
 def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         config = Path(folder, "gate.toml")
         config.write_text(RULES)
         with gateway("broker.partitions=1", config=config) as gate, tour("admin", 1400) as page:
             for step in (
-                address, repeated_clicks, quick_submissions, moving_rows, late_responses, stale_notices, log_levels,
-                live_requests, lost_gateway, clients, explanations,
+                address, repeated_clicks, quick_submissions, ambiguous_numbers, moving_rows, late_responses,
+                stale_notices, log_levels, live_requests, lost_gateway, clients, explanations, refusals, narrow_window,
             ):
                 step(page, gate)
+            refusals_of_another(page, gate, config)
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ LINES = {"id": "lines", "type": "dynamiclist", "path": "lines", "components": [f
 
 def open_form(page: Page, components: list[Any], variables: dict[str, Any], mappings: str = "") -> str:
     """Starts a process with one task, opens its form, and returns the key of the instance."""
-    name = f"entry-{next(NUMBERS)}"
+    name = f"{page.name}-{next(NUMBERS)}"
     form = json.dumps({"id": name, "type": "default", "components": components})
     settings = f'<zeebe:userTask/><zeebe:formDefinition formId="{name}"/><zeebe:ioMapping>{mappings}</zeebe:ioMapping>'
     deploy(page, name, in_a_row(f'<userTask id="{name}-task">{extensions(settings)}</userTask>'), ["a.form", form])

@@ -48,6 +48,16 @@ window.fetch = async (url, request) => (/endless/.test(url) ? Response.json(full
 return import('/page/client/api.js').then((api) => api.searchAll('endless', {}, 'key')).catch((error) => error.message);
 """
 
+# Reads 100 of the newest incidents, so that the test needs no 1,001.
+FEWER_INCIDENTS = """
+const send = window.fetch;
+window.fetch = (url, request) => {
+  const isNewest = /v2.incidents.search$/.test(url) && request.body.includes('creationTime');
+  return send(url, isNewest ? { ...request, body: request.body.replace('"limit":1000', '"limit":100') } : request);
+};
+window.restore = () => (window.fetch = send);
+"""
+
 STOP_CLOCK = """
 const body = JSON.stringify({ timestamp: Date.now() });
 return fetch('v2/clock', { method: 'PUT', headers: { 'content-type': 'application/json' }, body }).then(() => null);
@@ -203,14 +213,14 @@ def selects_beyond_a_partial_list(page: Page) -> None:
         post(f"jobs/{job_of(instance)}/failure", {"retries": 0, "errorMessage": "flooded"})
     instances.append(start_loan({"loanId": "dry", "office": {"former": {"city": "Oslo"}}}))
     post(f"jobs/{job_of(instances[-1])}/failure", {"retries": 0, "errorMessage": "closed"})
-    for text in ["flooded", "office.city=Oslo"]:
+    page.browser.run(FEWER_INCIDENTS)
+    for text, total in [("flooded", "of 99+"), ("office.city=Oslo", "of 101")]:
         find(page, text)
-        has(page, "a search names its limit", "instance-list", "More instances may match")
+        has(page, "the list has the number of matches, or marks it as a lower bound", "instances-pager", total)
+        check(("More instances may match" in page.text("instance-list")) == ("+" in total), "and names its limit")
         press(page, "instance-list", "Select all matches")
-        has(page, "but all its matches can be selected", "selection-count", "101 instances")
-        find(page, "loanId=p-1")
-        eventually("a narrower search has one match", lambda: listed(page) == [instances[1]])
-        check("More instances may match" not in page.text("instance-list"), "and is complete")
+        has(page, "all matches can be selected", "selection-count", "101 instances")
+        page.browser.run("restore()")
     find(page, "flooded")
     eventually("the matches are listed", lambda: len(listed(page)) == 25)
     repaired = listed(page)[0]

@@ -150,7 +150,7 @@ def reads_a_decimal_comma(page: Page) -> None:
 
 def finds_any_spelling(page: Page) -> None:
     instance = start("refund", rate=0.0005, mood="ok 😀", line={"total": 12345678.9, "fee": 0.0005, "n": "😀"})
-    for text in ["rate=0.00050", "mood=ok 😀", "line.total=12345678.90", "line.fee=0.0005", "line.n=😀"]:
+    for text in ["rate=0.00050", "mood=ok 😀", "line.total=12345678.90", "line.fee=0.0005", "line.n=😀", "mood='ok 😀'"]:
         go(page, f"#instances?{urlencode({'q': text})}")
         has(page, f"{text} is searched", "instances", f"Results for “{text}”")
         eventually("and found", lambda: listed(page) == [instance])
@@ -173,6 +173,9 @@ def keeps_a_held_clock(page: Page) -> None:
     instance = start("pause")
     go(page, f"#instances/{instance}")
     press(page, "waits-rows", "Advance clock…")
+    write(page, "#dialog input", "1,500")
+    press(page, "dialog", "Advance")
+    has(page, "an ambiguous time is refused", "dialog-wrong", "Write 1500, or 1.500")
     write(page, "#dialog input", "1,5")
     press(page, "dialog", "Advance")
     ends = {"processInstanceKey": instance, "state": "COMPLETED"}
@@ -187,14 +190,14 @@ def keeps_input(page: Page) -> None:
     open_task(page, instance)
     write(page, ".form textarea", "Too late")
     check(not page.browser.run(DROP_ON_PICKER, [["invoice.pdf", "%PDF"]]), "a file is meant for the form's picker")
-    for variables, expected in [("{}", "Too late"), ('{"reason": "Broken"}', "Broken")]:
+    for variables, expected in [("{}", "Too late"), ('{"reason": "Broken"}', "Too late")]:
         go(page, f"#instances/{instance}")
         has(page, "the user looks at the instance", "waits-rows", "approve")
         if variables != "{}":
             press(page, "pane", "Set variables…")
             write(page, "#dialog textarea", variables)
             press(page, "dialog", "Set")
-            has(page, "and changes a variable", "variables-rows", expected)
+            has(page, "and changes a variable", "variables-rows", "Broken")
         page.browser.run("history.back()")
         eventually("and goes back", lambda: page.focused() == "task-h" and "Reason" in page.text("task-fields"))
         check(value(page, ".form textarea") == expected, f"the field has '{expected}'")

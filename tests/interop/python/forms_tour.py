@@ -104,8 +104,9 @@ def starts_with_a_form(page: Page) -> None:
     press(page, "#dialog", "Start")
     shows(page, "an embedded start form is validated", "dialog-wrong", "Title: Field is required.")
     page.browser.write(HOSTILE)
-    page.browser.press("ENTER")
-    eventually("the invalid field got the focus, and Enter submits", lambda: variable("title") == HOSTILE)
+    check(page.text("dialog-wrong") == "", "its message goes when the field is filled")
+    press(page, "#dialog", "Start")
+    eventually("the invalid field got the focus", lambda: variable("title") == HOSTILE)
     check(variable("readers") == ["Ada", "Bo"], "tags are chosen by keyboard")
     eventually("the page opens the new instance", lambda: "#instances/" in page.browser.run("return location.hash"))
 

@@ -6,11 +6,13 @@ from pathlib import Path
 
 from checks import check
 from explanations_tour import go, has, listed
+from fidelity_tour import RELOAD
+from instance_tour import value
 from launcher import Gateway, gateway, request
 from pages import Page, eventually, tour
 from processes_tour import DROP, MODELS, press, write
 
-# The password is `s3cret`.
+# Each password is `s3cret`.
 CONFIGURATION = """
 [multi_tenancy]
 enabled = true
@@ -18,6 +20,10 @@ enabled = true
 mode = "basic"
 [[authentication.users]]
 name = "ann"
+password_hash = "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY"
+tenants = ["<default>", "acme"]
+[[authentication.users]]
+name = "bo"
 password_hash = "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY"
 tenants = ["<default>", "acme"]
 """
@@ -65,6 +71,23 @@ def starts_in_the_default_tenant(page: Page, own: Gateway) -> None:
     check(page.text("instances-h") == "Instances of tenant acme", "which the heading names")
 
 
+def keeps_a_draft_for_its_user(page: Page) -> None:
+    go(page, "#tasks")
+    press(page, "tasks-rows", "Check the claim")
+    has(page, "a task has its form", "task-fields", "Amount to pay")
+    for user, expected in [("ann", "private"), ("bo", "")]:
+        write(page, "#task-fields input", "private")
+        # As if a token had expired.
+        page.browser.run("sessionStorage.setItem('beegate-token', 'ann:expired');" + RELOAD)
+        page.live("token needed")
+        page.browser.write(f"{user}:s3cret")
+        page.browser.press("ENTER")
+        page.live()
+        has(page, f"{user} logs in", "task-fields", "Amount to pay")
+        check(value(page, "#task-fields input") == expected, f"and finds '{expected}' in the form")
+    write(page, "#task-fields input", "private")
+
+
 def signs_out(page: Page) -> None:
     page.focus("#sign-out")
     page.browser.press("ENTER")
@@ -81,6 +104,7 @@ def main() -> None:
             logs_in(page)
             deploys_to_tenants(page)
             starts_in_the_default_tenant(page, own)
+            keeps_a_draft_for_its_user(page)
             signs_out(page)
 
 

@@ -5,7 +5,7 @@ import { moveOn, wireActing } from './ui/act.js';
 import { address, restoreFilter, visit } from './ui/address.js';
 import * as decisions from './views/decisions.js';
 import { wireDeploy } from './actions/deploy.js';
-import { wireDialog } from './ui/dialog.js';
+import { mayCloseDialog, wireDialog } from './ui/dialog.js';
 import { wireFind } from './views/find.js';
 import { linkToAdminPage } from './ui/header.js';
 import * as incidents from './views/incidents.js';
@@ -19,7 +19,6 @@ import * as process from './views/process.js';
 import * as processes from './views/processes.js';
 import * as task from './views/task.js';
 import * as tasks from './views/tasks.js';
-import { theme } from './theme.js';
 
 /**
  * By the first segment of the fragment: the section and view for the list, and for one item.
@@ -60,7 +59,7 @@ async function route() {
     else link.removeAttribute('aria-current');
   }
   for (const form of $(id).querySelectorAll('form[data-filter]')) restoreFilter(form);
-  $('dialog').close();
+  if (mayCloseDialog()) $('dialog').close();
   if (isItem) {
     // Clear the content of the previous item.
     text($(`${id}-h`), '…');
@@ -79,14 +78,6 @@ async function route() {
   if (top && current === own && scrollY === 0) scrollTo(0, top);
 }
 
-/** Following the link would replace the fragment, and with it the view's filter. */
-function skipToContent(event) {
-  event.preventDefault();
-  $('main').focus();
-}
-
-document.querySelector('.skip').addEventListener('click', skipToContent);
-theme();
 wireActing();
 wireNotice();
 wireDialog();

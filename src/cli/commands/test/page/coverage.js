@@ -3,7 +3,7 @@
 import { literal, row, table } from './ui/blocks.js';
 import { readModel } from './model/bpmn.js';
 import { draw } from './diagram/diagram.js';
-import { $, make } from './dom.js';
+import { $, button, make } from './dom.js';
 
 const { percent, models } = JSON.parse($('data').textContent);
 
@@ -34,11 +34,7 @@ function showProcess(section, xml, { id, elements, flows }, counts) {
     ['Elements not reached', elements?.missed, nameOf],
     ['Flows not taken', flows?.missed, flowName],
   ]) {
-    const buttons = (missed ?? []).map((part) => {
-      const button = make('button', { type: 'button' }, label(part));
-      button.addEventListener('click', () => diagram.select(part));
-      return button;
-    });
+    const buttons = (missed ?? []).map((part) => button(label(part), () => diagram.select(part)));
     if (buttons.length > 0) section.append(make('p', { class: 'missed' }, make('strong', {}, title), ...buttons));
   }
 }

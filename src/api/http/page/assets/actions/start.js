@@ -4,9 +4,10 @@ import { send, withJson } from '../client/api.js';
 import { extension } from '../model/bpmn.js';
 import { done } from '../ui/act.js';
 import { Dialog } from '../ui/dialog.js';
+import { draftOf } from '../ui/drafts.js';
 import { make } from '../dom.js';
 import { formFields } from '../forms/form.js';
-import { indented, jsonField, remember } from '../ui/json.js';
+import { indented, jsonField } from '../ui/json.js';
 import { withTenant } from '../ui/tenants.js';
 import { modelOf } from '../client/models.js';
 import { variablesRead } from '../model/reads.js';
@@ -43,7 +44,7 @@ async function hint(definition) {
  */
 export async function startDialog(definition, { given = undefined, at = undefined }) {
   const { processDefinitionId: id, version, name } = definition;
-  const storageKey = `beegate-variables ${id}`;
+  const last = await draftOf(['variables', id]);
   /** @type {{ schema?: any, note?: string }} */
   const { schema, note } =
     given || at
@@ -51,7 +52,7 @@ export async function startDialog(definition, { given = undefined, at = undefine
       : await startForm(definition).catch((error) => ({ note: `The form could not be loaded: ${error.message}` }));
   const fields = schema
     ? formFields(schema, {})
-    : jsonField('Variables, as JSON', indented(given?.json ?? sessionStorage.getItem(storageKey) ?? '{}'));
+    : jsonField('Variables, as JSON', indented(given?.json ?? last.read() ?? '{}'));
   const remark = make('p', { class: 'muted' }, given?.remark ?? (schema ? '' : await hint(definition)));
   const request = {
     // Not by its key, which access rules cannot always resolve.
@@ -66,7 +67,7 @@ export async function startDialog(definition, { given = undefined, at = undefine
   return new Dialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], async () => {
     const variables = await fields.read();
     const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
-    remember(storageKey, variables);
+    last.write(variables);
     return started(made);
   });
 }

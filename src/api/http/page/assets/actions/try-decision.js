@@ -3,8 +3,9 @@
 import { getXml, send, withJson } from '../client/api.js';
 import { decisionIn, explained, explanation, parts, textOf } from '../instance/decision.js';
 import { Dialog, note } from '../ui/dialog.js';
+import { draftOf } from '../ui/drafts.js';
 import { make } from '../dom.js';
-import { jsonField, remember } from '../ui/json.js';
+import { jsonField } from '../ui/json.js';
 import { namesIn } from '../model/reads.js';
 
 /** The variables that a decision reads, and the decisions that it requires, apart from their results. */
@@ -36,26 +37,24 @@ const fromResponse = ({ evaluatedDecisions, failedDecisionDefinitionId, failureM
 export async function tryDecision(definition) {
   const { decisionDefinitionKey, decisionDefinitionId: id, name } = definition;
   const xml = await getXml(`decision-definitions/${decisionDefinitionKey}/xml`);
-  const storageKey = `beegate-inputs ${id}`;
+  const last = await draftOf(['inputs', id]);
   const empty = JSON.stringify(Object.fromEntries(inputsOf(xml, id).map((input) => [input, null])), null, 2);
-  const variables = jsonField('Inputs, as JSON', sessionStorage.getItem(storageKey) ?? empty);
-  const dialogWith = (results) =>
-    new Dialog(`Try ${name || id}`, 'Evaluate', [variables, make('div', { class: 'blocks' }, ...results)], async () => {
-      const json = variables.read();
-      const request = withJson({ decisionDefinitionKey, tenantId: definition.tenantId }, 'variables', json);
-      const response = await send('POST', 'decision-definitions/evaluation', request);
-      remember(storageKey, json);
-      const key = response.decisionEvaluationKey ?? response.decisionInstanceKey;
-      const all = (await explained(key)) ?? fromResponse(response);
-      if (all.length === 0) throw new Error(response.failureMessage);
-      return dialogWith(
-        all
-          .toReversed()
-          .flatMap((one) => [
-            make('h3', {}, one.decisionDefinitionName || one.decisionDefinitionId),
-            ...explanation(one, xml),
-          ]),
-      );
-    });
-  return dialogWith([note('Each evaluation is recorded, like those of a client.')]);
+  const variables = jsonField('Inputs, as JSON', last.read() ?? empty);
+  const results = make('div', { class: 'blocks' }, note('Each evaluation is recorded, like those of a client.'));
+  // A result must not be taken for that of other inputs.
+  variables.element.addEventListener('input', () => results.replaceChildren());
+  const dialog = () => new Dialog(`Try ${name || id}`, 'Evaluate', [variables, results], evaluate);
+  const evaluate = async () => {
+    const json = variables.read();
+    const request = withJson({ decisionDefinitionKey, tenantId: definition.tenantId }, 'variables', json);
+    const response = await send('POST', 'decision-definitions/evaluation', request);
+    last.write(json);
+    const key = response.decisionEvaluationKey ?? response.decisionInstanceKey;
+    const all = (await explained(key)) ?? fromResponse(response);
+    if (all.length === 0) throw new Error(response.failureMessage);
+    const heading = (one) => make('h3', {}, one.decisionDefinitionName || one.decisionDefinitionId);
+    results.replaceChildren(...all.toReversed().flatMap((one) => [heading(one), ...explanation(one, xml)]));
+    return dialog();
+  };
+  return dialog();
 }

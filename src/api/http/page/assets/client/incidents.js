@@ -6,6 +6,7 @@ import { sum } from '../format.js';
 /** Searched one by one, because 8.8 takes no operator. In this order, one that moves on meanwhile is not missed. */
 const OPEN_STATES = ['PENDING', 'ACTIVE'];
 const NEWEST_FIRST = [{ field: 'creationTime', order: 'DESC' }];
+const WORD = /(?:[\w-]|(?<=\d)[.:](?=\d))+/g;
 
 /** In 8.8, the search for an instance's incidents refuses any filter. */
 let takesFilter = true;
@@ -30,16 +31,28 @@ const together = (pages) => ({
 });
 
 /**
- * Counts the open incidents that match a filter, as `total` does.
- * @param {object} filter
+ * Counts the open incidents, as `total` does.
  * @param {AbortSignal} signal
- * @param {string[]} [states] The `states` that a wider count has found, to save the searches for the others.
  */
-export async function countOpen(filter, signal, states = OPEN_STATES) {
-  const pages = [];
-  for (const state of states) pages.push(await total('incidents', { ...filter, state }, signal));
-  return { ...together(pages), states: states.filter((_, index) => pages[index].totalItems > 0) };
-}
+export const countOpen = async (signal) =>
+  together(await inEachState((state) => total('incidents', { state }, signal)));
+
+/** The incidents whose message contains a text, in any case. */
+export const withMessage = (incidents, text) =>
+  incidents.filter((one) => one.errorMessage.toLowerCase().includes(text.toLowerCase()));
+
+/**
+ * Replaces each word with four or more digits, by the rule of `common/rest_model/error_message.rs`.
+ * @param {string} message
+ */
+const withoutIds = (message) => message.replace(WORD, (word) => (word.replace(/\D/g, '').length >= 4 ? '#' : word));
+
+/** What the incidents of a group have in common. */
+export const groupOf = (one) =>
+  JSON.stringify([one.tenantId, one.processDefinitionId, one.elementId, one.errorType, withoutIds(one.errorMessage)]);
+
+/** @type {(incidents: any[], like: any) => any[]} */
+export const inGroupOf = (incidents, like) => incidents.filter((one) => groupOf(one) === groupOf(like));
 
 /**
  * All open incidents that match a filter.

@@ -27,7 +27,7 @@ function row(id, counts) {
     group.append(
       svg(
         'g',
-        { class: `badge ${state}`, transform: `translate(${left} 0)` },
+        { class: `badge ${state}`, 'data-state': state, transform: `translate(${left} 0)` },
         svg('rect', { width, height: HEIGHT, rx: HEIGHT / 2 }),
         svg('text', { x: width / 2, y: 13 }, label),
       ),

@@ -2,7 +2,7 @@
 
 import { STATES, drawBadges } from './badges.js';
 import { ancestors } from '../model/bpmn.js';
-import { make, text } from '../dom.js';
+import { button, make, text } from '../dom.js';
 import { count } from '../format.js';
 import { drawFlow, drawLabel, drawShape, isFlowNode, svg } from './shapes.js';
 import { viewport } from './viewport.js';
@@ -100,11 +100,7 @@ function picture({ shapes, edges }, { elements, drawings, own }, entrances) {
   return { all, nodes, flows, stops, obstacles, reserved: openers.map((one) => one.bounds) };
 }
 
-function button(word, label, action) {
-  const made = make('button', { type: 'button', 'aria-label': label, title: label }, word);
-  made.addEventListener('click', action);
-  return made;
-}
+const tool = (word, label, action) => button(word, action, { 'aria-label': label, title: label });
 
 class Diagram {
   #model;
@@ -136,9 +132,9 @@ class Diagram {
       { class: 'tools', 'data-repeats': '' },
       this.#trail,
       this.#percent,
-      button('−', 'Zoom out', () => this.#view.zoom(1 / ZOOM_STEP)),
-      button('+', 'Zoom in', () => this.#view.zoom(ZOOM_STEP)),
-      button('Fit', 'Fit the diagram', this.#view.fit),
+      tool('−', 'Zoom out', () => this.#view.zoom(1 / ZOOM_STEP)),
+      tool('+', 'Zoom in', () => this.#view.zoom(ZOOM_STEP)),
+      tool('Fit', 'Fit the diagram', this.#view.fit),
     );
     // The elements are the tab stop, not their container.
     container.removeAttribute('tabindex');
@@ -171,7 +167,7 @@ class Diagram {
       );
     const crumbs = path
       .slice(0, -1)
-      .flatMap((one, index) => [button(title(one), null, () => this.#leaveTo(path[index + 1].of)), '›']);
+      .flatMap((one, index) => [button(title(one), () => this.#leaveTo(path[index + 1].of)), '›']);
     this.#trail.replaceChildren(
       ...(path.length > 1 ? [...crumbs, make('strong', { 'aria-current': 'location' }, title(drawing))] : []),
     );
@@ -194,14 +190,15 @@ class Diagram {
 
   #activate(target) {
     const { id, opens } = target.closest('[data-id], [data-opens]')?.dataset ?? {};
+    const badge = target.closest('.badge');
     if (this.#entrances.has(opens)) this.#entrances.get(opens)();
     else if (opens) {
       this.#open(this.#model.drawings.find(({ of }) => of === opens));
       this.#focus(this.#picture.stops[0]);
-    } else if (id) {
-      this.#chosen = this.#chosen === id ? null : id;
+    } else if (id || badge) {
+      this.#chosen = badge?.parentNode.dataset.for ?? (this.#chosen === id ? null : id);
       this.#paint();
-      this.#choose(this.#chosen);
+      this.#choose(this.#chosen, badge?.dataset.state);
     }
   }
 
@@ -276,14 +273,6 @@ class Diagram {
     this.#paint();
   }
 
-  /** Brings an element or flow into view, also if it is inside a collapsed sub-process. */
-  reveal(id) {
-    const drawing = this.#drawingWith(id);
-    if (!drawing) return;
-    if (drawing !== this.#drawing) this.#open(drawing);
-    this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds, true);
-  }
-
   /** Brings the innermost element with an incident or a token into view. It zooms only the first time. */
   follow() {
     const marked = (state) => this.#picture.nodes.findLast((node) => this.#countsOf(node)[state]);
@@ -293,23 +282,19 @@ class Diagram {
     this.#followed = node.id;
   }
 
-  /** Reveals an element and shows it as selected, without reporting that. Null selects nothing. */
+  /** Selects an element or flow without reporting that, and brings it into view. Null selects nothing. */
   select(id) {
     this.#chosen = id;
-    this.reveal(id);
+    const drawing = this.#drawingWith(id);
+    if (drawing && drawing !== this.#drawing) this.#open(drawing);
+    if (drawing) this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds, true);
     this.#paint();
-  }
-
-  /** Clears the selection, as if the user had. */
-  leave() {
-    if (this.#chosen === null) return;
-    this.select(null);
-    this.#choose(null);
   }
 }
 
 /**
  * Renders a model into `container`. The user can select one element with the mouse, or with the
- * arrow keys and Enter. `choose` receives its id, or null when it is deselected.
+ * arrow keys and Enter. `choose` receives its id, or null when it is deselected, and the
+ * state of the badge that was clicked, if any.
  */
 export const draw = (container, model, choose) => new Diagram(container, model, choose);

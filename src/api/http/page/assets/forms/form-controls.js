@@ -1,11 +1,15 @@
 // The input components of a form. Each is created once for a node, and then updated in place, so
 // that the focus and unfinished input survive. A control is `{ element, update(node), problem() }`.
 
-import { make, text } from '../dom.js';
-import { has, localTime, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
+import { button, make, text } from '../dom.js';
+import { localTime } from '../format.js';
+import { decimalText } from '../input.js';
+import { has, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
 
 const INPUT_TYPES = { email: 'email', phone: 'tel' };
-const NUMBER = /^-?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
+
+/** The files that the user has chosen, by the `pendingFile` of a value. They last until a reload. */
+export const chosenFiles = new Map();
 
 /** A control that is one input. `read` converts its text to a value, and `write` a value to text. */
 function typed(input, change, read = (value) => value, write = (value) => value ?? '') {
@@ -31,15 +35,18 @@ function stepped({ increment, decimalDigits }, value, steps) {
   return input.value;
 }
 
-/** A text input, because Chrome's number input drops a decimal comma. As in form-js, that is a point. */
+/** A text that is no number stays the value, so that it is not lost. The problem keeps it from being submitted. */
 function number(part, change) {
   const input = make('input', { class: 'number' });
-  input.addEventListener('input', () => {
-    const comma = input.value.indexOf(',');
-    if (comma >= 0) input.setRangeText('.', comma, comma + 1, input.selectionStart === comma + 1 ? 'end' : 'preserve');
-  });
-  const read = (value) => (NUMBER.test(value.trim()) ? toNumber(part, value.trim().replace(/\.$/, '')) : null);
-  const problem = () => input.value.trim() !== '' && read(input.value) === null && 'Value is not a number.';
+  const parse = (typed) => {
+    try {
+      return { value: typed.trim() ? toNumber(part, decimalText(typed)) : null };
+    } catch (error) {
+      return { value: typed, problem: error.message };
+    }
+  };
+  const read = (typed) => parse(typed).value;
+  const problem = () => parse(input.value).problem;
   input.addEventListener('keydown', (event) => {
     const steps = { ArrowUp: 1, ArrowDown: -1 }[event.key];
     if (!steps || input.readOnly || problem()) return;
@@ -50,21 +57,19 @@ function number(part, change) {
   return { ...typed(input, change, read), problem };
 }
 
-function datetime(part, change) {
+function datetime(part, change, current, form) {
   const { subtype = 'date' } = part;
   const input = make('input', { type: subtype === 'datetime' ? 'datetime-local' : subtype });
   const today = `${localTime(new Date()).slice(0, 10)}${subtype === 'date' ? '' : 'T00:00'}`;
   if (subtype !== 'time') input.max = subtype === 'date' ? '9999-12-31' : '9999-12-31T23:59';
   if (subtype !== 'time' && part.disallowPassedDates) input.min = today;
   if (subtype !== 'date' && part.timeInterval > 0) input.step = part.timeInterval * 60;
-  let isEdited = false;
-  input.addEventListener('input', () => {
-    isEdited = true;
-  });
   const problem = () => {
     if (input.validity.badInput)
       return subtype === 'datetime' ? 'Date and time must both be entered.' : `The ${subtype} is incomplete.`;
-    return isEdited && input.validity.rangeUnderflow && 'The date must not be in the past.';
+    if (!form.isEdited(current())) return false;
+    if (subtype !== 'time' && input.value.startsWith('0')) return 'The year must have four digits.';
+    return input.validity.rangeUnderflow && 'The date must not be in the past.';
   };
   return {
     ...typed(
@@ -151,13 +156,12 @@ function taglist(_, change, current) {
     change([...listOf(current().value), option.value]);
   };
   // Choosing a suggestion adds it at once. Typed text may be the start of a longer label.
-  input.addEventListener(
-    'input',
-    (event) => /^(insertText|delete)/.test(event.inputType ?? '') || add((label, entered) => label === entered),
-  );
+  input.addEventListener('input', (event) => {
+    if (!/^(insertText|delete)/.test(event.inputType ?? '')) add((label, entered) => label === entered);
+    if (input.ariaInvalid === 'true') change(current().value);
+  });
   input.addEventListener('keydown', (event) => {
     if (event.key !== 'Enter') return;
-    event.preventDefault();
     add((label, entered) => label === entered);
     add((label, entered) => label.includes(entered));
   });
@@ -166,16 +170,11 @@ function taglist(_, change, current) {
     tags.replaceChildren(
       ...listOf(value).map((one) => {
         const label = options.find((option) => same(option.value, one))?.label ?? JSON.stringify(one);
-        const button = make(
-          'button',
-          { type: 'button', 'aria-label': `Remove ${label}`, disabled: isLocked },
-          `${label} ×`,
-        );
-        button.addEventListener('click', () => {
+        const remove = () => {
           input.focus();
           change(without(current().value, one));
-        });
-        return button;
+        };
+        return button(`${label} ×`, remove, { 'aria-label': `Remove ${label}`, disabled: isLocked });
       }),
     );
     input.disabled = isLocked;
@@ -184,25 +183,36 @@ function taglist(_, change, current) {
     element: make('div', { class: 'taglist' }, tags, input, suggestions),
     input,
     update: ({ options, value, isLocked }) => show({ options, value, isLocked }),
+    problem: () => !input.disabled && input.value !== '' && `“${input.value}” is not added. Press Enter, or clear it.`,
   };
 }
 
-/** Until the form is submitted, the value lists the names of the files, which `form.files` holds. */
-function filepicker(_, change, current, form) {
+/** Until the form is submitted, the value only describes the files. */
+function filepicker(_, change) {
   const input = make('input', { type: 'file' });
+  const remark = make('p', { class: 'warn' });
   input.addEventListener('change', () => {
-    const chosen = [...input.files].map((file) => ({
-      pendingFile: form.files.push(file) - 1,
-      metadata: { fileName: file.name, contentType: file.type, size: file.size },
-    }));
+    const chosen = [...input.files].map((file) => {
+      const pendingFile = String(Math.random());
+      chosenFiles.set(pendingFile, file);
+      return { pendingFile, metadata: { fileName: file.name, contentType: file.type, size: file.size } };
+    });
+    text(remark, '');
     change(chosen.length > 0 ? chosen : null);
   });
   const update = ({ value, accept, multiple, isLocked }) => {
     const shown = new DataTransfer();
-    for (const one of listOf(value)) if (form.files[one?.pendingFile]) shown.items.add(form.files[one.pendingFile]);
+    const files = listOf(value).flatMap((one) => (one?.pendingFile ? [chosenFiles.get(one.pendingFile)] : []));
+    if (files.includes(undefined)) {
+      text(
+        remark,
+        `A reload does not keep files. Choose ${value.map((one) => one.metadata.fileName).join(', ')} again.`,
+      );
+      change(null);
+    } else for (const file of files) shown.items.add(file);
     Object.assign(input, { files: shown.files, accept: accept ?? '', multiple: multiple === true, disabled: isLocked });
   };
-  return { element: input, update };
+  return { element: make('div', {}, input, remark), input, update };
 }
 
 /** @type {Map<string, Function>} */

@@ -2,7 +2,7 @@
 // form's own result does not do for that: it lacks whatever has no field, and its fields have
 // converted their values, which may also be outdated.
 
-import { copyExact, isExact } from '../client/numbers.js';
+import { copyExact, isExact, parseExact } from '../client/numbers.js';
 import { isList, submitted } from './form-data.js';
 import { at, has, isMultiple, isObject, put, same } from './form-values.js';
 
@@ -58,6 +58,12 @@ export function changedMeanwhile(paths, current) {
 const conflict = (paths, current) =>
   new Error(`${changedMeanwhile(paths, current)} Submit again to replace that with your input.`);
 
+/**
+ * The user's input at a path, as JSON can store it. `seen` is the variable's value that it replaces. For a list, `stored`
+ * and `untouched` are its parts of the copies in `Edits`. `seen` and `stored` are texts, to keep the spelling of numbers.
+ * @typedef {{ path: any[], isInList: boolean, seen: string, value?: any, stored?: string, untouched?: any[] }} Input
+ */
+
 export class Edits {
   /** The variables and the initial data of the form. */
   #loaded;
@@ -65,18 +71,25 @@ export class Edits {
   /** Copies of both in which lists gain and lose items as in the form, so that a path means the same item in all. */
   #stored;
   untouched;
-  /** The fields that the user has touched. One in a list counts as the outermost list, whose items may have moved. */
+  /** @type {Map<string, Input>} A field in a list counts as the outermost list, whose items may have moved. */
   #touched = new Map();
 
-  constructor(variables, initial) {
-    this.#load(variables, initial);
-  }
-
-  #load(variables, initial) {
+  /** @param {Input[]} inputs What the user has entered, perhaps over older variables. */
+  constructor(variables, initial, inputs) {
     this.#loaded = variables;
     this.#initial = initial;
     this.#stored = copyExact(variables);
     this.untouched = structuredClone(initial);
+    for (const { path, isInList, seen, stored, untouched } of inputs) {
+      this.#touched.set(JSON.stringify(path), { path, isInList, seen });
+      if (!isInList) continue;
+      put(this.untouched, path, untouched);
+      write(this.#stored, path, parseExact(stored));
+    }
+  }
+
+  #loadedText(path) {
+    return JSON.stringify(at(this.#loaded, path) ?? null);
   }
 
   get variables() {
@@ -86,7 +99,9 @@ export class Edits {
   touch(path) {
     const index = path.findIndex((name) => typeof name === 'number');
     const outer = index < 0 ? path : path.slice(0, index);
-    this.#touched.set(JSON.stringify(outer), { path: outer, isInList: index >= 0 });
+    const key = JSON.stringify(outer);
+    if (!this.#touched.has(key))
+      this.#touched.set(key, { path: outer, isInList: index >= 0, seen: this.#loadedText(outer) });
   }
 
   /** The stored items of a list. Without a variable, the form has made some up. */
@@ -108,26 +123,27 @@ export class Edits {
     at(this.untouched, path).splice(index, 1);
   }
 
-  /**
-   * Moves the user's input onto newer variables and their initial data. Returns the form's new `data`,
-   * and an `error` if the input would replace a change that the user has not seen.
-   */
-  rebase(current, initial, oldData) {
-    const old = { loaded: this.#loaded, initial: this.#initial, stored: this.#stored, untouched: this.untouched };
-    this.#load(current, initial);
-    const data = structuredClone(initial);
-    const conflicts = [];
-    for (const { path, isInList } of this.#touched.values()) {
-      const input = at(oldData, path);
-      if (same(input, at(old.initial, path))) continue;
-      put(data, path, input);
-      if (isInList) {
-        put(this.untouched, path, at(old.untouched, path));
-        write(this.#stored, path, at(old.stored, path) ?? []);
-      }
-      if (!same(at(old.loaded, path), at(current, path)) && !same(input, at(initial, path))) conflicts.push(path);
-    }
-    return { data, error: conflicts.length > 0 ? conflict(conflicts, current) : null };
+  /** @returns {Input[]} What the user has changed in the form's data. */
+  inputs(data) {
+    const changed = [...this.#touched.values()].filter(({ path }) => !same(at(data, path), at(this.#initial, path)));
+    return changed.map((input) => {
+      const { path, isInList } = input;
+      const list = isInList && {
+        stored: JSON.stringify(at(this.#stored, path) ?? []),
+        untouched: at(this.untouched, path),
+      };
+      return { ...input, ...list, value: at(data, path) };
+    });
+  }
+
+  /** An error if the input would replace a change that the user has not seen. After that, the user has. */
+  unseenChanges(data) {
+    const isUnseen = ({ path, seen }) => !same(parseExact(seen), at(this.#loaded, path) ?? null);
+    const paths = this.inputs(data)
+      .filter(isUnseen)
+      .map(({ path }) => path);
+    for (const input of this.#touched.values()) input.seen = this.#loadedText(input.path);
+    return paths.length > 0 ? conflict(paths, this.#loaded) : null;
   }
 
   /**

@@ -1,9 +1,9 @@
 // A Camunda Form: keeps its data, re-evaluates it after each change, and arranges its views.
 
 import { upload } from './documents.js';
-import { make, text } from '../dom.js';
+import { arrange, button, make, text } from '../dom.js';
 import { FeelUnavailable, clearResults } from '../client/feel.js';
-import { fieldView, firstLine, hasControl } from './form-controls.js';
+import { chosenFiles, fieldView, firstLine, hasControl } from './form-controls.js';
 import { initialize, isList, resolve, submitted } from './form-data.js';
 import { displayView } from './form-displays.js';
 import { Edits, changedMeanwhile } from './form-edits.js';
@@ -18,20 +18,6 @@ const NO_FEEL = 'This cluster does not evaluate the expressions of this form';
 let forms = 0;
 
 const initialData = (schema, variables) => initialize(schema, [], parseJson(JSON.stringify(variables)));
-
-/** Sets the children of an element without moving those that stay, which would lose the focus. */
-function arrange(parent, children) {
-  for (const child of Array.from(parent.children)) if (!children.includes(child)) child.remove();
-  children.forEach((child, index) => {
-    if (parent.children[index] !== child) parent.insertBefore(child, parent.children[index] ?? null);
-  });
-}
-
-function button(word, action) {
-  const made = make('button', { type: 'button' }, word);
-  made.addEventListener('click', action);
-  return made;
-}
 
 /** The components of a container, in the rows of its layout. */
 function rowsView(_, form) {
@@ -124,8 +110,6 @@ function componentView(node, form) {
 }
 
 class Form {
-  /** The files that the user chose. */
-  files = [];
   #id = `form${(forms += 1)}`;
   #views = new Map();
   #previousViews;
@@ -147,36 +131,64 @@ class Form {
   /** The JSON field that replaces the form if its expressions cannot be evaluated. */
   #fallback = null;
 
-  constructor(schema, variables) {
+  constructor(schema, variables, draft) {
     this.#schema = schema;
-    this.#initial = initialData(schema, variables);
     this.element = make('div', { class: 'form' }, this.#notes, this.#content);
+    this.element.addEventListener('keydown', (event) => {
+      // Enter would submit a form that is only partly filled in.
+      if (event.key === 'Enter' && event.target.matches('input:not([type=file]), select')) event.preventDefault();
+    });
     clearResults();
-    this.#start(variables);
+    // JSON has all values, so only a comparison with the variables of its time shows which were edited.
+    this.#load(draft?.variables ? parseExact(draft.variables) : variables, draft?.inputs ?? []);
+    if (draft?.json === undefined) this.#changed();
+    else this.#editAsJson(draft.json);
   }
 
-  reset = () => this.#start(this.#edits.variables);
-
-  #start(variables) {
-    this.#edits = new Edits(variables, this.#initial);
-    this.#data = structuredClone(this.#initial);
+  reset = () => {
+    this.#load(this.#edits.variables, []);
     this.#touched.clear();
     this.#views.clear();
     this.#showsAllErrors = false;
+    this.#edited();
+  };
+
+  /** Starts from these variables, with the user's inputs on top. */
+  #load(variables, inputs) {
+    this.#initial = initialData(this.#schema, variables);
+    this.#edits = new Edits(variables, this.#initial, inputs);
+    this.#data = structuredClone(this.#initial);
+    for (const { path, value } of inputs) put(this.#data, path, value);
+  }
+
+  /** What the user has entered, for another form to continue with. Null if nothing. */
+  draft() {
+    if (this.#fallback) return { ...this.#fallback.draft(), variables: JSON.stringify(this.#edits.variables) };
+    const inputs = this.#edits.inputs(this.#data);
+    return inputs.length > 0 ? { inputs } : null;
+  }
+
+  isEdited({ path, value }) {
+    return !same(value, at(this.#edits.untouched, path));
+  }
+
+  /** Not every edit has an event of its own, or has it after the data has changed. */
+  #edited() {
     this.#changed();
+    this.element.dispatchEvent(new Event('input', { bubbles: true }));
   }
 
   change(node, value) {
     put(this.#data, node.path, value);
     this.#touched.add(node.id);
     this.#edits.touch(node.path);
-    this.#changed();
+    this.#edited();
   }
 
   addItem({ part, path }) {
     initialize(part, [...path, at(this.#data, path).push({}) - 1], this.#data);
     this.#edits.addItem(path, at(this.#data, path).at(-1));
-    this.#changed();
+    this.#edited();
   }
 
   removeItem({ id, path }, index) {
@@ -184,7 +196,7 @@ class Form {
     this.#edits.removeItem(path, index);
     // The later items move up, so their views no longer match.
     for (const known of this.#views.keys()) if (known.startsWith(`${id}-`)) this.#views.delete(known);
-    this.#changed();
+    this.#edited();
   }
 
   /** Updates the view of a node, which `create` makes if there is none, and returns its element. */
@@ -235,12 +247,14 @@ class Form {
   #failed(error) {
     if (!(error instanceof FeelUnavailable)) return this.#note([`The form could not be evaluated: ${error.message}`]);
     const names = Object.keys(initialize(this.#schema, [], {}));
-    this.#fallback = jsonField(
-      'The values of the form, as JSON',
-      JSON.stringify(Object.fromEntries(names.map((name) => [name, this.#edits.offer(name, this.#data)])), null, 2),
-    );
+    const values = Object.fromEntries(names.map((name) => [name, this.#edits.offer(name, this.#data)]));
+    return this.#editAsJson(JSON.stringify(values, null, 2), error.message);
+  }
+
+  #editAsJson(json, cause = '') {
+    this.#fallback = jsonField('The values of the form, as JSON', json);
     this.#content.replaceChildren(this.#fallback.element);
-    return this.#note([`${NO_FEEL}, so its values are edited as JSON and not validated. ${error.message}`]);
+    this.#note([`${NO_FEEL}, so its values are edited as JSON and not validated. ${cause}`]);
   }
 
   /** Shows the errors of the fields, and returns the invalid ones. */
@@ -258,7 +272,7 @@ class Form {
   }
 
   async #documentOf(entry) {
-    const file = this.files[entry?.pendingFile];
+    const file = chosenFiles.get(entry?.pendingFile);
     if (!file) return entry;
     if (!this.#uploads.has(file)) this.#uploads.set(file, await upload(file));
     return this.#uploads.get(file);
@@ -311,13 +325,13 @@ class Form {
    * Throws if that changes an editable one, because leaving a box unticked is an answer too.
    */
   async #rebase(variables) {
-    if (same(variables, this.#edits.variables)) return;
     const answers = submitted(this.#root).filter(({ part, isLocked }) => !isLocked && part.type !== 'expression');
-    this.#initial = initialData(this.#schema, variables);
-    const { data, error } = this.#edits.rebase(variables, this.#initial, this.#data);
-    this.#data = data;
-    this.#changed();
-    await this.#updating;
+    if (!same(variables, this.#edits.variables)) {
+      this.#load(variables, this.#edits.inputs(this.#data));
+      this.#changed();
+      await this.#updating;
+    }
+    const error = this.#edits.unseenChanges(this.#data);
     const unseen = answers.filter(({ path, value }) => !same(value, at(this.#data, path))).map(({ path }) => path);
     if (unseen.length > 0) {
       const message = `${changedMeanwhile(unseen, this.#data)} Check the form, and submit it again.`;
@@ -351,7 +365,7 @@ class Form {
 }
 
 /**
- * Creates the fields of a form, prefilled from variables: `{ element, read(), changes(load) }`. The `form`
- * element around them must have `noValidate`.
+ * Creates the fields of a form, prefilled from variables: `{ element, read(), changes(load), draft() }`. The
+ * `form` element around them must have `noValidate`.
  */
-export const formFields = (schema, variables) => new Form(schema, variables);
+export const formFields = (schema, variables, draft = null) => new Form(schema, variables, draft);

@@ -47,7 +47,7 @@ export async function act({ control, subject, perform, showFailure, dialog }) {
     try {
       result = await perform();
     } finally {
-      isLate = steps !== began.steps || (dialog !== undefined && !dialog.isOpen);
+      isLate = steps !== began.steps || Boolean(dialog?.isDismissed);
     }
     dialog?.close();
     if (!(result instanceof Dialog)) return result;

@@ -1,6 +1,8 @@
 // The URL fragment, `#view/key?filter`, and the forms whose values it stores. No other module changes
 // the address or the history.
 
+import { localTime } from '../format.js';
+
 /** How many history entries keep their scroll position and selection. */
 const VISITS_MAX = 20;
 const visits = new Map();
@@ -62,17 +64,13 @@ const isTime = (control) => control.type === 'datetime-local';
 const initial = (control) => control.options?.[0]?.value ?? '';
 
 /** The URL has times in UTC, so that a link means the same in every time zone. */
-function localTime(moment) {
-  const date = new Date(moment);
-  if (Number.isNaN(date.getTime())) return '';
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60000).toISOString().slice(0, 16);
-}
+const inputTime = (moment) => (Date.parse(moment) ? localTime(new Date(moment)).slice(0, 16) : '');
 
 /** Sets the named controls of a form from the URL. */
 export function restoreFilter(form) {
   for (const control of controls(form)) {
     const value = filterValue(control.name, initial(control));
-    control.value = isTime(control) ? localTime(value) : value;
+    control.value = isTime(control) ? inputTime(value) : value;
     if (control.selectedIndex === -1) control.selectedIndex = 0;
   }
 }
@@ -80,9 +78,12 @@ export function restoreFilter(form) {
 /** Stores a named control of a form in the URL whenever it changes, then calls `changed`. */
 export function wireFilter(form, changed) {
   form.addEventListener('submit', (event) => event.preventDefault());
+  // A browser takes the year 25 literally.
+  for (const control of controls(form).filter(isTime)) control.min = '1000-01-01T00:00';
   const onChange = ({ target }) => {
     if (!target.name) return;
-    const value = isTime(target) && target.value ? new Date(target.value).toISOString() : target.value;
+    const typed = target.validity.valid ? target.value : '';
+    const value = isTime(target) && typed ? new Date(typed).toISOString() : typed;
     const wanted = value === initial(target) ? '' : value;
     if (wanted === filterValue(target.name)) return;
     setFilter({ [target.name]: wanted });
@@ -96,7 +97,7 @@ export function timeRange() {
   const bounds = [
     ['$gte', filterValue('after')],
     ['$lte', filterValue('before')],
-  ].filter(([, value]) => localTime(value));
+  ].filter(([, value]) => inputTime(value));
   return bounds.length > 0
     ? Object.fromEntries(bounds.map(([name, value]) => [name, new Date(value).toISOString()]))
     : undefined;

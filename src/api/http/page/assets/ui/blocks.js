@@ -1,6 +1,6 @@
 // Collapsible blocks with a table, as the explanations use them.
 
-import { make } from '../dom.js';
+import { arrange, make } from '../dom.js';
 
 /** A scrollable table. `head` has the column names, and `body` the rows. */
 export function table(caption, head, body, kind) {
@@ -49,10 +49,7 @@ export const valuesRead = ({ variables = [], warnings = [] }) => [
 export function blocks(container, wanted) {
   const known = new Map([...container.children].map((block) => [block.dataset.key, block]));
   const all = wanted.map((one, index) => known.get(one.key) ?? block(one, index === 0));
-  for (const old of known.values()) if (!all.includes(old)) old.remove();
-  all.forEach((one, index) => {
-    if (container.children[index] !== one) container.insertBefore(one, container.children[index] ?? null);
-  });
+  arrange(container, all);
 }
 
 function block({ key, summary, fill }, isOpen) {

@@ -1,5 +1,6 @@
 // The modal dialog that collects the input of an action.
 
+import { askBeforeLeaving, isBusy } from '../action.js';
 import { $, make, text } from '../dom.js';
 
 /** In milliseconds, as for a double click. */
@@ -7,9 +8,18 @@ const REPEAT_WITHIN = 500;
 
 /** The dialog whose content the element has. */
 let current = null;
+/** Whether the user has typed into it. */
+let isEdited = false;
+
+const hasInput = () => isEdited && $('dialog').open && !isBusy($('dialog-do'));
+
+/** Asks before something other than the button “Close” discards the dialog's input. */
+export const mayCloseDialog = () => !hasInput() || confirm('Discard what you have entered in the dialog?');
 
 /** A step that an action returns, to ask for input or for a confirmation. */
 export class Dialog {
+  #isDone = false;
+
   /**
    * @param {string} title
    * @param {string | null} action The label of its button. Without one, the dialog only informs.
@@ -30,7 +40,7 @@ export class Dialog {
 
   /** `onSubmit` receives the submit button. */
   open(onSubmit) {
-    current = this;
+    [current, isEdited] = [this, false];
     // A new button, because the action of an earlier dialog may keep its own busy for minutes.
     const button = make(
       'button',
@@ -62,7 +72,13 @@ export class Dialog {
     };
   }
 
+  /** Whether the user has closed it, or another dialog has replaced it. */
+  get isDismissed() {
+    return !this.isOpen && !this.#isDone;
+  }
+
   close() {
+    this.#isDone ||= this.isOpen;
     if (this.isOpen) $('dialog').close();
   }
 
@@ -91,4 +107,13 @@ export const note = (sentence) => make('p', { class: 'muted' }, sentence);
 
 export function wireDialog() {
   $('dialog-close').addEventListener('click', () => $('dialog').close());
+  $('dialog').addEventListener(
+    'cancel',
+    (event) => event.target !== $('dialog') || mayCloseDialog() || event.preventDefault(),
+  );
+  $('dialog').addEventListener('input', ({ target }) => {
+    isEdited ||= target.localName !== 'select';
+    text($('dialog-wrong'), '');
+  });
+  askBeforeLeaving(hasInput);
 }

@@ -32,7 +32,7 @@ export async function countIncidents(signal) {
   if (isRefused) return;
   const badge = $('incident-count');
   try {
-    const page = await countOpen({}, signal);
+    const page = await countOpen(signal);
     text(badge, all(page));
     badge.hidden = page.totalItems === 0;
   } catch (error) {

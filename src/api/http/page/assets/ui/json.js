@@ -14,7 +14,8 @@ export function jsonField(label, value, isObject = true) {
   const input = make('textarea', { rows: 8, spellcheck: 'false', autocomplete: 'off' });
   input.value = value;
   const read = () => {
-    const json = input.value.trim() || (isObject ? '{}' : 'null');
+    const json = input.value.trim() || (isObject ? '{}' : '');
+    if (!json) throw new Error('The field is empty. Enter null for no value, or "" for an empty text.');
     let read;
     try {
       read = JSON.parse(json);
@@ -27,20 +28,7 @@ export function jsonField(label, value, isObject = true) {
     }
     return json;
   };
-  return { element: make('label', { class: 'line' }, label, input), read };
-}
-
-/**
- * Stores an input, to offer it again in this tab.
- * @type {(key: string, json: string) => void}
- */
-export function remember(key, json) {
-  try {
-    sessionStorage.setItem(key, json);
-  } catch {
-    // The storage is full. The action has succeeded, and an error would invite a second one.
-    sessionStorage.removeItem(key);
-  }
+  return { element: make('label', { class: 'line' }, label, input), read, draft: () => ({ json: input.value }) };
 }
 
 /**

@@ -1,6 +1,8 @@
 // Live updates: reloads the view a few seconds after each response, while the tab is visible.
 
 import { $, text, tone } from '../dom.js';
+import { isPaused, showConnection, wireFrame } from '../frame.js';
+import { go } from './address.js';
 import { countIncidents, showClock } from './header.js';
 import { onlyNewest } from '../newest.js';
 import { isLoginVisible, login } from '../token.js';
@@ -11,7 +13,6 @@ const newest = onlyNewest();
 let view = null;
 let section = null;
 let timer = 0;
-let paused = false;
 
 /**
  * Switches to a view: a function that fetches and renders, given an abort signal. It returns false
@@ -50,7 +51,7 @@ function loaded({ signal, began, problem, changes }) {
   }
   // Poll a slow gateway less often.
   const took = performance.now() - began;
-  if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
+  if (changes && !isPaused() && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
 }
 
 export const viewHeading = () => document.querySelector('main > section:not([hidden]) h2');
@@ -84,26 +85,12 @@ function describe({ status, message }) {
 function showStatus(problem) {
   const hasNoSearch = problem?.status === 403 && problem.message.startsWith('Several embedded brokers');
   $('no-search').hidden = !hasNoSearch;
-  const lost = problem !== null && !isLoginVisible() && !hasNoSearch;
-  document.documentElement.classList.toggle('stale', lost);
-  $('lost').hidden = !lost;
-  if (lost) text($('lost'), describe(problem));
-  if (isLoginVisible()) tone($('link'), 'warn', 'token needed');
-  else if (hasNoSearch) tone($('link'), 'idle', 'no search');
-  else if (lost) tone($('link'), 'bad', problem.status ? 'error' : 'no response');
-  else tone($('link'), paused ? 'warn' : 'good', paused ? 'paused' : 'live');
+  showConnection(problem && !hasNoSearch ? describe(problem) : null, problem?.status && 'error');
+  if (hasNoSearch) tone($('link'), 'idle', 'no search');
 }
 
-/** Connects the Pause button, and resumes updates when the tab becomes visible. */
 export function start() {
-  const button = $('pause');
-  button.addEventListener('click', () => {
-    paused = !paused;
-    button.setAttribute('aria-pressed', String(paused));
-    reload();
-  });
-  document.addEventListener('visibilitychange', () => {
-    if (!document.hidden && !paused) reload();
-  });
-  login(reload);
+  wireFrame({ onResume: reload, onPause: reload });
+  // The view starts again, because it may hold another user's input.
+  login(() => go(location.hash));
 }

@@ -6,7 +6,6 @@ import { search, searchAll } from '../client/api.js';
 import { blocks } from '../ui/blocks.js';
 import { decisionBlock } from '../instance/decision.js';
 import { heading } from '../ui/heading.js';
-import { reload } from '../ui/live.js';
 import { buttonAction } from '../ui/act.js';
 import { pager } from '../ui/pager.js';
 import { withTenant } from '../ui/tenants.js';
@@ -53,10 +52,7 @@ async function drawEvaluations(signal) {
   $('decisions-none').hidden = found.items.length > 0;
 }
 
-wireFilter($('decisions-form'), () => {
-  pages.reset();
-  reload();
-});
+wireFilter($('decisions-form'), pages.restart);
 
 export function open() {
   heading('decisions-h', 'Decisions');

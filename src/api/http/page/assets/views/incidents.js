@@ -2,11 +2,11 @@
 
 import { $, buttons, link, make, num, rows, text } from '../dom.js';
 import { filterValue, wireFilter } from '../ui/address.js';
-import { allOpen, newestOpen } from '../client/incidents.js';
+import { allOpen, groupOf, inGroupOf, newestOpen, withMessage } from '../client/incidents.js';
 import { Dialog, note } from '../ui/dialog.js';
-import { withMessage } from './find.js';
 import { count, plural } from '../format.js';
 import { heading } from '../ui/heading.js';
+import { linkToList } from './instance-list.js';
 import { reload } from '../ui/live.js';
 import { namesOf } from '../client/models.js';
 import { buttonAction } from '../ui/act.js';
@@ -18,13 +18,6 @@ import { since } from '../ui/times.js';
 const GROUPS_MAX = 100;
 /** Maximum number of instances that a group links to. */
 const LINKS_MAX = 3;
-const WORD = /(?:[\w-]|(?<=\d)[.:](?=\d))+/g;
-
-/**
- * Replaces each word with four or more digits, by the rule of `common/rest_model/error_message.rs`.
- * @param {string} message
- */
-const withoutIds = (message) => message.replace(WORD, (word) => (word.replace(/\D/g, '').length >= 4 ? '#' : word));
 
 /**
  * A remark if some of the incidents have other ids in their message than this one.
@@ -36,9 +29,6 @@ function otherMessages(like, group) {
   return others > 0 ? [make('div', { class: 'muted' }, `and ${count(others)} with other ids`)] : [];
 }
 
-const groupOf = (one) =>
-  JSON.stringify([one.tenantId, one.processDefinitionId, one.elementId, one.errorType, withoutIds(one.errorMessage)]);
-
 /**
  * Counts the incidents with the filter's text, of one group or of all, and asks whether to resolve them.
  * It searches again, because the view has only the newest.
@@ -48,7 +38,7 @@ const groupOf = (one) =>
 async function confirm(like, name) {
   const wanted = filterValue('q').trim();
   const found = await allOpen({ processDefinitionId: like?.processDefinitionId, elementId: like?.elementId });
-  const matches = withMessage(found, wanted).filter((one) => !like || groupOf(one) === groupOf(like));
+  const matches = withMessage(like ? inGroupOf(found, like) : found, wanted);
   if (matches.length === 0) throw new Error('No open incident matches.');
   const action = `${verbOf(like ?? {})} ${plural(matches.length, 'incident')}`;
   const scope = wanted ? `All with “${wanted}” in their message.` : 'All open incidents of all processes.';
@@ -71,33 +61,32 @@ const effectOf = ({ jobKey }) =>
     ? 'Each job without retries gets one more attempt.'
     : 'The step is repeated in each instance, and fails again unless its cause is fixed.';
 
-function instances(group) {
+function instances(group, href) {
   const distinct = [...new Map(group.map((one) => [one.processInstanceKey, one])).values()];
   const links = distinct
     .slice(0, LINKS_MAX)
     .map(({ processInstanceKey: key, elementInstanceKey: node }) =>
       make('div', {}, make('a', { href: `#instances/${key}?node=${node}`, class: 'code' }, key)),
     );
-  return { parts: [...links, distinct.length > LINKS_MAX ? `and ${count(distinct.length - LINKS_MAX)} more` : ''] };
+  return {
+    parts: [...links, distinct.length > 1 ? make('a', { href }, `all ${count(distinct.length)} instances`) : ''],
+  };
 }
 
-async function row([key, group], signal) {
+async function row([key, group], { message, isPartial }, signal) {
   const [newest] = group;
   const nameOf = await namesOf(newest, signal);
-  const filter = new URLSearchParams({ element: newest.elementId, state: 'incident' });
+  // The oldest incident keeps the link stable.
+  const href = linkToList({ incident: group.at(-1).incidentKey, message, state: 'all' });
   const kind = make('div', { class: 'muted' }, newest.errorType.toLowerCase().replaceAll('_', ' '));
   return {
     key,
     cells: [
       { parts: [newest.errorMessage, ...otherMessages(newest, group), kind], class: 'pre' },
-      link(
-        `#processes/${newest.processDefinitionKey}?${filter}`,
-        withTenant(`${nameOf(newest.elementId)} in ${nameOf(newest.processDefinitionId)}`, newest),
-        'wrap',
-      ),
-      num(count(group.length)),
+      link(href, withTenant(`${nameOf(newest.elementId)} in ${nameOf(newest.processDefinitionId)}`, newest), 'wrap'),
+      num(all({ totalItems: group.length, hasMoreTotalItems: isPartial })),
       num(since(group.at(-1).creationTime)),
-      instances(group),
+      instances(group, href),
       buttons([`${verbOf(newest)} all…`, buttonAction(() => confirm(newest, nameOf(newest.elementId)))]),
     ],
   };
@@ -110,7 +99,7 @@ async function refresh(signal) {
   const groups = [...Map.groupBy(withMessage(items, wanted), groupOf)].sort((a, b) => b[1].length - a[1].length);
   const shown = [];
   // One after the other, so that groups of the same process share the request for its model.
-  for (const group of groups.slice(0, GROUPS_MAX)) shown.push(await row(group, signal));
+  for (const group of groups.slice(0, GROUPS_MAX)) shown.push(await row(group, { message: wanted, isPartial }, signal));
   const whenNoneMatches = isPartial ? 'None of the newest incidents has this text.' : 'No incident has this text.';
   rows($('incidents-rows'), shown, wanted ? whenNoneMatches : 'There are no incidents.');
   const notes = [

@@ -2,11 +2,11 @@
 
 import { $, make, text } from '../dom.js';
 import { filterValue, redirect } from '../ui/address.js';
-import { search } from '../client/api.js';
-import { allFilters, alternatives, latestProcesses, named, viewOfKey } from './find.js';
+import { itemsOrNone, search } from '../client/api.js';
+import { allOpen, inGroupOf, newestOpen, withMessage } from '../client/incidents.js';
+import { allFilters, anyOf, instancesOf, latestProcesses, named, oneFilter, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
-import { withTenant } from '../ui/tenants.js';
-import { drawList, placeList } from './instance-list.js';
+import { drawList, linkToProcess, placeList } from './instance-list.js';
 
 const VERSIONS_MAX = 100;
 /** Maximum number of processes that the results of a search link to. */
@@ -40,29 +40,32 @@ async function offerVersions(processDefinitionId, signal) {
 function linkProcesses(processes) {
   const links = processes
     .slice(0, LINKS_MAX)
-    .map((one) =>
-      make(
-        'a',
-        { href: `#processes/${one.processDefinitionKey}` },
-        withTenant(one.name || one.processDefinitionId, one),
-      ),
-    );
+    .map((one) => linkToProcess(one))
+    .map(({ href, text }) => make('a', { href }, text));
   const more = processes.length > LINKS_MAX ? `, and ${processes.length - LINKS_MAX} more` : '';
   $('found-processes').replaceChildren('Matching processes: ', ...links.flatMap((one) => [', ', one]).slice(1), more);
   $('found-processes').hidden = links.length === 0;
 }
 
-/** The filter for a search text, which is null if nothing matches, and whether it may miss some instances. */
-async function filterOf(wanted, processes, signal) {
-  if (!wanted) return { matching: {}, isPartial: false };
-  linkProcesses(named(processes, wanted));
-  const { $or, isPartial } = await alternatives(wanted, processes, signal);
-  return { matching: $or.length > 1 ? { $or } : ($or[0] ?? null), isPartial };
+/** Lists the instances in the group of an incident, from the search that the view of incidents counts. */
+async function drawGroup(incidentKey, signal) {
+  const [[like], { items, isPartial }] = await Promise.all([
+    itemsOrNone('incidents', { filter: { incidentKey } }, signal),
+    newestOpen(signal),
+  ]);
+  if (!like) return drawList(null, false, signal);
+  text(
+    $('found-help'),
+    `Only instances with an open incident at ${like.elementId} like this one: ${like.errorMessage}`,
+  );
+  const scopesIn = (incidents) => instancesOf(withMessage(inGroupOf(incidents, like), filterValue('message')));
+  const allScopes = async () => scopesIn(await allOpen({ processDefinitionId: like.processDefinitionId }));
+  return drawList(anyOf(scopesIn(items)), false, signal, { isPartial, allScopes });
 }
 
 export function open() {
   const wanted = filterValue('q');
-  const tenantId = filterValue('tenant') || undefined;
+  const tenantId = filterValue('tenant');
   const title = wanted ? `Results for “${wanted}”` : 'Instances';
   heading('instances-h', tenantId ? `${title} of tenant ${tenantId}` : title);
   $('find').value = wanted;
@@ -80,26 +83,23 @@ export function open() {
   return async (signal) => {
     const view = matching ? null : await viewOfKey(wanted, signal);
     if (view) return redirect(view);
-    const [id, version] = [filterValue('process'), Number(filterValue('version'))];
+    const id = filterValue('process');
     const [processes] = await Promise.all([latestProcesses(signal), offerVersions(id, signal)]);
     offer($('instances-process'), [
       ...new Map(processes.map((one) => [one.processDefinitionId, one.name || one.processDefinitionId])),
     ]);
-    if (!matching) ({ matching, isPartial } = await filterOf(wanted, processes, signal));
-    const chosen = id && {
-      processDefinitionId: id,
-      processDefinitionVersion: Number.isInteger(version) && version > 0 ? version : undefined,
-    };
-    const narrowed = (filter) =>
-      id && filter.processDefinitionId ? { ...chosen, tenantId, $or: [filter] } : { ...filter, ...chosen, tenantId };
-    const scope = matching && narrowed(matching);
-    if (!wanted) return drawList(scope, !id && 'No instances are running. Start one under Processes.', signal);
+    if (filterValue('incident')) return drawGroup(filterValue('incident'), signal);
+    if (!wanted) return drawList({}, !id && 'No instances are running. Start one under Processes.', signal);
+    if (!matching) {
+      linkProcesses(named(processes, wanted));
+      ({ matching, isPartial } = await oneFilter(wanted, processes, signal));
+    }
     const allScopes = async () => {
       const filters = await allFilters(wanted, processes);
       // The list must show the instances that get selected.
       matching = null;
-      return filters.map(narrowed);
+      return filters;
     };
-    return drawList(scope, false, signal, { isPartial, allScopes });
+    return drawList(matching, false, signal, { isPartial, allScopes });
   };
 }

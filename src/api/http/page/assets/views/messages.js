@@ -5,7 +5,6 @@ import { filterValue, timeRange, wireFilter } from '../ui/address.js';
 import { search } from '../client/api.js';
 import { hasExplanations } from '../client/embedded.js';
 import { heading } from '../ui/heading.js';
-import { reload } from '../ui/live.js';
 import { pager } from '../ui/pager.js';
 import { withTenant } from '../ui/tenants.js';
 import { when } from '../ui/times.js';
@@ -42,10 +41,7 @@ async function refresh(signal) {
   return true;
 }
 
-wireFilter($('messages-form'), () => {
-  pages.reset();
-  reload();
-});
+wireFilter($('messages-form'), pages.restart);
 
 export function open() {
   heading('messages-h', 'Messages');

@@ -1,7 +1,7 @@
 // The view of one process version: its diagram with counts, and its instances.
 
 import { $, make, setButtons, text } from '../dom.js';
-import { address, filterValue, go, setFilter } from '../ui/address.js';
+import { address, filterValue, go, restoreFilter, setFilter } from '../ui/address.js';
 import { get, query, search } from '../client/api.js';
 import { isTarget } from '../actions/changes.js';
 import { draw } from '../diagram/diagram.js';
@@ -14,13 +14,26 @@ import { startDialog } from '../actions/start.js';
 import { startProcess } from '../actions/triggers.js';
 
 const VERSIONS = 100;
+/** @type {Map<string, [string, object]>} For each badge of the diagram, words and a filter for what it counts. */
+const BADGES = new Map([
+  ['active', ['active at', { elementInstanceState: 'ACTIVE', hasElementInstanceIncident: false }]],
+  ['incidents', ['with an incident at', { elementInstanceState: 'ACTIVE', hasElementInstanceIncident: true }]],
+  ['completed', ['ended at', { elementInstanceState: 'COMPLETED' }]],
+]);
 
 let definition = null;
 let diagram = null;
 
-/** Filters the instances by their current element; null removes the filter. */
-function narrow(element) {
-  setFilter({ element });
+/** Only end events count those that have completed them. Elsewhere that would obscure current activity. */
+const countsCompleted = (element) => element?.kind === 'endEvent';
+
+/** Filters the instances by an element, or by one of its badges; null removes the filter. */
+function narrow(element, badge = '') {
+  // A badge counts instances in any state, and of any time.
+  if (badge) setFilter({ state: '', after: '', before: '' });
+  const own = filterValue('state').replace('all', '');
+  setFilter({ element, badge, state: own || (element && 'all') });
+  restoreFilter($('instances-form'));
   filterChanged();
 }
 
@@ -33,28 +46,31 @@ async function versions(signal) {
   };
   const { items } = await search('process-definitions', request, signal);
   const select = $('process-version');
-  if (select.options.length === items.length && select.value === key) return;
+  const wanted = filterValue('versions') ? 'all' : key;
+  if (select.options.length === items.length + 1 && select.value === wanted) return;
+  const latest = items.find((one) => !isDeleted(one)) ?? definition;
+  const label = ({ version, versionTag }) => `${version}${versionTag ? ` (${versionTag})` : ''}`;
   select.replaceChildren(
-    ...items.map((one) =>
-      make(
-        'option',
-        { value: one.processDefinitionKey },
-        `${one.version}${one.versionTag ? ` (${one.versionTag})` : ''}`,
-      ),
-    ),
+    make('option', { value: 'all', 'data-key': latest.processDefinitionKey }, 'all'),
+    ...items.map((one) => make('option', { value: one.processDefinitionKey }, label(one))),
   );
-  select.value = key;
+  select.value = wanted;
 }
 
 function instances(model, signal) {
-  const element = filterValue('element');
-  $('instances-element').hidden = !element;
-  text($('instances-element'), `Only at ${model.elements.get(element)?.name || element} ×`);
-  const scope = {
-    processDefinitionKey: definition.processDefinitionKey,
-    ...(element && { elementId: element, elementInstanceState: 'ACTIVE' }),
-  };
-  return drawList(scope, !element && 'No instances are running. Start one with the button above.', signal);
+  const { processDefinitionKey, processDefinitionId, tenantId, version } = definition;
+  const elementId = filterValue('element');
+  const element = model.elements.get(elementId);
+  const elementInstanceState = countsCompleted(element) ? { $in: ['ACTIVE', 'COMPLETED'] } : 'ACTIVE';
+  const [words, counted] = BADGES.get(filterValue('badge')) ?? ['at', { elementInstanceState }];
+  $('instances-element').hidden = !elementId;
+  text($('instances-element'), `Only ${words} ${element?.name || elementId} ×`);
+  const isOfAll = filterValue('versions') && !elementId;
+  const versions = isOfAll ? `all versions; the diagram counts those of version ${version}` : `version ${version}`;
+  text($('process-instances'), `Instances of ${versions}`);
+  if (elementId) return drawList({ processDefinitionKey, elementId, ...counted }, false, signal);
+  const whenNoneRuns = `No instances${isOfAll ? '' : ' of this version'} are running. Start one with the button above.`;
+  return drawList(isOfAll ? { processDefinitionId, tenantId } : { processDefinitionKey }, whenNoneRuns, signal);
 }
 
 async function refresh(key, signal) {
@@ -76,13 +92,12 @@ async function refresh(key, signal) {
     versions(signal),
     instances(model, signal),
   ]);
-  // Show completed counts only on end events. Elsewhere they would obscure current activity.
   diagram.mark(
     items.map(({ elementId, active, incidents, completed }) => ({
       elementId,
       active,
       incidents,
-      completed: model.elements.get(elementId)?.kind === 'endEvent' ? completed : 0,
+      completed: countsCompleted(model.elements.get(elementId)) ? completed : 0,
     })),
   );
 }
@@ -91,9 +106,11 @@ $('instances-element').addEventListener('click', () => {
   diagram.select(null);
   narrow(null);
 });
-$('process-version').addEventListener('change', (event) => {
+$('process-version').addEventListener('change', ({ target: { value, options } }) => {
   const { filter } = address();
-  go(`#processes/${event.target.value}${filter.size > 0 ? '?' : ''}${filter}`);
+  if (value === 'all') filter.set('versions', 'all');
+  else filter.delete('versions');
+  go(`#processes/${value === 'all' ? options[0].dataset.key : value}${filter.size > 0 ? '?' : ''}${filter}`);
 });
 
 export function open(key) {
