@@ -115,6 +115,16 @@ def follows_the_incidents(page: Page) -> None:
     check(sorted(found) == [(1, 1, 1), (3, 2, 1), (3, 3, 2)], "also if they are of two versions", found)
 
 
+def stays_in_place(page: Page) -> None:
+    page.browser.size(1440, 400)
+    opens(page, "#instances?process=tally-order")
+    page.browser.run("scrollTo(0, 200)")
+    click_at(page, *page.browser.run(CENTRE, "#find"))
+    page.browser.write("tally")
+    check(page.browser.run("return scrollY") == 200, "typing in the search box does not scroll the list")
+    page.browser.size(1440, 900)
+
+
 def cancels_only_callers(page: Page) -> None:
     opens(page, "#instances?process=tally-pack")
     press(page, "instance-list", "Select all matches")
@@ -138,7 +148,10 @@ def cancels_only_callers(page: Page) -> None:
 def main() -> None:
     with tour("counts") as page:
         page.browser.open(f"{REST}/")
-        page.take(has_a_project, follows_the_processes, follows_the_badges, follows_the_incidents, cancels_only_callers)
+        page.take(
+            has_a_project, follows_the_processes, follows_the_badges, follows_the_incidents, stays_in_place,
+            cancels_only_callers,
+        )
 
 
 if __name__ == "__main__":

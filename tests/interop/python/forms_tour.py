@@ -124,10 +124,10 @@ def completes_jobs(page: Page) -> None:
         shows(page, "its embedded form sees its own scope", "task-fields", f"{reader} reads")
         check(exists(page, "#task-fields .prose strong"), "Markdown is formatted")
         write(page, "score", "5000")
-        page.browser.press("ENTER")
+        press(page, "#task", "Complete")
         shows(page, "a value over the maximum is not submitted", "task-wrong", "maximum value of 900")
         write(page, "score", score)
-        page.browser.press("ENTER")
+        press(page, "#task", "Complete")
         eventually("a valid form completes the job", lambda: page.browser.run("return location.hash") == "#tasks")
     eventually("computed values are submitted", lambda: variable("marks") == ["Ada:900", "Bo:14"])
 

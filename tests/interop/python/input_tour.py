@@ -151,7 +151,7 @@ def keeps_drafts(page: Page) -> None:
     write(page, "remark", "late")
     post(f"user-tasks/{task_of(other)}/completion", {})
     eventually("its task is completed by another", lambda: page.browser.run(RELOAD) or drafts(page) == 0)
-    has(page, "which the page says", "task-wrong", "your input was not submitted")
+    has(page, "which the page says", "task-wrong", "its form cannot be submitted")
 
 
 def asks_about_anothers_task(page: Page) -> None:

@@ -416,8 +416,15 @@ def guarded(page: Page) -> None:
     page.browser.press("ENTER")
     page.live()
     eventually("and shows everything", lambda: page.rows("partition-rows") > 0)
-    kept = page.browser.run("return [sessionStorage.length, document.cookie, location.search]")
-    check(kept == [1, "", ""], "the token is in the session's storage and nowhere else", kept)
+    kept = page.browser.run("return [sessionStorage.getItem('beegate-token'), document.cookie, location.search]")
+    check(kept == [TOKEN, "", ""], "the token is in the session's storage and nowhere else", kept)
+    check(page.browser.run("return !document.querySelector('footer a[href]')"), "no link leads to a refusal")
+    page.tab("Requests")
+    page.browser.run("sessionStorage.setItem('beegate-token', 'outdated'); document.getElementById('tap-start').click()")
+    page.live("token needed")
+    page.browser.write(TOKEN)
+    page.browser.press("ENTER")
+    eventually("live requests resume with a new token", lambda: page.text("tap-state") == "watching")
     page.browser.console()  # 401 is an error to the console.
 
 

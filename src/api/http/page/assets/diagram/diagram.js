@@ -273,6 +273,14 @@ class Diagram {
     this.#paint();
   }
 
+  /** Brings an element or flow into view, also if it is inside a collapsed sub-process. */
+  reveal(id) {
+    const drawing = this.#drawingWith(id);
+    if (!drawing) return;
+    if (drawing !== this.#drawing) this.#open(drawing);
+    this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds, true);
+  }
+
   /** Brings the innermost element with an incident or a token into view. It zooms only the first time. */
   follow() {
     const marked = (state) => this.#picture.nodes.findLast((node) => this.#countsOf(node)[state]);
@@ -282,12 +290,10 @@ class Diagram {
     this.#followed = node.id;
   }
 
-  /** Selects an element or flow without reporting that, and brings it into view. Null selects nothing. */
+  /** Reveals an element and shows it as selected, without reporting that. Null selects nothing. */
   select(id) {
     this.#chosen = id;
-    const drawing = this.#drawingWith(id);
-    if (drawing && drawing !== this.#drawing) this.#open(drawing);
-    if (drawing) this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds, true);
+    this.reveal(id);
     this.#paint();
   }
 }

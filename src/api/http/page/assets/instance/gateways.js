@@ -1,7 +1,7 @@
 // The explanation of each gateway that an instance has passed: its conditions and their results.
 
 import { $, make } from '../dom.js';
-import { search } from '../client/api.js';
+import { descending } from '../client/api.js';
 import { blocks, literal, row, table, valuesRead } from '../ui/blocks.js';
 import { pager } from '../ui/pager.js';
 import { when } from '../ui/times.js';
@@ -69,19 +69,14 @@ function summary(gateway) {
 
 /** Renders the gateways that match a filter. Returns their number. */
 export async function drawGateways(filter, signal) {
-  const found = await search(
-    'gateway-evaluations',
-    { filter, sort: [{ field: 'elementInstanceKey', order: 'DESC' }], page: pages.wanted() },
-    signal,
-  );
-  pages.got(found);
+  const items = await pages.search('gateway-evaluations', filter, descending('elementInstanceKey'), signal);
   blocks(
     $('gateways'),
-    found.items.map((one) => ({
+    items.map((one) => ({
       key: `${one.elementInstanceKey} ${one.evaluationDate}`,
       summary: summary(one),
       fill: () => conditions(one),
     })),
   );
-  return found.items.length;
+  return items.length;
 }

@@ -1,7 +1,7 @@
 // The variables that the selected node sees, and the history of each.
 
 import { $, buttons, make, rows } from '../dom.js';
-import { search, wholeValue } from '../client/api.js';
+import { descending, search, wholeValue } from '../client/api.js';
 import { literal, row, table } from '../ui/blocks.js';
 import { change } from '../actions/changes.js';
 import { copy } from '../ui/clipboard.js';
@@ -46,10 +46,7 @@ async function enlarge(variable) {
 }
 
 async function showHistory({ variableKey, name }, model) {
-  const { items } = await search('variable-changes', {
-    filter: { variableKey },
-    sort: [{ field: 'revision', order: 'DESC' }],
-  });
+  const { items } = await search('variable-changes', { filter: { variableKey }, sort: descending('revision') });
   const dropped = items.at(-1)?.revision > 1 ? '; earlier ones are no longer stored' : '';
   const body = items.map((one) =>
     row(
@@ -73,11 +70,10 @@ export async function drawVariables({ node, model, explains }, signal) {
   listedFor = node.key;
   const scopes = lineage(node).filter((one) => one.key && one.process === process);
   const filter = { processInstanceKey: process.key, scopeKey: { $in: scopes.map((one) => one.key) } };
-  const found = await search('variables', { filter, sort: [{ field: 'name' }], page: pages.wanted() }, signal);
-  pages.got(found);
+  const items = await pages.search('variables', filter, [{ field: 'name' }], signal);
   rows(
     $('variables-rows'),
-    found.items.map((one) => {
+    items.map((one) => {
       const scope = scopes.find(({ key }) => key === one.scopeKey);
       const local = isProcess(scope)
         ? ''

@@ -1,7 +1,7 @@
 // The explanations of the selected node: its nulls, gateways and decisions, and the messages that it missed.
 
 import { $, fill, make, text } from '../dom.js';
-import { search } from '../client/api.js';
+import { descending, search } from '../client/api.js';
 import { blocks, literal, valuesRead } from '../ui/blocks.js';
 import { decisionBlock } from './decision.js';
 import { drawGateways, resetGateways } from './gateways.js';
@@ -23,17 +23,12 @@ export function resetWhy() {
 }
 
 async function drawDecisions(filter, signal) {
-  const found = await search(
-    'decision-instances',
-    { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: decisions.wanted() },
-    signal,
-  );
-  decisions.got(found);
+  const items = await decisions.search('decision-instances', filter, descending('evaluationDate'), signal);
   blocks(
     $('decided'),
-    found.items.map((one) => decisionBlock(one, false)),
+    items.map((one) => decisionBlock(one, false)),
   );
-  return found.items.length;
+  return items.length;
 }
 
 /** The messages that the selected instance missed, and the instances inside it that wait for one. */

@@ -2,7 +2,7 @@
 
 import { $, buttons, code, free, num, rows } from '../dom.js';
 import { filterValue, timeRange, wireFilter } from '../ui/address.js';
-import { search, searchAll } from '../client/api.js';
+import { descending, searchAll } from '../client/api.js';
 import { blocks } from '../ui/blocks.js';
 import { decisionBlock } from '../instance/decision.js';
 import { heading } from '../ui/heading.js';
@@ -39,17 +39,12 @@ async function drawDeployed(signal) {
 
 async function drawEvaluations(signal) {
   const filter = { state: filterValue('state') || undefined, evaluationDate: timeRange() };
-  const found = await search(
-    'decision-instances',
-    { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: pages.wanted() },
-    signal,
-  );
-  pages.got(found);
+  const items = await pages.search('decision-instances', filter, descending('evaluationDate'), signal);
   blocks(
     $('decisions-list'),
-    found.items.map((one) => decisionBlock(one, true)),
+    items.map((one) => decisionBlock(one, true)),
   );
-  $('decisions-none').hidden = found.items.length > 0;
+  $('decisions-none').hidden = items.length > 0;
 }
 
 wireFilter($('decisions-form'), pages.restart);

@@ -2,13 +2,13 @@
 
 import { $, make, text } from '../dom.js';
 import { filterValue, redirect } from '../ui/address.js';
-import { itemsOrNone, search } from '../client/api.js';
+import { itemsOrNone } from '../client/api.js';
+import { versionsOf } from '../client/models.js';
 import { allOpen, inGroupOf, newestOpen, withMessage } from '../client/incidents.js';
 import { allFilters, anyOf, instancesOf, latestProcesses, named, oneFilter, viewOfKey } from './find.js';
 import { heading } from '../ui/heading.js';
 import { drawList, linkToProcess, placeList } from './instance-list.js';
 
-const VERSIONS_MAX = 100;
 /** Maximum number of processes that the results of a search link to. */
 const LINKS_MAX = 10;
 
@@ -24,12 +24,7 @@ function offer(select, options) {
 }
 
 async function offerVersions(processDefinitionId, signal) {
-  const request = {
-    filter: { processDefinitionId },
-    sort: [{ field: 'version', order: 'DESC' }],
-    page: { limit: VERSIONS_MAX },
-  };
-  const { items } = processDefinitionId ? await search('process-definitions', request, signal) : { items: [] };
+  const items = processDefinitionId ? await versionsOf({ processDefinitionId }, signal) : [];
   offer(
     $('instances-version'),
     [...new Set(items.map((one) => String(one.version)))].map((version) => [version, version]),

@@ -2,7 +2,7 @@
 
 import { $, code, free, link, rows } from '../dom.js';
 import { filterValue, timeRange, wireFilter } from '../ui/address.js';
-import { search } from '../client/api.js';
+import { descending } from '../client/api.js';
 import { hasExplanations } from '../client/embedded.js';
 import { heading } from '../ui/heading.js';
 import { pager } from '../ui/pager.js';
@@ -10,7 +10,7 @@ import { withTenant } from '../ui/tenants.js';
 import { when } from '../ui/times.js';
 
 const WHICH = { missed: { reachedInstanceKey: { $exists: false } }, buffered: { isBuffered: true } };
-export const NEWEST_FIRST = ['publishDate', 'messageKey'].map((field) => ({ field, order: 'DESC' }));
+export const NEWEST_FIRST = descending('publishDate', 'messageKey');
 
 const pages = pager($('messages-pager'), 25);
 
@@ -35,9 +35,8 @@ async function refresh(signal) {
   const wanted = filterValue('name').trim();
   const either = wanted && { $or: [{ messageName: wanted }, { correlationKey: wanted }] };
   const filter = { ...WHICH[filterValue('state')], ...either, publishDate: timeRange() };
-  const found = await search('published-messages', { filter, sort: NEWEST_FIRST, page: pages.wanted() }, signal);
-  pages.got(found);
-  rows($('messages-rows'), found.items.map(messageRow), 'No matching messages.');
+  const items = await pages.search('published-messages', filter, NEWEST_FIRST, signal);
+  rows($('messages-rows'), items.map(messageRow), 'No matching messages.');
   return true;
 }
 

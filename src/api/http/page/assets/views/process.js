@@ -2,18 +2,17 @@
 
 import { $, make, setButtons, text } from '../dom.js';
 import { address, filterValue, go, restoreFilter, setFilter } from '../ui/address.js';
-import { get, query, search } from '../client/api.js';
+import { get, query } from '../client/api.js';
 import { isTarget } from '../actions/changes.js';
 import { draw } from '../diagram/diagram.js';
 import { heading } from '../ui/heading.js';
 import { withTenant } from '../ui/tenants.js';
 import { drawList, filterChanged, placeList } from './instance-list.js';
-import { isDeleted, modelOf } from '../client/models.js';
+import { isDeleted, modelOf, versionsOf } from '../client/models.js';
 import { buttonAction } from '../ui/act.js';
 import { startDialog } from '../actions/start.js';
 import { startProcess } from '../actions/triggers.js';
 
-const VERSIONS = 100;
 /** @type {Map<string, [string, object]>} For each badge of the diagram, words and a filter for what it counts. */
 const BADGES = new Map([
   ['active', ['active at', { elementInstanceState: 'ACTIVE', hasElementInstanceIncident: false }]],
@@ -39,12 +38,7 @@ function narrow(element, badge = '') {
 
 async function versions(signal) {
   const { processDefinitionId, tenantId, processDefinitionKey: key } = definition;
-  const request = {
-    filter: { processDefinitionId, tenantId },
-    sort: [{ field: 'version', order: 'DESC' }],
-    page: { limit: VERSIONS },
-  };
-  const { items } = await search('process-definitions', request, signal);
+  const items = await versionsOf({ processDefinitionId, tenantId }, signal);
   const select = $('process-version');
   const wanted = filterValue('versions') ? 'all' : key;
   if (select.options.length === items.length + 1 && select.value === wanted) return;
