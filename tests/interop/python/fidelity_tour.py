@@ -150,7 +150,8 @@ def reads_a_decimal_comma(page: Page) -> None:
 
 def finds_any_spelling(page: Page) -> None:
     instance = start("refund", rate=0.0005, mood="ok 😀", line={"total": 12345678.9, "fee": 0.0005, "n": "😀"})
-    for text in ["rate=0.00050", "mood=ok 😀", "line.total=12345678.90", "line.fee=0.0005", "line.n=😀", "mood='ok 😀'"]:
+    nested = ["line.total=12345678.90", "line.fee=0.0005", "line.n=😀"]
+    for text in ["rate=0.00050", "mood=ok 😀", "mood='ok 😀'", *nested]:
         go(page, f"#instances?{urlencode({'q': text})}")
         has(page, f"{text} is searched", "instances", f"Results for “{text}”")
         eventually("and found", lambda: listed(page) == [instance])

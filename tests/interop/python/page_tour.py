@@ -420,7 +420,7 @@ def guarded(page: Page) -> None:
     check(kept == [TOKEN, "", ""], "the token is in the session's storage and nowhere else", kept)
     check(page.browser.run("return !document.querySelector('footer a[href]')"), "no link leads to a refusal")
     page.tab("Requests")
-    page.browser.run("sessionStorage.setItem('beegate-token', 'outdated'); document.getElementById('tap-start').click()")
+    page.browser.run("sessionStorage.setItem('beegate-token', 'old'); document.getElementById('tap-start').click()")
     page.live("token needed")
     page.browser.write(TOKEN)
     page.browser.press("ENTER")
