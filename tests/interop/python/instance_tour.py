@@ -145,7 +145,8 @@ def groups_incidents(page: Page) -> None:
     go(page, f"#instances/{fixed}")
     press(page, "waits-rows", "Resolve")
     has(page, "an incident that recurs is reported", "notice", "The incident occurred again")
-    inside = "return document.activeElement.closest('#instance') !== null"
+    # The refresh at the end of the action replaces the incident's row.
+    inside = "return document.activeElement.matches('#instance :not([aria-disabled])')"
     eventually("and the focus stays in the view", lambda: page.browser.run(inside))
     press(page, "waits-rows", "Set its variables…")
     write(page, "#dialog textarea", '{"weight": 31}')

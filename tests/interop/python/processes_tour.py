@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from checks import check
-from launcher import request
+from launcher import request, until
 from page_checks import AXE, CONTRAST, OVERFLOW, STRUCTURE
 from pages import HOSTILE, Page, eventually, tour
 
@@ -49,6 +49,8 @@ def press(page: Page, where: str, word: str) -> None:
 
 
 def write(page: Page, selector: str, text: str) -> None:
+    is_shown = "return document.querySelector(arguments[0])?.checkVisibility()"
+    until(f"there is {selector}", lambda: page.browser.run(is_shown, selector))
     page.focus(selector)
     page.browser.run("document.activeElement.select?.()")
     page.browser.write(text)
