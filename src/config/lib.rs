@@ -33,7 +33,6 @@ pub use convert::{Converted, convert};
 pub use encoding::{decode, legible};
 pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
-pub use jvm::yaml::YamlError;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
 pub use outgoing::{OutgoingProxies, USE_PROXY};
 pub use reload::Adopted;

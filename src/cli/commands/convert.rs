@@ -12,7 +12,7 @@ use beegate_config as config;
 pub(crate) fn run(file: &Path, overrides: &[(String, String)]) -> ExitCode {
     let name = file.display().to_string();
     let mut converted = match read(file)
-        .and_then(|input| config::convert(&name, &input, overrides).map_err(|e| e.to_string()))
+        .and_then(|input| config::convert(&name, &input, overrides))
     {
         Ok(converted) => converted,
         Err(error) => {

@@ -1,175 +1,70 @@
 //! A JVM gateway's YAML file as a list of settings.
-//!
-//! It is read event by event, so that a limit applies before the stack or the memory is used up.
 
-use std::collections::{HashMap, HashSet};
-use std::str::Chars;
+use std::collections::BTreeMap;
 
-use saphyr::{Scalar, Yaml};
-use saphyr_parser::{BufferedInput, Event, Parser};
-use serde_json::{Map, Value};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_saphyr::options::NonFiniteFloatPolicy;
+use serde_saphyr::{MergeKeyPolicy, Spanned};
 
-use super::{indentation, spring};
+use super::spring;
 
-/// Maximum nesting depth; the deepest real option has six levels.
-const DEPTH_MAX: usize = 32;
-/// How many bytes all aliases of a file may copy.
-const COPIED_MAX: usize = 256 * 1024;
-
-/// Why a file cannot be parsed.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum YamlError {
-    /// It is not YAML.
-    #[error("not YAML: {0}")]
-    Syntax(String),
-    /// Its nesting is too deep for a configuration.
-    #[error("nested more than {DEPTH_MAX} levels deep")]
-    TooDeep,
-    /// Its aliases stand for too much data.
-    #[error("its aliases copy more than {COPIED_MAX} bytes")]
-    TooManyAliases,
-    /// The key that ends in this line is not a scalar.
-    #[error("a key in line {0} is a list or a mapping")]
-    ComplexKey(usize),
-}
+const MERGE_KEY: &str = "<<";
 
 /// The names and values of each document of a file.
 ///
 /// # Errors
-/// [`YamlError`]
-pub(crate) fn documents(text: &str) -> Result<Vec<Vec<(String, String)>>, YamlError> {
-    match read(text) {
-        Err(YamlError::Syntax(_)) => read(&indentation::completed(text)),
-        result => result,
+/// It is not YAML, is too large for a configuration, or Spring would read it differently.
+pub(crate) fn documents(text: &str) -> Result<Vec<Vec<(String, String)>>, String> {
+    let documents = parse::<Value>(text, MergeKeyPolicy::Merge)?;
+    if text.contains(MERGE_KEY) {
+        parse(text, MergeKeyPolicy::AsOrdinary)?.iter().try_for_each(check_merge_order)?;
     }
+    Ok(documents.iter().map(spring::flat).collect())
 }
 
-fn read(text: &str) -> Result<Vec<Vec<(String, String)>>, YamlError> {
-    let parser = Parser::new_from_iter(text.chars());
-    let mut reader = Reader { parser, line: 1, anchors: HashMap::new(), copied: 0 };
-    let mut documents = Vec::new();
-    while let Some(document) = reader.node(0)? {
-        documents.push(spring::flat(&document));
-        reader.anchors.clear();
-    }
-    Ok(documents)
-}
-
-struct Reader<'t> {
-    parser: Parser<'t, BufferedInput<Chars<'t>>>,
-    line: usize,
-    anchors: HashMap<usize, Value>,
-    copied: usize,
-}
-
-impl Reader<'_> {
-    /// The next node, or `None` at the end of a list, a mapping or the file.
-    fn node(&mut self, depth: usize) -> Result<Option<Value>, YamlError> {
-        let Some(next) = self.parser.next() else { return Ok(None) };
-        let (event, span) = next.map_err(|error| YamlError::Syntax(error.to_string()))?;
-        self.line = span.start.line();
-        let (value, anchor) = match event {
-            Event::SequenceEnd | Event::MappingEnd | Event::StreamEnd => return Ok(None),
-            _ if depth > DEPTH_MAX => return Err(YamlError::TooDeep),
-            Event::Scalar(text, style, anchor, tag) => {
-                (scalar(Yaml::value_from_cow_and_metadata(text, style, tag.as_ref())), anchor)
-            }
-            Event::SequenceStart(anchor, _) => {
-                let items = std::iter::from_fn(|| self.node(depth + 1).transpose());
-                (items.collect::<Result<_, _>>()?, anchor)
-            }
-            Event::MappingStart(anchor, _) => (self.mapping(depth)?, anchor),
-            Event::Alias(anchor) => return self.alias(anchor, depth).map(Some),
-            _ => return self.node(depth),
-        };
-        if anchor != 0 {
-            self.anchors.insert(anchor, value.clone());
-        }
-        Ok(Some(value))
-    }
-
-    fn mapping(&mut self, depth: usize) -> Result<Value, YamlError> {
-        let mut object = Map::new();
-        let mut names = HashSet::new();
-        while let Some(key) = self.node(depth + 1)? {
-            let name = match key {
-                Value::Array(_) | Value::Object(_) => return Err(YamlError::ComplexKey(self.line)),
-                Value::String(text) => text,
-                other => other.to_string(),
-            };
-            if !names.insert(name.clone()) {
-                return Err(YamlError::Syntax(format!("line {} repeats a key", self.line)));
-            }
-            let value = self.node(depth + 1)?.unwrap_or_default();
-            if name == "<<" {
-                merge(&mut object, value, depth == 0)?;
-            } else {
-                object.insert(name, value);
-            }
-        }
-        Ok(Value::Object(object))
-    }
-
-    fn alias(&mut self, anchor: usize, depth: usize) -> Result<Value, YamlError> {
-        let Some(value) = self.anchors.get(&anchor) else {
-            return Err(YamlError::Syntax(format!("the alias in line {} has no value", self.line)));
-        };
-        self.copied += size(value, depth)?;
-        if self.copied > COPIED_MAX {
-            return Err(YamlError::TooManyAliases);
-        }
-        Ok(value.clone())
-    }
-}
-
-/// The bytes that a copy takes, if it fits at this depth.
-fn size(value: &Value, depth: usize) -> Result<usize, YamlError> {
-    let content = match value {
-        _ if depth > DEPTH_MAX => Err(YamlError::TooDeep),
-        Value::String(text) => Ok(text.len()),
-        Value::Array(items) => items.iter().map(|item| size(item, depth + 1)).sum(),
-        Value::Object(fields) => {
-            fields.iter().map(|(name, field)| Ok(name.len() + size(field, depth + 1)?)).sum()
-        }
-        _ => Ok(0),
+fn parse<T: DeserializeOwned>(text: &str, merge_keys: MergeKeyPolicy) -> Result<Vec<T>, String> {
+    let options = serde_saphyr::options! {
+        budget: serde_saphyr::budget! {
+            // The deepest real option has six levels.
+            max_depth: 32,
+            max_total_scalar_bytes: 4 << 20,
+            enforce_alias_anchor_ratio: false,
+        },
+        alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 20_000 },
+        merge_keys: merge_keys,
+        // A setting's key decides whether `on` or `.inf` is text.
+        strict_booleans: true,
+        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
+        // The lines around an error may have secrets.
+        with_snippet: false,
     };
-    Ok(size_of::<Value>() + content?)
+    serde_saphyr::from_multiple_with_options(text, options)
+        .map_err(|error| format!("cannot be read as YAML: {error}"))
 }
 
-/// Applies the merge key `<<`. A mapping's own keys win, and then the earlier merged mappings.
-fn merge(object: &mut Map<String, Value>, value: Value, is_top: bool) -> Result<(), YamlError> {
-    let others = if let Value::Array(others) = value { others } else { vec![value] };
-    let own: Vec<String> = object.keys().cloned().collect();
-    for other in others {
-        let Value::Object(fields) = other else {
-            return Err(YamlError::Syntax("`<<` needs a mapping or a list of them".to_owned()));
-        };
-        for (key, value) in fields {
-            // Contrary to YAML's rule, Spring would take the merged value here.
-            if is_top && own.contains(&key) {
-                return Err(YamlError::Syntax(format!("`<<` also sets `{key}`; put `<<` first")));
-            }
-            object.entry(key).or_insert(value);
+/// At the top of a document, Spring lets `<<` replace the keys before it, contrary to YAML's rule.
+fn check_merge_order(top: &BTreeMap<String, Spanned<Value>>) -> Result<(), String> {
+    let Some(merged) = top.get(MERGE_KEY) else { return Ok(()) };
+    let position = |value: &Spanned<Value>| (value.referenced.line(), value.referenced.column());
+    for (key, value) in top {
+        if position(value) < position(merged) && sets(&merged.value, key) {
+            return Err(format!("`<<` also sets `{key}`; put `<<` first"));
         }
     }
     Ok(())
 }
 
-fn scalar(node: Yaml<'_>) -> Value {
-    match node {
-        Yaml::Value(Scalar::Boolean(flag)) => flag.into(),
-        Yaml::Value(Scalar::Integer(number)) => number.into(),
-        Yaml::Value(Scalar::FloatingPoint(number)) => number.into_inner().into(),
-        Yaml::Value(Scalar::String(text)) => text.into(),
-        Yaml::Tagged(_, inner) => scalar(*inner),
-        _ => Value::Null,
+/// Whether the value of a `<<` has this key.
+fn sets(merged: &Value, key: &str) -> bool {
+    match merged {
+        Value::Array(mappings) => mappings.iter().any(|mapping| sets(mapping, key)),
+        _ => merged.get(key).is_some() || merged.get(MERGE_KEY).is_some_and(|it| sets(it, key)),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::assert_matches;
-
     use super::*;
 
     /// A file in which each of 40 values is `pattern`, with the one before it in place of `@`.
@@ -180,28 +75,42 @@ mod tests {
 
     #[test]
     fn a_file_beyond_a_limit_is_refused() {
-        let long = "x".repeat(COPIED_MAX / 2);
-        for (text, error) in [
-            ("- ".repeat(100_000), YamlError::TooDeep),
-            ("? ".repeat(100_000), YamlError::TooDeep),
-            ("- ".repeat(DEPTH_MAX + 1), YamlError::TooDeep),
-            (chain("[@]"), YamlError::TooDeep),
-            (chain("[@, @]"), YamlError::TooManyAliases),
-            (chain("!tagged {a: @, b: @}"), YamlError::TooManyAliases),
-            (format!("a: &a {long}\nb: [*a, *a]"), YamlError::TooManyAliases),
-            (format!("a: &a {{? {long} : 1}}\nb: [*a, *a]"), YamlError::TooManyAliases),
-            (format!("{}a{}", "{".repeat(30), ": 1}".repeat(30)), YamlError::ComplexKey(1)),
-            ("a: &a [1]\n*a : 2".to_owned(), YamlError::ComplexKey(2)),
+        let long = "x".repeat(1 << 20);
+        for text in [
+            "- ".repeat(100_000),
+            "? ".repeat(100_000),
+            "- ".repeat(33),
+            chain("[@]"),
+            chain("[@, @]"),
+            chain("!tagged {a: @, b: @}"),
+            format!("a: &a {long}\nb: [*a, *a, *a, *a]"),
+            format!("a: &a {{? {long} : 1}}\nb: [*a, *a, *a, *a]"),
         ] {
-            assert_eq!(documents(&text), Err(error), "{text:.60}");
+            assert!(documents(&text).is_err(), "{text:.60}");
         }
-        assert!(documents(&"- ".repeat(DEPTH_MAX)).is_ok());
+        assert!(documents(&"- ".repeat(32)).is_ok());
     }
 
     #[test]
-    fn repeated_keys_and_aliases_without_a_value_are_refused() {
-        for text in ["a: 1\na: 2", "a: &a [*a]", "a: &a 1\n---\nb: *a"] {
-            assert_matches!(documents(text), Err(YamlError::Syntax(_)), "{text}");
+    fn an_error_has_its_line_and_quotes_no_value() {
+        for mistake in ["a: 2", "b: &b [*b]", "b: *c", "[b]: 2", "b: s3cret: 2", "b: {<<: s3cret}"]
+        {
+            let error = documents(&format!("a: s3cret\n{mistake}")).expect_err(mistake);
+            assert!(error.contains("line 2") && !error.contains("s3cret"), "{error}");
+        }
+        assert!(documents("a: &a 1\n---\nb: *a").is_err());
+    }
+
+    #[test]
+    fn a_merge_key_at_the_top_must_precede_the_keys_that_it_sets() {
+        let anchors = "a: &a {b: 1}\nc: &c {<<: *a}\n";
+        for rest in ["b: 2\n<<: *a", "b:\n<<: [*c]", "b: *c\n<<: {b: 1}"] {
+            let error = documents(&format!("{anchors}{rest}")).expect_err(rest);
+            assert_eq!(error, "`<<` also sets `b`; put `<<` first");
+        }
+        for rest in ["<<: *a\nb: 2", "<<: [*c]\nb: 2"] {
+            let read = documents(&format!("{anchors}{rest}\n---\n")).expect(rest).concat();
+            assert!(read.contains(&("b".to_owned(), "2".to_owned())), "{read:?}");
         }
     }
 
@@ -222,7 +131,7 @@ mod tests {
             assert_eq!(read, Ok(vec![expected.to_vec()]), "{value}");
         }
         for text in ["a:\n  b: \"x\n  c: 1", "a:\n  b: [x\n  c: 1", "a:\n    b: 1\n  c: 2"] {
-            assert_matches!(documents(text), Err(YamlError::Syntax(_)), "{text}");
+            assert!(documents(text).is_err(), "{text}");
         }
     }
 
