@@ -12,6 +12,7 @@ use crate::output::terminal::warn;
 use beegate_config::ConfigError;
 use beegate_model::ErrorCause;
 use beegate_rest_model::Key;
+use beegate_runtime::os::NULL_DEVICE;
 
 /// Exit code of a command whose call failed.
 pub(crate) const CALL_FAILED: u8 = 2;
@@ -23,7 +24,7 @@ pub const BAD_CONFIGURATION: u8 = 78;
 pub(crate) enum CallError {
     #[error("`{0}` is not HOST:PORT or an http, https, grpc or grpcs URL")]
     Address(beegate_config::SecretUrl),
-    #[error("{0}")]
+    #[error("{}", describe_configuration(.0))]
     Configuration(ConfigError),
     #[error("{file}: {cause}")]
     File { file: String, cause: String },
@@ -184,6 +185,15 @@ impl From<tonic::Status> for CallError {
         let cause = cause_of(&status);
         Self::Rejected { code: status.code(), message: status.message().to_owned(), cause }
     }
+}
+
+/// An error in the configuration, with the remedy for a `config.toml` that is not meant for beegate.
+pub fn describe_configuration(error: &ConfigError) -> String {
+    if !error.is_in_default_file() {
+        return error.to_string();
+    }
+    let remedy = format!("pass --config FILE or --config {NULL_DEVICE}");
+    format!("{error}\nif config.toml is another program's, {remedy}")
 }
 
 /// The cause that the gateway has sent with a gRPC error.

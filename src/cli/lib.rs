@@ -15,6 +15,6 @@ mod project;
 mod setting;
 
 pub use commands::{check, dev, events, health};
-pub use error::BAD_CONFIGURATION;
+pub use error::{BAD_CONFIGURATION, describe_configuration};
 pub use output::hints::usage;
 pub use project::{models, watch};

@@ -3,7 +3,8 @@
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 
-use crate::{Config, Layers, Loaded, convert};
+use crate::sources::tests::load_with_yaml;
+use crate::{Config, ConfigError, Layers, Loaded, convert};
 
 /// Each becomes a document of the file.
 const DOCUMENTS: &[&str] = &[
@@ -49,8 +50,8 @@ fn owned(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
-fn started(layers: &Layers) -> Option<Loaded> {
-    layers.load().ok().filter(|loaded| loaded.config.validate().is_ok())
+fn started(loaded: Result<Loaded, ConfigError>) -> Option<Loaded> {
+    loaded.ok().filter(|loaded| loaded.config.validate().is_ok())
 }
 
 /// Returns whether the conversion is complete and both gateways start.
@@ -62,9 +63,9 @@ fn compare(documents: &[&str], variables: &[(&str, &str)]) -> bool {
         return false;
     }
     let common = Layers { environment: owned(variables), ..Layers::default() };
-    let jvm_files = owned(&[("a.yaml", &text), ("prod.yaml", PROD)]);
-    let original = started(&Layers { jvm_files, command_line: api, ..common.clone() });
-    let result = started(&Layers { file: Some(("a.toml".into(), converted.toml)), ..common });
+    let original = Layers { command_line: api, ..common.clone() };
+    let original = started(load_with_yaml(original, &[&text, PROD]));
+    let result = started(Layers { file: Some(("a.toml".into(), converted.toml)), ..common }.load());
     let (Some(Loaded { config: original, .. }), Some(Loaded { config: result, .. })) =
         (original, result)
     else {

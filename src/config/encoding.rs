@@ -17,7 +17,7 @@ pub(crate) fn read(path: &Path) -> io::Result<String> {
 /// A message with the first line that is neither.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
     let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
-    // No text has NUL, and the parser of YAML would take it for the end of the file.
+    // No text has NUL, but UTF-16 without a byte order mark does.
     if is_malformed || text.contains('\0') {
         let valid = text.split(['\0', char::REPLACEMENT_CHARACTER]).next().unwrap_or_default();
         let line = valid.matches('\n').count() + 1;

@@ -317,54 +317,25 @@ fn a_faulty_configuration_sends_no_command_to_the_default_address() {
     for (config, cause) in [
         (format!("grpc.port = {port}\nbroker.partitons = 1"), "`broker.partitons`"),
         (format!("[grpc]\nport = {port}\n[log]\nlevel = debug"), "config.toml:4"),
-        ("port_offset = 1\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
-        ("grpc.host = '127.0.0.2'\n[loging]\nlevel = 'debug'".to_owned(), "`loging`"),
-        (format!("[gprc]\nport = {port}"), "`gprc`"),
-        (format!("[gprc]\nport = {port}\n[loging]\nlevel = 'debug'"), "`gprc`"),
-        (format!("[gprc]\nport = {port}\n[auth]\nmode = 'none'"), "`gprc`"),
-        (format!("[grpc]\nPort = {port}\n[logging]\nlevel = 'debug'"), "`grpc.Port`"),
-        (format!("[grpc]\nprot = {port}\n[logging]\nlevel = 'debug'"), "`grpc.prot`"),
-        ("[grpc]\nhots = '127.0.0.2'\n[logging]\nlevel = 'debug'".to_owned(), "`grpc.hots`"),
-        (format!("[grpc]\nport = [{port}]\n[logging]\nlevel = 'debug'"), "`grpc.port`"),
-        ("port_ofset = 1".to_owned(), "`port_ofset`"),
-        ("port_ofset = 1\n[metrics]\nport = 9650".to_owned(), "`port_ofset`"),
-        (format!("[grpc\nport = {port}"), "config.toml:1"),
-        (format!("[grpc]\nport {port}"), "config.toml:2"),
-        (format!("[grpc]\nport = 26500\nport = {port}"), "config.toml:3"),
+        ("[test]\nport = 1".to_owned(), "`test`"),
+        ("[rust]\nport = 1".to_owned(), "`rust`"),
     ] {
         folder.write("config.toml", &config);
         let (code, _, err) = run(&mut status());
-        assert!(code == 78 && err.contains(cause), "{config}: {err}");
+        assert!(code == 78 && err.contains(cause) && err.contains("--config FILE"), "{err}");
     }
 
-    for doubtful in ["[rest]\nport = 3000\n[database]\nname = 'shop'", "[log]\nfile = 'shop.log'"] {
-        folder.write("config.toml", doubtful);
-        let (code, _, err) = run(&mut status());
-        assert!(code == 78 && err.contains("If config.toml is another program's"), "{err}");
-    }
-
-    let runs_with_a_warning = |command: &mut Command| {
+    let runs_silently = |command: &mut Command| {
         let (code, _, err) = run(command);
-        assert!(code == 0 && err.contains("invalid settings are ignored"), "{err}");
+        assert_eq!((code, err.as_str()), (0, ""));
     };
-    runs_with_a_warning(status().args(["--address", address]));
-    runs_with_a_warning(status().env("ZEEBE_ADDRESS", address));
-    // Another program's faulty settings leave ours in force.
-    for foreign in [
-        SITE,
-        "title = Site\n[server]\nport = 1313",
-        "[development]\nport = 5432\n[test]\nport = 5433",
-        "[rpc]\nport = 8545\n[logging]\nlevel = 'info'",
-        "[test]\nport = 5433",
-        "[host]\nport = 3000",
-        "[rest]\nhost = '0.0.0.0'\nport = 8080\n[database]\nname = 'shop'",
-        "[rest]\nport = '8080'\npost = '/orders'\n[database]\nname = 'shop'",
-        "[admin]\nports = [9000]\nhosts = ['a']\n[database]\nname = 'shop'",
-        "[admin]\nhost = 'localhost'\nuser = 'root'\n[database]\nname = 'shop'",
-    ] {
-        folder.write("config.toml", foreign);
-        runs_with_a_warning(status().env("BEEGATE_GRPC_PORT", port));
-    }
+    runs_silently(status().args(["--address", address]).env("BEEGATE_GRPC_PORT", "none"));
+    runs_silently(status().env("ZEEBE_ADDRESS", address));
+    runs_silently(status().args(["--config", "/dev/null"]).env("BEEGATE_GRPC_PORT", port));
+    // Spring's files and variables are not a command's.
     folder.write("config.toml", &format!("grpc.port = {port}"));
-    runs_with_a_warning(status().env("SPRING_CONFIG_LOCATION", "classpath:/worker.yaml"));
+    folder.write("application.yaml", "a: @");
+    let of_spring =
+        [("SPRING_CONFIG_LOCATION", "classpath:/"), ("ZEEBE_GATEWAY_NETWORK_PORT", "1")];
+    runs_silently(status().envs(of_spring));
 }

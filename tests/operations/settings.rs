@@ -6,7 +6,9 @@ use crate::process::{Process, beegate, run};
 const BROKERS: &str = "BEEGATE_CLUSTER_INITIAL_CONTACT_POINTS=127.0.0.1:1";
 const API: &str = "BEEGATE_REST_READS_FROM=http://127.0.0.1:1";
 const METHOD: &str = "CAMUNDA_SECURITY_AUTHENTICATION_METHOD=basic";
-const WAY_OUT: &str = "start in another directory";
+const OLD_BROKERS: &str = "ZEEBE_GATEWAY_CLUSTER_INITIALCONTACTPOINTS=127.0.0.1:1";
+const NONE: &str = "BEEGATE_AUTHENTICATION_MODE=none";
+const REMEDIES: [&str; 3] = ["SPRING_CONFIG_LOCATION", "another directory", "`beegate dev`"];
 
 /// The exit code, and all that the command prints.
 fn command(folder: &Folder, arguments: &str, variables: &[&str]) -> (i32, String) {
@@ -23,51 +25,68 @@ fn check(folder: &Folder, variables: &[&str], expected: i32, parts: &[&str]) {
 }
 
 #[test]
-fn a_stray_file_beats_neither_the_rule_nor_a_variable() {
-    let folder = Folder::new();
-    folder.write("application.yaml", "camunda.security.authentication.unprotected-api: true");
-    folder.write("other.yaml", "server.port: 1");
-    let other = "SPRING_CONFIG_ADDITIONALLOCATION=other.yaml";
-    check(&folder, &[], 0, &["is valid\n", "mode: none, because"]);
-    check(&folder, &[BROKERS, API], 0, &["mode: cluster", "unprotected-api) has no effect"]);
-    check(&folder, &[BROKERS], 78, &["no `authentication.mode` is set"]);
-    check(&folder, &[BROKERS, API, other], 0, &["mode: cluster"]);
-    check(&folder, &[BROKERS, API, METHOD], 78, &["application.yaml", "_METHOD", WAY_OUT]);
-    check(
-        &folder,
-        &[BROKERS, API, METHOD, "SPRING_CONFIG_LOCATION=other.yaml"],
-        0,
-        &["mode: cluster"],
-    );
-    for sign in ["ZEEBE_STANDALONE_GATEWAY=true", "SPRING_CONFIG_ADDITIONALLOCATION=./"] {
-        check(&folder, &[BROKERS, API, METHOD, sign], 0, &["mode: none"]);
+fn an_unread_file_of_springs_stops_a_start_whatever_its_content() {
+    for (name, text) in [
+        ("application.yaml", "server.port: 8099"),
+        ("application-prod.yml", "zeebe.gateway.security.enabled: true"),
+        ("config/application.properties", ""),
+        ("config/tls/application.yaml", "version: @project.version@"),
+    ] {
+        let folder = Folder::new();
+        folder.write(name, text);
+        folder.write("gateway.yaml", "");
+        let error = [&[name, "is not read"][..], &REMEDIES].concat();
+        for variables in [
+            &[][..],
+            &[BROKERS, NONE],
+            &[BROKERS, NONE, "SPRING_CONFIG_LOCATION="],
+            &[BROKERS, NONE, "SPRING_CONFIG_ADDITIONALLOCATION=gateway.yaml"],
+        ] {
+            check(&folder, variables, 78, &error);
+        }
+        let (code, text) = command(&folder, "--set=grpc.port=0", &[BROKERS, NONE]);
+        assert!(code == 78 && text.contains(name), "{code}: {text}");
+        check(&folder, &[BROKERS, NONE, "SPRING_CONFIG_LOCATION=gateway.yaml"], 0, &[]);
+        assert_eq!(command(&folder, "--print-config dev", &[]).0, 0, "{name}");
     }
-    folder.write("config.toml", "authentication.mode = 'none'");
-    check(&folder, &[BROKERS, API, METHOD], 78, &["config.toml:1", "_METHOD"]);
 }
 
 #[test]
-fn a_workers_unsupported_file_stops_only_a_gateway_that_might_open_a_cluster() {
+fn a_file_with_the_name_of_spring_config_name_is_not_dropped_either() {
     let folder = Folder::new();
-    folder.write("config/application.yaml", "spring.config.import: 'optional:configserver:'");
-    let warning = ["are ignored", "application.yaml"];
-    check(&folder, &[], 0, &warning);
-    check(&folder, &[BROKERS, API, "BEEGATE_AUTHENTICATION_MODE=cluster"], 0, &warning);
-    check(&folder, &[BROKERS], 78, &["application.yaml", "`authentication.mode`", WAY_OUT]);
+    folder.write("gate.yaml", "zeebe.gateway.security.enabled: true");
+    check(&folder, &[BROKERS, NONE], 0, &[]);
+    check(&folder, &[BROKERS, NONE, "SPRING_CONFIG_NAME=gate"], 78, &["gate.yaml is not read"]);
 }
 
 #[test]
-fn a_gateways_broken_file_does_not_start_the_embedded_broker() {
+fn the_environment_decides_that_springs_files_apply() {
     let folder = Folder::new();
-    let path = folder.write("config/application.yaml", "");
-    let valid = b"zeebe.gateway:\n  cluster:\n    contactPoint: 127.0.0.1:1\n".as_slice();
-    for mistake in [b"   port: 1".as_slice(), b"    host: 'a", b"# \xfc"] {
-        std::fs::write(&path, [valid, mistake].concat()).expect("written");
-        check(&folder, &[], 78, &["application.yaml", "correct it", WAY_OUT]);
+    folder.write("config/application.yaml", "server.port: 8099");
+    for declared in [
+        OLD_BROKERS,
+        "ZEEBE_STANDALONE_GATEWAY=true",
+        "SPRING_CONFIG_LOCATION=config/",
+        "SPRING_CONFIG_ADDITIONALLOCATION=config/",
+        "SPRING_CONFIG_IMPORT=config/application.yaml",
+    ] {
+        let (code, text) = command(&folder, "--print-config", &[BROKERS, NONE, declared]);
+        assert!(code == 0 && text.contains("\nport = 8099 "), "{declared}: {text}");
     }
-    let unmarked_utf16 = Vec::from_iter(valid.iter().flat_map(|byte| [0, *byte]));
-    std::fs::write(&path, unmarked_utf16).expect("written");
-    check(&folder, &[], 78, &["application.yaml", "line 1 is not UTF-8", WAY_OUT]);
+    folder.write("config/application-inactive.yaml", "server.port: 1");
+    check(&folder, &[OLD_BROKERS], 0, &[]);
+    folder.write("application.yaml", "a: @");
+    check(&folder, &[OLD_BROKERS], 78, &["application.yaml: cannot be read as YAML", "line 1"]);
+}
+
+#[test]
+fn any_unknown_variable_stops_a_replacement_without_a_mode() {
+    let folder = Folder::new();
+    for unknown in ["BEEGATE_LOGIN=oidc", "BEEGATE_AUTHOR=me", "ZEEBE_GATEWAY_LOGIN=oidc"] {
+        let (name, _) = unknown.split_once('=').expect("NAME=value");
+        check(&folder, &[OLD_BROKERS, unknown], 78, &[name, "`authentication.mode`"]);
+        check(&folder, &[OLD_BROKERS, unknown, NONE], 0, &[name]);
+    }
 }
 
 #[test]

@@ -37,17 +37,18 @@ impl AdminOptions {
 
     /// A client of the admin port.
     pub(crate) fn client(&self, loader: &Loader) -> Result<AdminClient, CallError> {
-        AdminClient::new(self, &Sources::read(loader, self.address.is_some())?)
+        AdminClient::new(self, &Sources::load(loader, self.address.is_some())?)
     }
 
     /// A client of another admin port, with the same token and TLS settings.
     pub(crate) fn client_at(&self, url: &str, loader: &Loader) -> Result<AdminClient, CallError> {
-        Self { address: Some(url.to_owned()), ..self.clone() }.client(loader)
+        let options = Self { address: Some(url.to_owned()), ..self.clone() };
+        AdminClient::new(&options, &Sources::load(loader, self.address.is_some())?)
     }
 }
 
 impl GatewayOptions {
-    /// A client of the gateway's admin port, with the same TLS settings and the configured token.
+    /// A client of the gateway's admin port, with the same TLS settings.
     pub(crate) fn admin_client(
         &self,
         url: &str,
@@ -55,7 +56,9 @@ impl GatewayOptions {
     ) -> Result<AdminClient, CallError> {
         let timeout = self.timeout;
         let tls = self.tls.clone();
-        AdminOptions { timeout, tls, ..AdminOptions::default() }.client_at(url, loader)
+        let options =
+            AdminOptions { address: Some(url.to_owned()), timeout, tls, ..AdminOptions::default() };
+        AdminClient::new(&options, &Sources::read(loader, self.has_address())?)
     }
 }
 

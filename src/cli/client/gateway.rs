@@ -61,6 +61,10 @@ pub(crate) struct Client {
 }
 
 impl GatewayOptions {
+    pub(super) const fn has_address(&self) -> bool {
+        self.address.is_some() || self.rest_address.is_some()
+    }
+
     /// Runs a command with its arguments and a client, and prints its error if it fails.
     pub(crate) fn run<A>(
         &self,
@@ -68,9 +72,8 @@ impl GatewayOptions {
         arguments: A,
         command: impl AsyncFnOnce(A, &Client) -> Result<ExitCode, CallError>,
     ) -> ExitCode {
-        let has_address = self.address.is_some() || self.rest_address.is_some();
         execute(async {
-            let client = Client::new(self, Sources::read(loader, has_address)?)?;
+            let client = Client::new(self, Sources::read(loader, self.has_address())?)?;
             command(arguments, &client).await
         })
     }

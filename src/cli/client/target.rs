@@ -9,11 +9,7 @@ use std::net::IpAddr;
 use super::environment::{Environment, GRPC_ADDRESS, INSECURE, REST_ADDRESS, SECURE};
 use super::options::{AdminOptions, GatewayOptions, TlsOptions};
 use crate::error::CallError;
-use crate::output::warn;
-use beegate_config::{Config, ConfigError, HttpUrl, Loaded, Loader, Source};
-
-/// How far `port_offset` = 1 shifts a port.
-const OFFSET_STEP: i32 = 10;
+use beegate_config::{Config, HttpUrl, Loaded, Loader, Source};
 
 /// The address of one of a gateway's ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,24 +107,23 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// Reads the environment and the configuration. `has_address` says whether an option names the
-    /// gateway.
-    pub(super) fn read(loader: &Loader, has_address: bool) -> Result<Self, CallError> {
+    /// The sources for the gRPC and REST ports. `has_option` says whether an option names one.
+    pub(super) fn read(loader: &Loader, has_option: bool) -> Result<Self, CallError> {
         let environment = Environment::of_process();
         let variable = environment.get(GRPC_ADDRESS).or(environment.get(REST_ADDRESS));
-        let (config, source) = match load(loader, has_address || variable.is_some()) {
-            Ok(Some(mut loaded)) => {
-                ignore_application(&mut loaded);
-                (loaded.config, loaded.sources.remove("rest.port"))
-            }
-            Ok(None) => (Config::defaults(), None),
-            Err(error) => return Err(CallError::Configuration(error)),
-        };
-        let has_offset = loader.overrides.iter().any(|(key, _)| key == "port_offset");
-        let knows_rest_port = loader.overrides.iter().any(|(key, _)| key == "rest.port")
-            || source == Some(Source::Environment("BEEGATE_REST_PORT".to_owned()))
-            || config.fleet.advertised_rest().is_some_and(|rest| rest.port.is_some());
-        Ok(Self { environment, config, has_offset, knows_rest_port })
+        Self::load(loader, has_option || (variable.is_some() && !has_offset(loader)))
+    }
+
+    /// Reads the environment and, unless the command has the address that it needs, the
+    /// configuration.
+    pub(super) fn load(loader: &Loader, has_address: bool) -> Result<Self, CallError> {
+        let Loaded { config, sources, .. } =
+            loader.load_own(has_address).map_err(CallError::Configuration)?;
+        let knows_rest_port =
+            matches!(sources.get("rest.port"), Some(Source::CommandLine | Source::Environment(_)))
+                || config.fleet.advertised_rest().is_some_and(|rest| rest.port.is_some());
+        let environment = Environment::of_process();
+        Ok(Self { environment, config, has_offset: has_offset(loader), knows_rest_port })
     }
 
     /// An empty environment and the default configuration.
@@ -173,7 +168,7 @@ impl Sources {
     }
 
     /// The admin address. A gateway does not reveal it to clients, so for one that the environment
-    /// names it must be configured, or follow from a port offset.
+    /// names it must be configured, unless that gateway has the configured port too.
     pub(super) fn admin(&self, options: &AdminOptions) -> Result<Endpoint, CallError> {
         if let Some(address) = &options.address {
             return Endpoint::parse(address, options.tls.is_requested());
@@ -187,17 +182,13 @@ impl Sources {
         if known.is_same(&own) {
             return Ok(admin);
         }
-        let is_configured = admin.port != Config::defaults().admin.port;
-        let shift = if is_configured { 0 } else { i32::from(known.port) - i32::from(own.port) };
-        match u16::try_from(i32::from(admin.port) + shift) {
-            Ok(port) if shift % OFFSET_STEP == 0 => {
-                Ok(Endpoint { host: known.host, port, ..admin })
-            }
-            _ => Err(CallError::NoAdminPort(format!(
-                "the admin port of the gateway at {known} is unknown: pass --admin-address or set \
-                 BEEGATE_ADMIN_PORT"
-            ))),
+        if known.port == own.port || admin.port != Config::defaults().admin.port {
+            return Ok(Endpoint { host: known.host, ..admin });
         }
+        Err(CallError::NoAdminPort(format!(
+            "the admin port of the gateway at {known} is unknown: pass --admin-address or set \
+             BEEGATE_ADMIN_PORT"
+        )))
     }
 
     fn variables(&self, tls: &TlsOptions) -> Result<[Option<Endpoint>; 2], CallError> {
@@ -234,32 +225,8 @@ impl Sources {
     }
 }
 
-/// Leaves out invalid settings that may be another program's, unless the command line refers to the
-/// configuration. An error in beegate's own counts if they choose the gateway, because the default
-/// address may be another one's.
-fn load(loader: &Loader, has_address: bool) -> Result<Option<Loaded>, ConfigError> {
-    let error = match loader.load_for_client() {
-        Err(error) if loader.file.is_none() && loader.overrides.is_empty() => error,
-        loaded => return loaded.map(Some),
-    };
-    let own = match loader.load_own_for_client() {
-        Ok(own) => Some(own),
-        Err(_) if has_address => None,
-        Err(error) => return Err(error),
-    };
-    warn(format!("warning: invalid settings are ignored: {error}"));
-    Ok(own)
-}
-
-/// `beegate dev` ignores an application's path and TLS, so the commands that call it must too.
-fn ignore_application(Loaded { config, sources, .. }: &mut Loaded) {
-    let is_of_spring = |key: &str| matches!(sources.get(key), Some(Source::Environment(name)) if !name.starts_with("BEEGATE_"));
-    if config.embedded_broker() && is_of_spring("rest.base_path") {
-        config.rest.base_path = Config::defaults().rest.base_path;
-    }
-    if config.embedded_broker() && is_of_spring("rest.tls.enabled") {
-        config.rest.tls.enabled = false;
-    }
+fn has_offset(loader: &Loader) -> bool {
+    loader.overrides.iter().any(|(key, _)| key == "port_offset")
 }
 
 impl TlsOptions {
@@ -344,15 +311,14 @@ mod tests {
     }
 
     #[test]
-    fn the_admin_port_is_configured_or_follows_from_the_offset() {
+    fn the_admin_port_of_a_gateway_with_other_ports_must_be_configured() {
         let admin = |variables, file| {
             let found = sources(variables, file).admin(&AdminOptions::default());
             found.map_or_else(|error| error.to_string(), |admin| admin.url())
         };
         assert_eq!(admin("", "port_offset = 2"), "http://127.0.0.1:9621");
-        assert_eq!(admin("ZEEBE_ADDRESS=a:26510", ""), "http://a:9611");
+        assert!(admin("ZEEBE_ADDRESS=a:26510", "").contains("--admin-address"));
         assert_eq!(admin("CAMUNDA_REST_ADDRESS=http://a:8080", ""), "http://a:9601");
         assert_eq!(admin("ZEEBE_ADDRESS=a:40001", "admin.port = 7"), "http://a:7");
-        assert!(admin("ZEEBE_ADDRESS=a:40001", "").contains("--admin-address"));
     }
 }

@@ -11,8 +11,7 @@ use beegate_config as config;
 /// Fails if the result needs a review.
 pub(crate) fn run(file: &Path, overrides: &[(String, String)]) -> ExitCode {
     let name = file.display().to_string();
-    let mut converted = match read(file)
-        .and_then(|input| config::convert(&name, &input, overrides))
+    let mut converted = match read(file).and_then(|input| config::convert(&name, &input, overrides))
     {
         Ok(converted) => converted,
         Err(error) => {

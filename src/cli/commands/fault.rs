@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
         let address = match &arguments.address {
             Some(address) => address.clone(),
             None => {
-                control_address(&loader.load_for_client().map_err(CallError::Configuration)?.config)
+                control_address(&loader.load_own(false).map_err(CallError::Configuration)?.config)
                     .to_string()
             }
         };

@@ -56,11 +56,3 @@ pub(crate) fn standalone(alias: &str) -> Option<String> {
     let rest = from.strip_suffix('*').and_then(|start| alias.strip_prefix(&canonical(start)));
     Some(canonical(to.trim_end_matches('*')) + rest.unwrap_or_default())
 }
-
-/// The aliases of a standalone gateway's name, all in canonical spelling.
-pub(crate) fn of(standalone: &str) -> impl Iterator<Item = String> {
-    RENAMED.iter().filter(|(_, to)| matches(to, standalone)).map(|(from, to)| {
-        let rest = standalone.strip_prefix(&canonical(to.trim_end_matches('*')));
-        canonical(from.trim_end_matches('*')) + rest.unwrap_or_default()
-    })
-}

@@ -28,17 +28,16 @@ pub(super) struct Search<'s> {
 
 impl Search<'_> {
     /// The files of locations that are separated by `;`, lowest precedence first.
-    /// `problems` gets the reason for each location that is unsupported or missing.
-    pub(super) fn files(&self, group: &str, problems: &mut Vec<String>) -> Vec<File> {
+    ///
+    /// # Errors
+    /// A location is unsupported or missing.
+    pub(super) fn files(&self, group: &str) -> Result<Vec<File>, String> {
         let mut ranked = Vec::new();
         for location in group.split(';').map(str::trim).filter(|part| !part.is_empty()) {
-            match self.location(location) {
-                Ok(files) => ranked.extend(files),
-                Err(problem) => problems.push(problem),
-            }
+            ranked.extend(self.location(location)?);
         }
         ranked.sort_by_key(|(profile, _)| *profile);
-        ranked.into_iter().map(|(_, file)| file).collect()
+        Ok(ranked.into_iter().map(|(_, file)| file).collect())
     }
 
     /// The files of one location, each with the position of its profile.
@@ -110,6 +109,29 @@ impl Name {
         let is_known = EXTENSIONS.contains(&extension.as_str());
         is_known.then(|| Self { stem: stem.to_owned(), suffix, extension })
     }
+}
+
+/// The YAML and `.properties` files of a location whose names begin with one of the stems.
+pub(super) fn beginning_with(location: &str, stems: &[String]) -> Result<Vec<PathBuf>, String> {
+    let mut paths = Vec::new();
+    for folder in folders(Path::new(location))?.iter().filter(|folder| folder.is_dir()) {
+        match folder.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+            Ok(entries) => paths.extend(entries.iter().map(std::fs::DirEntry::path)),
+            // A folder that cannot be listed may still let its files be opened.
+            Err(_) => {
+                let names = stems.iter().flat_map(|stem| Name::all(stem));
+                let files = names.map(|Name { stem, suffix, .. }| folder.join(stem + &suffix));
+                paths.extend(files.filter(|path| is_present(path)));
+            }
+        }
+    }
+    paths.retain(|path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        matches!(name.rsplit_once('.'), Some((_, "yaml" | "yml" | "properties")))
+            && stems.iter().any(|stem| name.starts_with(stem))
+    });
+    paths.sort();
+    Ok(paths)
 }
 
 /// The folder itself, or with a final `*` the subfolders of its parent in alphabetical order.

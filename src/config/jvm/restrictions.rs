@@ -22,8 +22,6 @@ pub(crate) enum Rule {
     /// Java code that may implement access control.
     Extension,
     Unknown,
-    /// It nearly spells this name, which protects the gateway.
-    Misspelt(&'static str),
 }
 
 const EMPTY: &[&str] = &[""];
@@ -61,6 +59,7 @@ pub(crate) const REFUSED: &[(&str, &[&str], Rule)] = &[
     ("camunda.security.*", EMPTY, Rule::Callers),
     ("zeebe.gateway.security.*", EMPTY, Rule::Unknown),
     ("zeebe.gateway.cluster.security.*", EMPTY, Rule::Unknown),
+    ("zeebe.gateway.multiTenancy.*", EMPTY, Rule::Unknown),
     ("zeebe.gateway.interceptors.*", &[], Rule::Extension),
     ("zeebe.gateway.filters.*", &[], Rule::Extension),
     ("document.default.store.id", IN_MEMORY, Rule::Documents),
@@ -93,7 +92,7 @@ impl Rule {
             Self::Documents => "beegate has no such store",
             Self::Rest => "beegate is always a gateway",
             Self::Extension => "Java interceptors and filters cannot run in beegate",
-            Self::Unknown | Self::Misspelt(_) => "beegate does not know this security setting",
+            Self::Unknown => "beegate does not know this security setting",
         }
     }
 
@@ -135,7 +134,6 @@ impl Rule {
                                 true"
                 .into(),
             Self::Unknown => "correct or remove it".into(),
-            Self::Misspelt(near) => format!("correct or remove it; did you mean `{near}`?"),
         }
     }
 }

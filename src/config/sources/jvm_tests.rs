@@ -78,7 +78,7 @@ fn every_option_changes_something_warns_once_or_is_refused() {
                 assert_eq!(served.is_ok(), value == "*", "{name}");
             }
             // File locations are handled earlier; see `jvm::files`.
-            (Some(JvmName::Profiles), Err(_)) | (Some(JvmName::Files), Ok(_)) => {}
+            (Some(JvmName::Profiles), Err(_)) | (Some(JvmName::Files), _) => {}
             (meaning, result) => panic!("{name}: {meaning:?}, {result:?}"),
         }
     }

@@ -22,4 +22,4 @@ mod jvm_tests;
 #[cfg(test)]
 mod refusal_tests;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

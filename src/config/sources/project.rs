@@ -16,10 +16,9 @@ use crate::encoding;
 use crate::error::{ConfigError, Source};
 use crate::jvm::spelling::{canonical, is_near};
 use beegate_model::CamundaVersion;
-use beegate_model::text::distance;
 
 /// The file that is read, if it exists, when none is named.
-pub(super) const DEFAULT_FILE: &str = "config.toml";
+pub(crate) const DEFAULT_FILE: &str = "config.toml";
 
 /// The keys that change what a process does, or whether a client's request is accepted.
 const KEYS: [&str; 12] = [
@@ -211,48 +210,6 @@ pub(super) fn may_be_foreign(path: &Path) -> bool {
     let has_release = table.iter().any(|(name, it)| is_broker(name) && it.get(NAME).is_some());
     let defaults = Merge::new();
     !has_release && table.keys().any(|name| name != NAME && defaults.value(name).is_none())
-}
-
-/// Whether a file, even one with errors or misspelt names, moves a port that the commands call.
-pub(super) fn moves_port(path: &Path) -> bool {
-    let Ok(bytes) = std::fs::read(path) else { return false };
-    let text = encoding::legible(&bytes);
-    let (table, errors) = DeTable::parse_recoverable(&text);
-    // A syntax error can hide the address.
-    let beginnings = ["[grpc", "[rest", "[admin", "port_offset"];
-    if !errors.is_empty() && beginnings.into_iter().any(|word| mentions(&text, word)) {
-        return true;
-    }
-    table.get_ref().iter().any(|(name, value)| {
-        let name = canonical(name.get_ref());
-        let listener = ["grpc", "rest", "admin"].into_iter().find(|ours| means(&name, ours));
-        let is_offset = is_near(&name, "portoffset");
-        is_offset || listener.is_some_and(|ours| moves_listener(ours, value.get_ref()))
-    })
-}
-
-/// Whether a name is ours, with at most one typing error. The first letter must be right, because
-/// `[test]` and `[rpc]` are other programs' tables.
-fn means(name: &str, ours: &str) -> bool {
-    name.starts_with(&ours[..1]) && distance(name, ours) <= 1
-}
-
-/// Whether a listener's table has a host or port that a command would not call by default.
-fn moves_listener(listener: &str, table: &DeValue<'_>) -> bool {
-    const LOCAL: [&str; 4] = ["0.0.0.0", "::", "127.0.0.1", "localhost"];
-    let DeValue::Table(table) = table else { return false };
-    let defaults = Merge::new();
-    let default_port = defaults.value(&join(listener, "port")).expect("every listener has a port");
-    let default_port = default_port.to_string();
-    table.iter().any(|(key, value)| {
-        let key = canonical(key.get_ref());
-        match value.get_ref() {
-            DeValue::Integer(port) if means(&key, "port") => port.to_string() != default_port,
-            DeValue::String(port) if key == "port" => *port != default_port,
-            DeValue::String(host) if means(&key, "host") => !LOCAL.contains(&host.as_ref()),
-            _ => key == "port" || key == "host",
-        }
-    })
 }
 
 fn resolved(path: PathBuf) -> PathBuf {

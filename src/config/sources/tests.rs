@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::{AuthenticationMode, ClientCertificates, Config, DEFAULTS, Layers, Source};
+use crate::{
+    AuthenticationMode, ClientCertificates, Config, ConfigError, DEFAULTS, Layers, Loaded, Source,
+};
 
 use super::merge::{Merge, join};
 use crate::jvm::names::{self, JvmName};
@@ -15,6 +17,20 @@ fn file(text: &str) -> Layers {
 fn environment(pairs: &[(&str, &str)]) -> Layers {
     let environment = pairs.iter().map(|(n, t)| ((*n).to_owned(), (*t).to_owned())).collect();
     Layers { environment, ..Layers::default() }
+}
+
+/// Loads the layers with these JVM gateway's files, lowest precedence first. Their names are `0.yaml`,
+/// `1.yaml` and so on.
+pub(crate) fn load_with_yaml(mut layers: Layers, texts: &[&str]) -> Result<Loaded, ConfigError> {
+    let folder = tempfile::tempdir().expect("a directory");
+    let mut paths = Vec::new();
+    for (number, text) in texts.iter().enumerate() {
+        let path = folder.path().join(format!("{number}.yaml"));
+        std::fs::write(&path, text).expect("writable");
+        paths.push(path.display().to_string());
+    }
+    layers.environment.push(("SPRING_CONFIG_LOCATION".to_owned(), paths.join(",")));
+    layers.load()
 }
 
 fn message(layers: &Layers) -> String {

@@ -57,19 +57,20 @@ def written(files: dict[str, str], folder: Path) -> Iterator[None]:
 
 
 def check_applications(binary: Path, folder: Path) -> None:
-    """The files of a developer's own application change nothing for the embedded broker or for `dev`."""
-    application = {"application.yaml": "{server.port: 1, camunda.identity.audience: mine}"}
-    for command, files in [
-        ([], application),
-        ([], application | {"config/application.yml": "version: @project.version@"}),
-        ([], {"config/application.properties": "server.port=1\nspring.config.import=configserver:"}),
-        (["dev"], {"application.yaml": "zeebe.gateway.cluster.initialContactPoints: 127.0.0.1:26502"}),
+    """The files of a developer's own application change nothing for `dev`, and stop a start that would not read them."""
+    printed = lambda: subprocess.check_output([binary, "--print-config", "dev"], cwd=folder, env={}, timeout=60)
+    before = printed()
+    for files in [
+        {"application.yaml": "{server.port: 1, zeebe.gateway.cluster.initialContactPoints: '127.0.0.1:26502'}"},
+        {"config/application.yml": "version: @project.version@"},
+        {"config/application.properties": "server.port=1\nspring.config.import=configserver:"},
     ]:
-        printed = lambda: subprocess.check_output([binary, "--print-config", *command], cwd=folder, env={}, timeout=60)
-        before = printed()
         with written(files, folder):
             if printed() != before:
-                sys.exit(f"beegate {command} has read {files}")
+                sys.exit(f"beegate dev has read {files}")
+            checked = subprocess.run([binary, "check"], cwd=folder, env={}, capture_output=True, timeout=60)
+            if checked.returncode != BAD_CONFIGURATION:
+                sys.exit(f"beegate would start without {files}")
 
 
 def outcome(expected: Answer, found: Answer, defaults: dict[str, str]) -> str:
