@@ -1,9 +1,9 @@
 //! The sources of configuration values and how they are merged.
 
-mod claims;
 mod ephemeral;
 mod hint;
 mod jvm;
+mod jvm_values;
 pub(crate) mod layers;
 pub(crate) mod loader;
 pub(crate) mod merge;

@@ -36,7 +36,7 @@ impl Rank {
 }
 
 /// A value that one of the JVM gateway's names gives to a key.
-pub(crate) struct Claim {
+pub(crate) struct JvmValue {
     pub(super) key: &'static str,
     pub(super) at: Source,
     pub(super) name: String,
