@@ -1,14 +1,12 @@
 //! The root of the configuration tree and its defaults.
 
-use std::net::SocketAddr;
-
 use serde::{Deserialize, Serialize};
 
 use crate::sections::abuse::Abuse;
 use crate::sections::access::Access;
 use crate::sections::admin::Admin;
-use crate::sections::authentication::{Authentication, AuthenticationMode};
-use crate::sections::broker::{Broker, BrokerCallers, DevCluster};
+use crate::sections::authentication::Authentication;
+use crate::sections::broker::Broker;
 use crate::sections::cluster::Cluster;
 use crate::sections::compatibility::Compatibility;
 use crate::sections::documents::{DocumentStore, Documents};
@@ -30,11 +28,13 @@ use crate::sections::threads::Threads;
 use crate::sections::tls::ServerTls;
 use crate::sections::tracing::Tracing;
 use crate::sections::workers::Workers;
+use crate::sources::merge::Merge;
+use crate::sources::resolve::{Context, resolve};
 
 /// Every key with its default and its documentation, as TOML. Defaults are defined nowhere else.
 pub const DEFAULTS: &str = include_str!("defaults.toml");
 
-/// Everything that can be configured. `defaults.toml` documents each key.
+/// The resolved configuration. `defaults.toml` documents each key; the fields without one are derived.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
@@ -73,14 +73,8 @@ pub struct Config {
 impl Config {
     /// The built-in defaults.
     pub fn defaults() -> Self {
-        let table: toml::Table =
-            toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
-        // Deserialize from a table, as the merge does, so that only one deserializer is compiled.
-        let mut config = Self::deserialize(table).expect("the compiled-in defaults.toml is tested");
-        config.imply_mode(false, false);
-        config.default_name_length();
-        config.resolve_broker_callers();
-        config
+        let defaults = resolve(Merge::new(), Context::default());
+        defaults.expect("the compiled-in defaults.toml is tested").config
     }
 
     /// Whether the embedded broker runs: it is enabled and no contact points are set.
@@ -91,14 +85,6 @@ impl Config {
     /// Whether `[broker]` describes this gateway's brokers, in this process or in those of `dev`.
     pub fn has_own_brokers(&self) -> bool {
         self.embedded_broker() || self.broker.dev_cluster.is_some()
-    }
-
-    /// Unless a setting says otherwise, a cluster may have a relational database.
-    pub(crate) fn default_name_length(&mut self) {
-        if self.limits.name_length == 0 {
-            self.limits.name_length =
-                if self.has_own_brokers() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
-        }
     }
 
     /// Whether documents are kept by this gateway, rather than by the cluster or not at all.
@@ -122,15 +108,6 @@ impl Config {
         self.has_own_brokers() && self.broker.cluster_size > 1
     }
 
-    /// Lets a gateway in a cluster of embedded brokers treat tenants as with a single one.
-    pub(crate) fn resolve_dev_cluster(&mut self, control: Option<SocketAddr>) {
-        let has_secrets = !self.broker.secrets.is_empty();
-        self.broker.dev_cluster = control.map(|control| DevCluster { control, has_secrets });
-        if (control.is_some() || self.has_several_brokers()) && !self.compatibility.exact {
-            self.multi_tenancy.open = self.multi_tenancy.enabled;
-        }
-    }
-
     /// Whether polls and streams end when their token expires.
     pub fn ends_streams_at_expiry(&self) -> bool {
         self.authentication.end_streams_at_expiry && !self.compatibility.exact
@@ -139,23 +116,6 @@ impl Config {
     /// Whether the embedded broker runs and enforces its authorizations.
     pub fn enforces_authorizations(&self) -> bool {
         self.broker.authorizations && self.embedded_broker()
-    }
-
-    /// Describes the callers to the embedded broker. If they are its stored users, it verifies their
-    /// passwords as a cluster would, so the mode is `cluster`.
-    pub(crate) fn resolve_broker_callers(&mut self) {
-        use AuthenticationMode::{Basic, Cluster};
-        let stored_users =
-            self.enforces_authorizations() && matches!(self.authentication.mode, Basic | Cluster);
-        let mut initial_users = Vec::new();
-        if stored_users {
-            self.authentication.mode = Cluster;
-            initial_users.clone_from(&self.authentication.users);
-        }
-        let multi_tenancy = self.multi_tenancy.enabled;
-        let id_pattern = Some(self.rest.id_pattern.clone());
-        self.broker.callers =
-            BrokerCallers { multi_tenancy, stored_users, initial_users, id_pattern };
     }
 
     /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set, and lets

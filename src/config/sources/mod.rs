@@ -14,6 +14,7 @@ pub(crate) mod ports;
 pub(crate) mod project;
 mod ranks;
 mod refusals;
+pub(crate) mod resolve;
 
 #[cfg(test)]
 mod damage_tests;

@@ -1,0 +1,131 @@
+//! Turns the merged settings, which have the shape of the file, into the configuration that the
+//! components use. The start and every reload go through [`resolve`].
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::layers::Loaded;
+use super::merge::{Merge, REJECT_UNKNOWN_FIELDS, RELEASE};
+use crate::config::Config;
+use crate::error::ConfigError;
+use crate::implied_mode::WILDCARD;
+use crate::sections::authentication::AuthenticationMode;
+use crate::sections::broker::{BrokerCallers, DevCluster};
+use crate::sections::documents::DocumentStore;
+use crate::sections::limits::Limits;
+use crate::sections::rest::RejectUnknownFields;
+use beegate_model::Behaviour;
+
+/// The defaults of `[drain]` in a container that Docker kills 10 s after it has asked it to stop.
+const DOCKER_DELAY: Duration = Duration::from_secs(2);
+const DOCKER_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// What a configuration is loaded for.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    #[default]
+    Gateway,
+    /// Finding a gateway, whose arguments may have what the other sources lack.
+    Client,
+}
+
+/// What the configuration depends on besides the settings.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Context {
+    pub(super) purpose: Purpose,
+    /// The control address of the `beegate dev` that has started this gateway for its cluster.
+    pub(super) dev_control: Option<SocketAddr>,
+    /// Whether this is the program of a container outside Kubernetes.
+    pub(super) is_in_docker: bool,
+}
+
+/// Chooses the authentication mode, and derives every value that depends on others.
+///
+/// # Errors
+/// A port is out of range, or a gateway would be less protected than its settings say.
+pub(crate) fn resolve(mut settings: Merge, context: Context) -> Result<Loaded, ConfigError> {
+    settings.move_ports()?;
+    settings.warn_of_bare_numbers();
+    let mut config = settings.config().expect("every setting was checked when it was applied");
+    let chosen = settings.choose_mode(&mut config);
+    if context.purpose == Purpose::Gateway {
+        settings.imply_mode(&mut config);
+    }
+    config.default_hosts(WILDCARD);
+    resolve_broker_callers(&mut config);
+    resolve_dev_cluster(&mut config, context.dev_control);
+    resolve_defaults(&mut config, &settings, context);
+    config.tracing.is_traces_endpoint = settings.has_traces_endpoint();
+    let refusal = chosen.err().or(settings.refusals(&config).into_iter().next());
+    if let (Some(error), Purpose::Gateway) = (refusal, context.purpose) {
+        return Err(error);
+    }
+    settings.warnings.extend(config.cautions());
+    Ok(Loaded { config, sources: settings.sources, warnings: settings.warnings })
+}
+
+/// Describes the callers to the embedded broker. If they are its stored users, it verifies their
+/// passwords as a cluster would, so the mode is `cluster`.
+fn resolve_broker_callers(config: &mut Config) {
+    use AuthenticationMode::{Basic, Cluster};
+    let stored_users =
+        config.enforces_authorizations() && matches!(config.authentication.mode, Basic | Cluster);
+    let mut initial_users = Vec::new();
+    if stored_users {
+        config.authentication.mode = Cluster;
+        initial_users.clone_from(&config.authentication.users);
+    }
+    let multi_tenancy = config.multi_tenancy.enabled;
+    let id_pattern = Some(config.rest.id_pattern.clone());
+    config.broker.callers =
+        BrokerCallers { multi_tenancy, stored_users, initial_users, id_pattern };
+}
+
+/// Lets a gateway in a cluster of embedded brokers treat tenants as with a single one.
+fn resolve_dev_cluster(config: &mut Config, control: Option<SocketAddr>) {
+    let has_secrets = !config.broker.secrets.is_empty();
+    config.broker.dev_cluster = control.map(|control| DevCluster { control, has_secrets });
+    if (control.is_some() || config.has_several_brokers()) && !config.compatibility.exact {
+        config.multi_tenancy.open = config.multi_tenancy.enabled;
+    }
+}
+
+/// Sets the keys whose default depends on another key, or on the context.
+fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
+    let is_set = |key: &str| settings.sources.contains_key(key);
+    // Unless a setting says otherwise, a cluster may have a relational database.
+    if config.limits.name_length == 0 {
+        config.limits.name_length =
+            if config.has_own_brokers() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
+    }
+    // Only a release that the user chose is followed to the letter.
+    if config.embedded_broker()
+        && Behaviour::UnknownFieldsRejected.applies(config.broker.camunda_version.release())
+        && is_set(RELEASE)
+        && !is_set(REJECT_UNKNOWN_FIELDS)
+    {
+        config.rest.reject_unknown_fields = RejectUnknownFields::True;
+    }
+    if settings.chooses_memory_store
+        && config.documents.store == DocumentStore::Auto
+        && config.rest.reads_from.is_empty()
+        && !config.has_own_brokers()
+    {
+        config.documents.store = DocumentStore::InMemory;
+    }
+    if config.broker.unique_business_ids && !is_set("broker.partitions") {
+        config.broker.partitions = 1;
+    }
+    if is_set("authentication.clock_skew") && !is_set("authentication.nbf_skew") {
+        config.authentication.nbf_skew = config.authentication.clock_skew;
+    }
+    if config.compatibility.exact && !is_set("idempotency.enabled") {
+        config.idempotency.enabled = false;
+    }
+    if context.is_in_docker && !is_set("drain.delay") {
+        config.drain.delay = DOCKER_DELAY;
+    }
+    if context.is_in_docker && !is_set("drain.timeout") {
+        config.drain.timeout = DOCKER_TIMEOUT;
+    }
+}
