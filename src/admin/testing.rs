@@ -206,7 +206,7 @@ mod tests {
         let broker = broker(0);
         let controls = |trusted: &[&str], peer: &str, header: Option<(&str, &str)>| {
             let mut config = Config::defaults();
-            config.proxies.trusted = trusted.iter().map(|&it| it.to_owned()).collect();
+            config.proxies.trusted = trusted.iter().map(|it| it.parse().expect(it)).collect();
             let request = TestRequest::default().peer_addr(peer.parse().expect("an address"));
             let request = header.into_iter().fold(request, TestRequest::insert_header);
             let proxies = Proxies::new(&config, ProxyProtocol::Off);

@@ -1,14 +1,15 @@
 //! beegate's configuration.
 //!
 //! `defaults.toml` defines and documents every key. `sections` has the types, `sources` merges
-//! files, variables and the command line, `jvm` translates the JVM gateway's settings, and
-//! `validation` checks the result.
+//! files, variables and the command line and resolves them, `jvm` translates the JVM gateway's
+//! settings, and `validation` checks the result.
 
 mod base_path;
 mod claim_path;
 mod config;
 mod convert;
 mod encoding;
+mod entry;
 mod error;
 mod host;
 mod id_pattern;
@@ -31,6 +32,7 @@ pub use claim_path::ClaimPath;
 pub use config::{Config, DEFAULTS};
 pub use convert::{Converted, convert};
 pub use encoding::{decode, legible};
+pub use entry::Entry;
 pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
@@ -58,8 +60,8 @@ pub use sections::logs::{AccessLog, AuditLog, Log, LogFormat, SlowLog};
 pub use sections::long_polling::LongPolling;
 pub use sections::monitoring::Monitoring;
 pub use sections::multi_tenancy::MultiTenancy;
-pub use sections::proxies::{ForwardedHeader, Proxies, ProxyProtocol};
-pub use sections::quotas::{Quota, Quotas};
+pub use sections::proxies::{ForwardedHeader, Network, Proxies, ProxyProtocol};
+pub use sections::quotas::{Quota, QuotaOverride, Quotas};
 pub use sections::reload::Reload;
 pub use sections::rest::{KeyForm, Keys, RejectUnknownFields, Rest};
 pub use sections::threads::Threads;

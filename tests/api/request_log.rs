@@ -368,7 +368,7 @@ async fn an_entry_has_the_client_the_size_the_key_and_the_status_on_every_path()
     let fixture = Fixture::with_searches(|config| {
         config.access_log.file = file.path().display().to_string();
         (config.access_log.enabled, config.access_log.format) = (true, LogFormat::Json);
-        config.proxies.trusted = vec!["127.0.0.1/32".to_owned()];
+        config.proxies.trusted = vec!["127.0.0.1/32".parse().expect("valid")];
     })
     .await;
     let mut call = tonic::Request::new(pb::TopologyRequest {});

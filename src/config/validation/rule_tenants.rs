@@ -30,8 +30,7 @@ impl Config {
     /// Warnings about configured job rules that cover no job.
     pub(crate) fn rule_tenant_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        // The validation reports invalid rules.
-        for rule in self.workers.rules().unwrap_or_default() {
+        for rule in self.workers.rules() {
             if let Some(tenant) = &rule.tenant
                 && let Err(cause) = self.check_rule_tenant(tenant)
             {
@@ -45,11 +44,13 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Layers;
 
     #[test]
     fn a_rule_may_name_only_a_tenant_that_can_exist() {
-        let mut config = Config::defaults();
-        config.workers.paused = vec!["pay tenant=all".to_owned(), "mail".to_owned()];
+        let command_line = vec![("workers.paused".to_owned(), "pay tenant=all, mail".to_owned())];
+        let layers = Layers { command_line, ..Layers::default() };
+        let mut config = layers.load().expect("valid").config;
         let warnings = config.cautions().concat();
         assert!(
             warnings.contains("`pay` has no effect") && !warnings.contains("mail"),

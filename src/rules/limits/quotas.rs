@@ -149,7 +149,7 @@ impl Quotas {
     /// Applies new quotas. Open calls are not affected.
     pub fn reconfigure(&self, quotas: &config::Quotas) {
         self.dry_run.store(quotas.dry_run, Relaxed);
-        let clients = quotas.client_overrides().map(with_canonical_addresses);
+        let clients = with_canonical_addresses(quotas.client_overrides());
         self.clients.set(&quotas.client, clients);
         self.tenants.set(&quotas.tenant, quotas.tenant_overrides());
     }
@@ -302,12 +302,7 @@ impl Side {
         Self { of, on: AtomicBool::new(false), accounts, over: Default::default() }
     }
 
-    fn set(&self, general: &config::Quota, named: Result<Vec<(String, config::Quota)>, String>) {
-        // The configuration was validated before it was applied.
-        let named = named.unwrap_or_else(|error| {
-            event!(Error, "quotas_unreadable", cause = quoted(error));
-            Vec::new()
-        });
+    fn set(&self, general: &config::Quota, named: Vec<(String, config::Quota)>) {
         let named = named.into_iter().map(|(name, quota)| (name, to_limits(&quota))).collect();
         let mut accounts = self.accounts.lock();
         accounts.set_limits(to_limits(general), named);
@@ -455,7 +450,7 @@ mod tests {
             (&["[::2] concurrency=1"], "[::1]:1", 3),
         ] {
             let mut config = Config::defaults();
-            config.quotas.clients = entries.iter().map(|entry| (*entry).to_owned()).collect();
+            config.quotas.clients = entries.iter().map(|entry| entry.parse().unwrap()).collect();
             let quotas = Quotas::new(&config);
             let session = AccountCache::default();
             let info = SessionInfo { peer: Some(peer.parse().unwrap()), ..INFO };

@@ -170,7 +170,9 @@ async fn an_unknown_grpc_field_with_a_value_is_refused_in_front_of_a_newer_clust
 async fn a_forwarded_result_frees_the_slot_of_its_job() {
     let cluster = Cluster::start("8.11.0", |config| {
         transparent(config);
-        config.workers.limits = vec!["t concurrent=1".to_owned()];
+        let command_line = vec![("workers.limits".to_owned(), "t concurrent=1".to_owned())];
+        let layers = beegate::config::Layers { command_line, ..Default::default() };
+        config.workers.limits = layers.load().expect("valid").config.workers.limits;
     })
     .await;
     let poll = json!({"type": "t", "timeout": 3_600_000, "maxJobsToActivate": 1});

@@ -74,7 +74,7 @@ async fn the_scheme_comes_from_a_trusted_proxy_and_from_forwarded_only_if_that_i
         ("10.0.0.0/8", ForwardedHeader::Forwarded, untrusted),
     ] {
         let mut config = forwarding_to(&[cluster.base()]);
-        config.proxies.trusted = vec![trusted.to_owned()];
+        config.proxies.trusted = vec![trusted.parse().expect("valid")];
         config.proxies.header = header;
         let fixture = gateway(config);
         for (name, value, scheme) in rows {

@@ -122,7 +122,7 @@ async fn a_request_arrives_with_its_credentials_and_the_gateways_address() {
     has(&["x-forwarded-host: localhost", "x-forwarded-proto: http", "x-forwarded-for: 127.0.0.1"]);
     assert!(!received.contains("zeebe.example") && !received.contains("\r\nte:"), "{received}");
 
-    config.proxies.trusted = vec!["127.0.0.1/32".to_owned()];
+    config.proxies.trusted = vec!["127.0.0.1/32".parse().expect("valid")];
     send(config, request()).await;
     has(&["x-forwarded-host: zeebe.example", "x-forwarded-port: 443", "x-forwarded-for: 10.0.0.1"]);
 }
@@ -197,7 +197,7 @@ async fn the_port_and_prefix_of_a_trusted_proxy_reach_the_cluster_and_its_redire
     ] {
         let mut config = forwarding_to(&[cluster.base()]);
         config.rest.forward_paths = prefixes(["/operate"]);
-        config.proxies.trusted = vec![trusted.to_owned()];
+        config.proxies.trusted = vec![trusted.parse().expect("valid")];
         let request = request("GET /operate")
             .header("X-Forwarded-Proto", "https")
             .header("X-Forwarded-Host", host)

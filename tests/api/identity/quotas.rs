@@ -259,7 +259,7 @@ async fn quotas_are_reloaded_and_have_a_dry_run() {
     assert!(fixture.exceeded(r#"of="client",quota="rate",result="dry_run""#) > 0);
     fixture.change(&mut config, |quotas| {
         quotas.dry_run = false;
-        quotas.clients = vec!["alice rate=0".to_owned()];
+        quotas.clients = vec!["alice rate=0".parse().expect("valid")];
     });
     for _ in 0..20 {
         assert_eq!(quota_of(&fixture.publish(&alice, "t1").await), None);
@@ -336,7 +336,7 @@ async fn anonymous_callers_are_identified_by_address() {
     assert_eq!((&first["name"], &first["source"]), (&json!("127.0.0.1"), &json!("address")));
     assert_eq!(Request::new("GET", "/v2/topology").send(to).await.status, 200);
     let mut config = fixture.config.clone();
-    config.quotas.clients = vec!["127.0.0.1 rate=0".to_owned()];
+    config.quotas.clients = vec!["127.0.0.1 rate=0".parse().expect("valid")];
     fixture.gateway.reconfigure(config);
     for _ in 0..10 {
         assert_ne!(create().await.status, 429);
@@ -349,7 +349,7 @@ async fn a_quota_for_a_client_id_applies_to_its_service_account() {
         provider.oidc(config);
         config.authentication.username_claim = "preferred_username".parse().expect("a claim");
         config.authentication.client_id_claim = "client_id".parse().expect("a claim");
-        config.quotas.clients = vec!["payments rate=1".to_owned()];
+        config.quotas.clients = vec!["payments rate=1".parse().expect("valid")];
     })
     .await;
     let mut claims = claims("57d65e23");

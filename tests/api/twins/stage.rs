@@ -70,7 +70,7 @@ impl Stage {
             config.idempotency.enabled = true;
             config.limits.name_length = NAME_LENGTH;
             (config.quotas.client.concurrency, config.quotas.tenant.concurrency) = (100, 100);
-            config.quotas.tenants = vec!["full concurrency=1".to_owned()];
+            config.quotas.tenants = vec!["full concurrency=1".parse().expect("valid")];
             change(config);
         };
         let (log, entries) = unbounded_channel();

@@ -21,10 +21,9 @@ pub struct Proxies {
 }
 
 impl Proxies {
-    /// For a listener with this PROXY protocol mode. Configuration validation has already rejected
-    /// invalid networks.
+    /// For a listener with this PROXY protocol mode.
     pub fn new(config: &Config, mode: ProxyProtocol) -> Self {
-        let trusted = config.proxies.networks().unwrap_or_default().into();
+        let trusted = config.proxies.trusted.iter().map(|network| network.0).collect();
         Self { trusted, header: config.proxies.header, mode }
     }
 
@@ -76,7 +75,7 @@ mod tests {
 
     fn client(trusted: &[&str], peer: &str, lines: &[&str]) -> Option<String> {
         let mut config = Config::defaults();
-        config.proxies.trusted = trusted.iter().map(|&text| text.to_owned()).collect();
+        config.proxies.trusted = trusted.iter().map(|text| text.parse().unwrap()).collect();
         let proxies = Proxies::new(&config, ProxyProtocol::Off);
         let mut headers = HeaderMap::new();
         for line in lines {
