@@ -7,14 +7,16 @@ use toml::{Table, Value};
 use crate::config::Config;
 use crate::error::Source;
 use crate::jvm::names;
-use crate::secret::{MASK, is_secret, printable};
+use crate::reload;
+use crate::secret::masked;
 use crate::sources::layers::Loaded;
+use crate::sources::merge::join;
 
 impl Loaded {
     /// The effective configuration as TOML. A comment on each key names its source and its
     /// environment variable.
     pub fn to_commented_toml(&self) -> String {
-        let mut table = Table::try_from(&self.config).expect("a configuration is a table");
+        let mut table = reload::table(&self.config);
         let settings = &self.config.authentication;
         // In a file, `none` would accept everybody without the conditions of this one.
         let has_conditions = settings.implied().is_some() || settings.has_old_none;
@@ -28,7 +30,7 @@ impl Loaded {
 
     fn table(&self, table: &Table, prefix: &str, out: &mut String) {
         for (key, value) in table.iter().filter(|(_, value)| !value.is_table()) {
-            let path = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
+            let path = join(prefix, key);
             let source = self.sources.get(&path).unwrap_or(&Source::Default);
             let variable = Config::variable(&path);
             // Writing to a String cannot fail.
@@ -37,32 +39,11 @@ impl Loaded {
         }
         for (key, value) in table {
             if let Value::Table(inner) = value {
-                let path = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
+                let path = join(prefix, key);
                 let _ = writeln!(out, "\n[{path}]");
                 self.table(inner, &path, out);
             }
         }
-    }
-}
-
-/// Masks secrets. In a list of tables, each key is checked separately.
-fn masked(path: &str, value: &Value) -> Value {
-    match value {
-        Value::Array(items) if items.iter().all(Value::is_table) => {
-            items.iter().map(|item| masked(path, item)).collect::<Vec<_>>().into()
-        }
-        Value::Table(table) => {
-            let fields = table
-                .iter()
-                .map(|(name, value)| (name.clone(), masked(&format!("{path}.{name}"), value)));
-            Value::Table(fields.collect())
-        }
-        value if is_secret(path) && value.as_str() != Some("") => MASK.into(),
-        Value::String(text) => printable(path, text).into(),
-        Value::Array(items) => {
-            items.iter().map(|item| masked(path, item)).collect::<Vec<_>>().into()
-        }
-        value => value.clone(),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use toml::Value;
 
 /// The replacement for a secret.
 pub(super) const MASK: &str = "******";
@@ -76,31 +77,49 @@ impl fmt::Debug for NamedSecret {
     }
 }
 
-/// Whether a key's value must be masked (monitoring §5.8).
+/// The keys whose whole value is masked. `secret_tests` fails for a new key with text until it is
+/// listed, here or as public.
+const SECRET_KEYS: [&str; 11] = [
+    "admin.read_token",
+    "admin.token",
+    "authentication.users",
+    "authentication.users.password_hash",
+    "broker.admin_users",
+    "broker.secrets",
+    "fleet.previous_secret",
+    "fleet.secret",
+    "tracing.otlp_headers",
+    "workers.backlog.client_secret",
+    "workers.backlog.password",
+];
+
 pub(super) fn is_secret(key: &str) -> bool {
-    let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();
-    // File paths are not secret.
-    let is_harmless =
-        ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
-    let words = [
-        "pass",
-        "secret",
-        "token",
-        "users",
-        "headers",
-        "accesskey",
-        "accountkey",
-        "connectionstring",
-    ];
-    !is_harmless && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
+    SECRET_KEYS.contains(&key)
+}
+
+/// A value with its secrets masked. In a list of tables, each key is checked separately.
+pub(super) fn masked(key: &str, value: &Value) -> Value {
+    let each = |items: &[Value]| Value::Array(items.iter().map(|item| masked(key, item)).collect());
+    match value {
+        Value::Array(items) if items.iter().all(Value::is_table) => each(items),
+        Value::Table(table) => {
+            let field = |(name, value): (&String, _)| {
+                (name.clone(), masked(&format!("{key}.{name}"), value))
+            };
+            Value::Table(table.iter().map(field).collect())
+        }
+        Value::String(text) => printable(key, text).into(),
+        _ if is_secret(key) => MASK.into(),
+        Value::Array(items) => each(items),
+        _ => value.clone(),
+    }
 }
 
 /// The value of a key as it may be printed.
 pub(super) fn printable(key: &str, text: &str) -> String {
-    let key = key.to_ascii_lowercase();
     let names_url = ["url", "endpoint", "issuer", "reads_from"];
     let names_address = key.contains("contact") || key.contains("advertised");
-    if is_secret(&key) && !text.is_empty() {
+    if is_secret(key) && !text.is_empty() {
         MASK.to_owned()
     } else if key.ends_with("export_to") {
         masked_webhook(text)
@@ -114,30 +133,18 @@ pub(super) fn printable(key: &str, text: &str) -> String {
     }
 }
 
-/// The value of a setting that beegate does not use, as it may be printed. It could be any
-/// program's secret, in any syntax, so only a short word under a harmless name is shown.
-pub(super) fn printable_foreign(name: &str, text: &str) -> String {
-    const WORD_MAX: usize = 16;
-    let name = name.to_ascii_lowercase();
-    let words = ["auth", "credential", "key", "licen", "pass", "pw", "salt", "secret", "token"];
-    let is_suspect = is_secret(&name) || words.iter().any(|word| name.contains(word));
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-*".contains(c);
-    let is_word = text.len() <= WORD_MAX && text.chars().all(is_plain);
-    if is_word && !is_suspect { text.to_owned() } else { MASK.to_owned() }
-}
-
 /// Masks the strings of a key's value wherever a message quotes them.
-pub(super) fn mask_quoted(message: String, key: &str, value: &toml::Value) -> String {
+pub(super) fn mask_quoted(message: String, key: &str, value: &Value) -> String {
     match value {
-        toml::Value::String(text) => {
+        Value::String(text) => {
             let printable = printable(key, text);
             let message = message.replace(&format!("`{text}`"), &format!("`{printable}`"));
             message.replace(&format!("{text:?}"), &format!("{printable:?}"))
         }
-        toml::Value::Array(items) => {
+        Value::Array(items) => {
             items.iter().fold(message, |message, item| mask_quoted(message, key, item))
         }
-        toml::Value::Table(table) => table.iter().fold(message, |message, (name, value)| {
+        Value::Table(table) => table.iter().fold(message, |message, (name, value)| {
             mask_quoted(message, &format!("{key}.{name}"), value)
         }),
         _ => message,
@@ -212,6 +219,21 @@ mod tests {
             assert_eq!(secret.origin(), origin);
             assert_eq!(secret.expose(), url);
         }
+    }
+
+    #[test]
+    fn secrets_are_masked() {
+        let keys = crate::Config::keys();
+        for key in SECRET_KEYS {
+            assert!(keys.iter().any(|known| key.trim_suffix(".password_hash") == known), "{key}");
+            assert_eq!(masked(key, &"x".into()), MASK.into(), "{key}");
+            assert_eq!(masked(key, &vec!["x"].into()), MASK.into(), "{key}");
+        }
+        assert_eq!(masked("admin.token", &"".into()), "".into(), "that there is none is no secret");
+        let users =
+            |hash| format!("[{{name = 'demo', password_hash = '{hash}'}}]").parse::<Value>();
+        let shown = masked("authentication.users", &users("$pbkdf2").expect("TOML"));
+        assert_eq!(Ok(shown), users(MASK));
     }
 
     #[test]

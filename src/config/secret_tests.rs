@@ -9,7 +9,7 @@ use crate::{Config, Layers, LiveConfig, convert};
 const SECRET: &str = "s3cret";
 
 /// The last parts of the keys whose text is no secret, besides those of files and claims. Add a new
-/// key here, or name it so that `is_secret` masks it.
+/// key here, or to `SECRET_KEYS`.
 const PUBLIC: &str = "admin_clients advertised_grpc advertised_host advertised_listener \
     advertised_rest allowed_origins audience base_path broker_racks client_id clients cluster_id \
     contact_points context_variable data directory export_to forward_paths host id_pattern \
@@ -90,6 +90,7 @@ fn convert_shows_no_secret_of_a_setting_that_it_leaves_out() {
         ("my.credentials.value", "s3cret"),
         ("my.db.pwd", "s3cret"),
         ("my.login", "ann:s3cret"),
+        ("my.pin", "s3cret"),
         ("my.hook", "https://hooks.example/services/s3cret"),
         ("my.header", "Bearer s3cret"),
         ("my.api-key", "${KEY:s3cret}"),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::names::{self, JvmName};
 use super::spelling::{canonical, same};
 use crate::error::{ConfigError, Source};
-use crate::secret::{printable, printable_foreign};
+use crate::secret::printable;
 
 /// One option with its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,18 +22,15 @@ impl Setting {
         self.text.split(',').map(str::trim).filter(|item| !item.is_empty())
     }
 
-    /// Its value, as a message may quote it.
-    pub(crate) fn printable(&self) -> String {
-        match names::jvm(&self.name) {
-            None | Some(JvmName::Ignored { .. } | JvmName::Refused { .. }) => {
-                printable_foreign(&self.name, &self.text)
-            }
-            Some(_) => printable(&self.name, &self.text),
-        }
+    /// Its value, as a message may quote it. Only that of a key may be quoted: any other could be
+    /// another program's secret, in any syntax.
+    pub(crate) fn printable(&self) -> Option<String> {
+        names::key_of(&self.name).map(|key| printable(key, &self.text))
     }
 
     pub(super) fn refuse(&self, why: &str) -> ConfigError {
-        let cause = format!("= `{}` cannot be honoured: {why}", self.printable());
+        let value = self.printable().map_or_default(|text| format!("= `{text}` "));
+        let cause = format!("{value}cannot be honoured: {why}");
         ConfigError::BadValue { at: self.at.clone(), key: self.name.clone(), cause }
     }
 }
