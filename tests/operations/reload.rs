@@ -105,6 +105,17 @@ fn open_pipe(path: std::path::PathBuf) -> std::fs::File {
 }
 
 #[test]
+fn an_unread_file_of_springs_stops_no_reload() {
+    let folder = crate::dev_process::Folder::new();
+    folder.write("config.toml", "reload.check_every = '100ms'");
+    let gateway = Running::start(on_loopback().current_dir(folder.path()));
+    gateway.err.until("event=started");
+    folder.write("application.yaml", "server.port: 1");
+    folder.write("config.toml", "reload.check_every = '100ms'\nlimits.in_flight = 200");
+    gateway.err.until("event=configuration_reloaded cause=file keys=\"limits.in_flight\"");
+}
+
+#[test]
 fn the_start_logs_every_warning_about_settings() {
     let ignored = (0..60).map(|number| (format!("CAMUNDA_DATA_OPTION{number}"), "1"));
     let open = ["--set=authentication.mode=none", "--set=authentication.issuer=http://127.0.0.1:1"];

@@ -4,7 +4,6 @@ use crate::dev_process::Folder;
 use crate::process::{Process, beegate, run};
 
 const BROKERS: &str = "BEEGATE_CLUSTER_INITIAL_CONTACT_POINTS=127.0.0.1:1";
-const API: &str = "BEEGATE_REST_READS_FROM=http://127.0.0.1:1";
 const METHOD: &str = "CAMUNDA_SECURITY_AUTHENTICATION_METHOD=basic";
 const OLD_BROKERS: &str = "ZEEBE_GATEWAY_CLUSTER_INITIALCONTACTPOINTS=127.0.0.1:1";
 const NONE: &str = "BEEGATE_AUTHENTICATION_MODE=none";
@@ -49,6 +48,18 @@ fn an_unread_file_of_springs_stops_a_start_whatever_its_content() {
         check(&folder, &[BROKERS, NONE, "SPRING_CONFIG_LOCATION=gateway.yaml"], 0, &[]);
         assert_eq!(command(&folder, "--print-config dev", &[]).0, 0, "{name}");
     }
+}
+
+#[test]
+fn the_advice_for_an_unread_file_applies_every_such_file() {
+    let folder = Folder::new();
+    folder.write("application.yaml", "server.port: 8099");
+    folder.write("config/more/application.properties", "management.server.port=9099");
+    let (_, error) = command(&folder, "check", &[BROKERS, NONE]);
+    let advice = error.split(' ').find(|word| word.starts_with("SPRING_")).expect(&error);
+    let advice = advice.trim_end_matches('.').replace('\'', "");
+    let (_, text) = command(&folder, "--print-config", &[BROKERS, NONE, &advice]);
+    assert!(text.contains("\nport = 8099 ") && text.contains("\nport = 9099 "), "{text}");
 }
 
 #[test]
