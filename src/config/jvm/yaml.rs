@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_saphyr::options::NonFiniteFloatPolicy;
-use serde_saphyr::{MergeKeyPolicy, Spanned};
+use serde_saphyr::{MergeKeyPolicy, Spanned, UserMessageFormatter};
 
 use super::spring;
 
@@ -33,14 +33,17 @@ fn parse<T: DeserializeOwned>(text: &str, merge_keys: MergeKeyPolicy) -> Result<
         },
         alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 20_000 },
         merge_keys: merge_keys,
-        // A setting's key decides whether `on` or `.inf` is text.
+        // A setting's key decides whether `on`, `007` or `.inf` is text.
         strict_booleans: true,
+        leading_zero_numbers_as_strings: true,
+        null_as_string: true,
         non_finite_float_policy: NonFiniteFloatPolicy::AsString,
         // The lines around an error may have secrets.
         with_snippet: false,
     };
     serde_saphyr::from_multiple_with_options(text, options)
-        .map_err(|error| format!("cannot be read as YAML: {error}"))
+        .map_err(|error| error.render_with_formatter(&UserMessageFormatter))
+        .map_err(|cause| format!("cannot be read as YAML: {cause}"))
 }
 
 /// At the top of a document, Spring lets `<<` replace the keys before it, contrary to YAML's rule.
@@ -133,6 +136,15 @@ mod tests {
         for text in ["a:\n  b: \"x\n  c: 1", "a:\n  b: [x\n  c: 1", "a:\n    b: 1\n  c: 2"] {
             assert!(documents(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn unquoted_text_stays_as_it_is_written() {
+        for text in ["007", "026600", "on", "no", ".inf", "2024-01-01"] {
+            let read = documents(&format!("null: {text}")).expect(text).concat();
+            assert_eq!(read, [("null".to_owned(), text.to_owned())]);
+        }
+        assert!(!documents("a: 1\na: 2").expect_err("repeated").contains("Policy"));
     }
 
     #[test]
