@@ -28,8 +28,6 @@ use crate::sections::threads::Threads;
 use crate::sections::tls::ServerTls;
 use crate::sections::tracing::Tracing;
 use crate::sections::workers::Workers;
-use crate::sources::merge::Merge;
-use crate::sources::resolve::{Context, resolve};
 
 /// Every key with its default and its documentation, as TOML. Defaults are defined nowhere else.
 pub const DEFAULTS: &str = include_str!("defaults.toml");
@@ -71,12 +69,6 @@ pub struct Config {
 }
 
 impl Config {
-    /// The built-in defaults.
-    pub fn defaults() -> Self {
-        let defaults = resolve(Merge::new(), Context::default());
-        defaults.expect("the compiled-in defaults.toml is tested").config
-    }
-
     /// Whether the embedded broker runs: it is enabled and no contact points are set.
     pub fn embedded_broker(&self) -> bool {
         self.broker.enabled && self.cluster.initial_contact_points.is_empty()

@@ -9,8 +9,8 @@ use crate::error::Source;
 use crate::jvm::names;
 use crate::reload;
 use crate::secret::masked;
-use crate::sources::layers::Loaded;
 use crate::sources::merge::join;
+use crate::sources::resolve::Loaded;
 
 impl Loaded {
     /// The effective configuration as TOML. A comment on each key names its source and its

@@ -96,9 +96,8 @@ mod tests {
 
     #[test]
     fn an_error_has_its_line_and_quotes_no_value() {
-        for mistake in ["a: 2", "b: &b [*b]", "b: *c", "[b]: 2", "b: s3cret: 2", "b: {<<: s3cret}"]
-        {
-            let error = documents(&format!("a: s3cret\n{mistake}")).expect_err(mistake);
+        for line in ["a: 2", "b: &b [*b]", "b: *c", "[b]: 2", "b: s3cret: 2", "b: {<<: s3cret}"] {
+            let error = documents(&format!("a: s3cret\n{line}")).expect_err(line);
             assert!(error.contains("line 2") && !error.contains("s3cret"), "{error}");
         }
         assert!(documents("a: &a 1\n---\nb: *a").is_err());

@@ -18,7 +18,7 @@ use crate::jvm::spelling::{canonical, is_near};
 use beegate_model::CamundaVersion;
 
 /// The file that is read, if it exists, when none is named.
-pub(crate) const DEFAULT_FILE: &str = "config.toml";
+pub(super) const DEFAULT_FILE: &str = "config.toml";
 
 /// The keys that change what a process does, or whether a client's request is accepted.
 const KEYS: [&str; 12] = [

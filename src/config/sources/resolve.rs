@@ -1,15 +1,15 @@
 //! Turns the merged settings, which have the shape of the file, into the configuration that the
 //! components use. The start and every reload go through [`resolve`].
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::layers::Loaded;
 use super::merge::{Merge, REJECT_UNKNOWN_FIELDS, RELEASE};
 use crate::config::Config;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, Source};
 use crate::implied_mode::WILDCARD;
-use crate::sections::authentication::AuthenticationMode;
+use crate::sections::authentication::{AuthenticationMode, ImpliedBy};
 use crate::sections::broker::{BrokerCallers, DevCluster};
 use crate::sections::documents::DocumentStore;
 use crate::sections::limits::Limits;
@@ -22,7 +22,7 @@ const DOCKER_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// What a configuration is loaded for.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(super) enum Purpose {
     #[default]
     Gateway,
     /// Finding a gateway, whose arguments may have what the other sources lack.
@@ -31,7 +31,7 @@ pub(crate) enum Purpose {
 
 /// What the configuration depends on besides the settings.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Context {
+pub(super) struct Context {
     pub(super) purpose: Purpose,
     /// The control address of the `beegate dev` that has started this gateway for its cluster.
     pub(super) dev_control: Option<SocketAddr>,
@@ -39,11 +39,48 @@ pub(crate) struct Context {
     pub(super) is_in_docker: bool,
 }
 
+/// The effective configuration, with the source of each value.
+#[derive(Clone, Debug)]
+pub struct Loaded {
+    /// The values.
+    pub config: Config,
+    /// The source of each key that was set; all others have their default.
+    pub sources: BTreeMap<String, Source>,
+    /// Warnings for the operator, one line each.
+    pub warnings: Vec<String>,
+}
+
+impl Loaded {
+    /// Whether any source sets the key, even if to its default value.
+    pub fn is_set(&self, key: &str) -> bool {
+        self.sources.contains_key(key)
+    }
+
+    /// The setting that chose the effective authentication mode.
+    pub fn mode_source(&self) -> &Source {
+        let key = match self.config.authentication.implied() {
+            Some(ImpliedBy::ReadsFrom) => "rest.reads_from",
+            Some(_) => return &Source::Default,
+            None if self.config.broker.callers.stored_users => "broker.authorizations",
+            None => "authentication.mode",
+        };
+        self.sources.get(key).unwrap_or(&Source::Default)
+    }
+}
+
+impl Config {
+    /// The built-in defaults.
+    pub fn defaults() -> Self {
+        let defaults = resolve(Merge::new(), Context::default());
+        defaults.expect("the compiled-in defaults.toml is tested").config
+    }
+}
+
 /// Chooses the authentication mode, and derives every value that depends on others.
 ///
 /// # Errors
 /// A port is out of range, or a gateway would be less protected than its settings say.
-pub(crate) fn resolve(mut settings: Merge, context: Context) -> Result<Loaded, ConfigError> {
+pub(super) fn resolve(mut settings: Merge, context: Context) -> Result<Loaded, ConfigError> {
     settings.move_ports()?;
     settings.warn_of_bare_numbers();
     let mut config = settings.config().expect("every setting was checked when it was applied");
