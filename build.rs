@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Names the commit where the source has no `.git`, as in the Dockerfile.
-const VARIABLE: &str = "BEEGATE_COMMIT";
+const VARIABLE: &str = "BUILD_BEEGATE_COMMIT";
 /// The number of hexadecimal digits that are shown.
 const DIGITS: usize = 9;
 
@@ -15,7 +15,7 @@ fn main() {
     if let Some(commit) = given.or_else(from_package).or_else(from_git) {
         version += &format!(" ({commit:.DIGITS$})");
     }
-    println!("cargo::rustc-env=BEEGATE_VERSION_TEXT={version}");
+    println!("cargo::rustc-env=VERSION_TEXT={version}");
     set_stack_size();
 }
 

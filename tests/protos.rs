@@ -2,7 +2,7 @@
 //! protobuf compiler. To regenerate it after changing a `.proto` file or the generators:
 //!
 //! ```text
-//! BEEGATE_PROTOS=write cargo test --test protos
+//! TEST_PROTOS=write cargo test --test protos
 //! ```
 
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
 fn check(folder: &str, write: impl Fn(&Path)) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let expected = written_by(write);
-    if env::var_os("BEEGATE_PROTOS").is_some_and(|mode| mode == "write") {
+    if env::var_os("TEST_PROTOS").is_some_and(|mode| mode == "write") {
         fs::remove_dir_all(&folder).ok();
         fs::create_dir_all(&folder).expect("a folder");
         for (name, content) in &expected {

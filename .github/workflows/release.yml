@@ -15,7 +15,7 @@ defaults:
 
 env:
   # For the links that leave the manual.
-  BEEGATE_SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
+  XTASK_SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
 
 jobs:
   ci:
@@ -73,8 +73,8 @@ jobs:
       - name: Test the profile-guided binary
         if: startsWith(matrix.platform, 'linux')
         env:
-          BEEGATE_BINARY: /usr/bin/beegate
-          BEEGATE_INTEROP_REQUIRE: "1"
+          TEST_BINARY: /usr/bin/beegate
+          TEST_INTEROP_REQUIRE: "1"
         run: cargo xtask storage
       - uses: actions/upload-artifact@v5
         with:

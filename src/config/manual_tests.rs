@@ -1,5 +1,5 @@
 //! Generates the tables of docs/reference/jvm-gateway.md from those of the code, and fails when
-//! they are outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites them.
+//! they are outdated. `TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites them.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -46,7 +46,7 @@ fn the_manual_has_the_tables_of_the_code() {
     if within == tables {
         return;
     }
-    if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
+    if std::env::var_os("TEST_UPDATE_DOCS").is_some() {
         let text = format!("{before}{BEGIN}{tables}{END}{after}");
         std::fs::write(&path, text).expect("writes");
         return;
@@ -54,6 +54,6 @@ fn the_manual_has_the_tables_of_the_code() {
     let first_missing = tables.lines().find(|line| !within.contains(line));
     panic!(
         "docs/reference/jvm-gateway.md is outdated, starting at {first_missing:?}; run \
-         BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
+         TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
 }

@@ -1,5 +1,5 @@
 //! Generates the keys in `docs/reference/configuration.md` from `defaults.toml`, and fails when they
-//! are outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
+//! are outdated. `TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::{Config, DEFAULTS, reload};
 
 /// The text above this line of the page is written by hand.
 const MARK: &str = "<!-- Generated from src/config/defaults.toml: \
-                    BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->\n";
+                    TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual -->\n";
 const TABLE: &str = "\n| key | default | description |\n|---|---|---|\n";
 /// Begins the line of a value.
 const BREAK: &str = "<br>";
@@ -113,12 +113,12 @@ fn the_manual_has_the_current_reference() {
     let page = std::fs::read_to_string(&path).expect("the page");
     let (introduction, _) = page.split_once(MARK).expect("the mark");
     let reference = format!("{introduction}{reference}{}", rules());
-    if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
+    if std::env::var_os("TEST_UPDATE_DOCS").is_some() {
         std::fs::write(&path, &reference).expect("writable");
     }
     assert!(
         std::fs::read_to_string(&path).is_ok_and(|page| page == reference),
         "docs/reference/configuration.md is outdated; run \
-         BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
+         TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
 }

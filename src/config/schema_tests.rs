@@ -1,5 +1,5 @@
 //! Generates the JSON Schema of `config.toml` from `defaults.toml`, and fails when it is outdated.
-//! `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
+//! `TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
 //!
 //! The schema has the keys, their types and fixed sets of values. `beegate check` knows the rest.
 
@@ -178,11 +178,11 @@ fn the_manual_has_the_current_schema() {
 
     let file = "docs/reference/config.schema.json";
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file);
-    if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
+    if std::env::var_os("TEST_UPDATE_DOCS").is_some() {
         std::fs::write(&path, &text).expect("writable");
     }
     assert!(
         std::fs::read_to_string(&path).is_ok_and(|stored| stored == text),
-        "{file} is outdated; run BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
+        "{file} is outdated; run TEST_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
 }

@@ -1,7 +1,7 @@
 //! What the embedded broker does differently for each `broker.camunda_version`.
 //!
 //! A test generates the table in docs/reference/camunda-versions.md from these rows:
-//! `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-model manual`.
+//! `TEST_UPDATE_DOCS=1 cargo test -p beegate-model manual`.
 
 use super::release::Release;
 
@@ -148,10 +148,10 @@ mod tests {
         let (_, rest) = page.split_once(HEAD).expect("the table's head");
         let (written, _) = rest.split_once("\n\n").expect("the table's end");
         let rows = Vec::from_iter(Behaviour::ALL.iter().map(row)).join("\n");
-        if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
+        if std::env::var_os("TEST_UPDATE_DOCS").is_some() {
             std::fs::write(path, page.replace(written, &rows)).expect("a writable page");
         } else {
-            assert_eq!(written, rows, "run this test with BEEGATE_UPDATE_DOCS=1");
+            assert_eq!(written, rows, "run this test with TEST_UPDATE_DOCS=1");
         }
     }
 }

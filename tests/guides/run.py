@@ -1,4 +1,4 @@
-"""Runs the commands of the README, the getting-started pages, the guides and two more pages with BEEGATE_BINARY."""
+"""Runs the commands of the README, the getting-started pages, the guides and two more pages with TEST_BINARY."""
 
 import argparse
 import contextlib
@@ -235,7 +235,7 @@ def secured_gateway() -> list[Step]:
 def run_timed(steps: list[Step], empty: bool) -> str:
     wait(port_in_use, DEADLINE)
     began = time.monotonic()
-    run_steps(steps, Path(os.environ["BEEGATE_BINARY"]).resolve(strict=True), empty)
+    run_steps(steps, Path(os.environ["TEST_BINARY"]).resolve(strict=True), empty)
     return f"{len(steps)} steps passed in {time.monotonic() - began:.0f} s"
 
 

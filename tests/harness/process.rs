@@ -46,11 +46,11 @@ internal_port = {internal}
     )
 }
 
-/// The binary that `BEEGATE_BINARY` names, or else the one that cargo built for this test.
+/// The binary that `TEST_BINARY` names, or else the one that cargo built for this test.
 fn binary() -> PathBuf {
-    let named = std::env::var_os("BEEGATE_BINARY");
+    let named = std::env::var_os("TEST_BINARY");
     let built = std::env::var_os("CARGO_BIN_EXE_beegate");
-    named.or(built).expect("run this through cargo, or set BEEGATE_BINARY").into()
+    named.or(built).expect("run this through cargo, or set TEST_BINARY").into()
 }
 
 /// A command for the binary, with an empty environment and without the machine's certificate

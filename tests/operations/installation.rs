@@ -10,7 +10,7 @@ fn beegate(arguments: &[&str]) -> Output {
 #[test]
 fn the_version_names_the_commit() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let commit = match option_env!("BEEGATE_COMMIT").filter(|commit| !commit.is_empty()) {
+    let commit = match option_env!("BUILD_BEEGATE_COMMIT").filter(|commit| !commit.is_empty()) {
         Some(commit) => Some(commit.to_owned()),
         None if root.join(".git").exists() => {
             let git = Command::new("git").args(["rev-parse", "HEAD"]).current_dir(root).output();

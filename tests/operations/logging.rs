@@ -21,7 +21,7 @@ async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
     let gateway = gateway(&[("RUST_LOG", filter), ("ZEEBE_LOG_LEVEL", "debug")]);
     let started = gateway.err.find("");
     assert!(started.contains(" INFO  beegate::bootstrap") && started.contains("] event=started "));
-    let build = env!("BEEGATE_VERSION_TEXT").replace(" (", "+").replace(')', "");
+    let build = env!("VERSION_TEXT").replace(" (", "+").replace(')', "");
     assert!(started.contains(&format!(" version={build} cluster=")), "{started}");
     let loggers = format!("{}/actuator/loggers", logged_url(&started, "admin"));
     // The first change is logged below its module's level, the third does not match the regex.

@@ -35,7 +35,7 @@ pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
     }
     assert_ne!(gateway.get(&gateway.rest, "/v2/topology").await, "");
     let text = gateway.get(&gateway.monitoring, "/actuator/prometheus").await;
-    if let Some(file) = std::env::var_os("BEEGATE_SCRAPE_TO") {
+    if let Some(file) = std::env::var_os("TEST_SCRAPE_TO") {
         std::fs::write(file, &text).expect("writes");
     }
     read(&text)

@@ -28,9 +28,9 @@ fn run_bench(profile: &str, binary: &Path, arguments: &[&str]) -> Result<()> {
     run_cargo(&[&bench, arguments].concat())
 }
 
-/// Builds the `release` binary, unless `BEEGATE_BINARY` names an existing one.
+/// Builds the `release` binary, unless `TEST_BINARY` names an existing one.
 pub fn release_binary() -> Result<PathBuf> {
-    if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
+    if let Some(binary) = std::env::var_os("TEST_BINARY") {
         return Ok(binary.into());
     }
     // Built on its own, so that the benchmarks' dependencies add no features to it.

@@ -71,7 +71,7 @@ impl Dev {
             .arg(format!("--set=broker.command_port={}", shape.ports + 1))
             .arg(format!("--set=broker.internal_port={}", shape.ports + 2))
             .args(arguments)
-            .env_remove("BEEGATE_BINARY")
+            .env_remove("TEST_BINARY")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(log)

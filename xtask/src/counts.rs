@@ -25,7 +25,7 @@ pub struct Options {
     /// Save the counts as the new baseline.
     #[arg(long)]
     keep: bool,
-    /// Count only complete calls. With `BEEGATE_BINARY`, this builds nothing.
+    /// Count only complete calls. With `TEST_BINARY`, this builds nothing.
     #[arg(long, conflicts_with_all = ["guard", "keep"])]
     calls: bool,
 }

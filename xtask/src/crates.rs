@@ -96,7 +96,7 @@ fn package(repository: &Path, packages: &[&Package], unpacked: &Path) -> Result<
 }
 
 fn install(command: &mut Command, prefix: &Path, expected: &str) -> Result<()> {
-    command.args(["--locked", "--debug", "--root"]).arg(prefix).env_remove("BEEGATE_COMMIT");
+    command.args(["--locked", "--debug", "--root"]).arg(prefix).env_remove("BUILD_BEEGATE_COMMIT");
     run(command.arg("--target-dir").arg(target_folder()))?;
     let version = output(Command::new(prefix.join("bin/beegate")).arg("--version"))?;
     ensure!(version == expected, "the installed binary is {version:?}, not {expected:?}");

@@ -25,7 +25,7 @@ pub fn run_suite(folder: Option<PathBuf>) -> Result<()> {
     let command = |name: &str| -> Command {
         let mut command = script(&python, name);
         point(&mut command, &Target::beegate(&gateway));
-        command.env("BEEGATE_ARTIFACTS", &artifacts);
+        command.env("TEST_ARTIFACTS", &artifacts);
         command
     };
     let folder = folder.map(std::path::absolute).transpose()?;

@@ -11,9 +11,9 @@ use anyhow::{Context, Result, bail};
 
 use crate::{ports, root, run};
 
-/// Builds the binary as it is shipped, unless `BEEGATE_BINARY` names an existing one.
+/// Builds the binary as it is shipped, unless `TEST_BINARY` names an existing one.
 pub fn build() -> Result<PathBuf> {
-    if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
+    if let Some(binary) = std::env::var_os("TEST_BINARY") {
         return Ok(binary.into());
     }
     Ok(crate::dist::build_for_tests(&["beegate"])?.join("beegate"))

@@ -15,9 +15,9 @@ const LEFT_OUT: [&str; 5] =
 /// The exit code for an invalid configuration.
 const BAD_CONFIGURATION: i32 = 78;
 
-/// Builds and checks the unoptimised binary, unless `BEEGATE_BINARY` names an existing one.
+/// Builds and checks the unoptimised binary, unless `TEST_BINARY` names an existing one.
 pub fn build() -> Result<PathBuf> {
-    if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
+    if let Some(binary) = std::env::var_os("TEST_BINARY") {
         return Ok(binary.into());
     }
     check_dependencies()?;

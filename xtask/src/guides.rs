@@ -22,7 +22,7 @@ pub fn run_pages(pages: &[String]) -> Result<()> {
     let path = std::env::join_paths(path)?;
     let runner = || {
         let mut command = Command::new("python3");
-        command.arg("tests/guides/run.py").env("PATH", &path).env("BEEGATE_BINARY", &binary);
+        command.arg("tests/guides/run.py").env("PATH", &path).env("TEST_BINARY", &binary);
         command
     };
     run(runner().args(pages))?;

@@ -18,7 +18,7 @@ pub fn run_suite(options: load::links::Options) -> Result<()> {
     let mut scenes = Command::new(python()?);
     scenes.env("PYTHONPATH", "tests/interop/python").args(["-m", "distant"]);
     // The gateways run in another folder.
-    run(scenes.env("BEEGATE_BINARY", gateway::build()?.canonicalize()?))
+    run(scenes.env("TEST_BINARY", gateway::build()?.canonicalize()?))
 }
 
 /// The scenes themselves try to make a namespace with a TUN device, because a container may lack

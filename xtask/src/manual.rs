@@ -112,7 +112,7 @@ fn links(page: &Path, text: &str) -> Vec<Link> {
     links
 }
 
-/// Points links that leave the manual to `BEEGATE_SOURCE_URL`. Without it, they name their target.
+/// Points links that leave the manual to `XTASK_SOURCE_URL`. Without it, they name their target.
 fn relink(page: &Path, mut text: String) -> Result<String> {
     for Link { range, target, anchor } in links(page, &text).into_iter().rev() {
         if is_shipped(&target) {
@@ -120,7 +120,7 @@ fn relink(page: &Path, mut text: String) -> Result<String> {
         }
         let (label, _) = text[range.clone()][1..].rsplit_once("](").context("no inline link")?;
         let target = target.to_string_lossy();
-        let replacement = match std::env::var("BEEGATE_SOURCE_URL") {
+        let replacement = match std::env::var("XTASK_SOURCE_URL") {
             Ok(url) => format!("[{label}]({url}/{target}{anchor})"),
             Err(_) if target.ends_with(label.trim_matches(['`', '/'])) => format!("`{target}`"),
             Err(_) => format!("{label} (`{target}` in the source)"),

@@ -9,7 +9,7 @@ use crate::{cargo, gateway, run};
 /// Runs these rows, or all.
 pub fn run_matrix(rows: &[String]) -> Result<()> {
     // A static binary would ignore the preloaded library that fakes DNS and the clock.
-    let binary = match std::env::var_os("BEEGATE_BINARY") {
+    let binary = match std::env::var_os("TEST_BINARY") {
         Some(binary) => binary.into(),
         None => {
             run(cargo().args(["build", "--package", "beegate"]))?;

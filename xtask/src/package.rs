@@ -46,7 +46,7 @@ pub struct Options {
 pub fn run_task(Options { out, test, no_pgo, windows }: Options) -> Result<()> {
     let out = std::path::absolute(out)?;
     fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
-    let binary = match std::env::var_os("BEEGATE_BINARY") {
+    let binary = match std::env::var_os("TEST_BINARY") {
         Some(binary) => PathBuf::from(binary),
         None if windows => systems::build_for_windows("dist")?,
         None if cfg!(target_os = "linux") && !no_pgo => pgo::build()?,
@@ -108,7 +108,7 @@ fn require_static(binary: &Path) -> Result<()> {
         output(Command::new("readelf").args(["--program-headers", "--dynamic"]).arg(binary))?;
     ensure!(
         !headers.contains("INTERP") && !headers.contains("NEEDED"),
-        "{} is linked dynamically, but the packages need a static binary; unset BEEGATE_BINARY",
+        "{} is linked dynamically, but the packages need a static binary; unset TEST_BINARY",
         binary.display()
     );
     Ok(())

@@ -32,9 +32,9 @@ pub fn run_tour() -> Result<()> {
     let guarded = Gateway::start(&binary, Backend::Embedded, &settings, log)?;
     let mut tour = script(&python, "page_tour.py");
     point(&mut tour, &Target::beegate(&open));
-    tour.env("BEEGATE_PAGE_GUARDED", url(guarded.admin))
-        .env("BEEGATE_PAGE_TOKEN", TOKEN)
-        .env("BEEGATE_ARTIFACTS", &artifacts);
+    tour.env("TEST_PAGE_GUARDED", url(guarded.admin))
+        .env("TEST_PAGE_TOKEN", TOKEN)
+        .env("TEST_ARTIFACTS", &artifacts);
     run(&mut tour)?;
     for name in [
         "processes_tour.py",
@@ -50,20 +50,20 @@ pub fn run_tour() -> Result<()> {
     ] {
         let mut tour = script(&python, name);
         point(&mut tour, &Target::beegate(&guarded));
-        tour.env("BEEGATE_PAGE_TOKEN", TOKEN).env("BEEGATE_BINARY", &binary);
-        run(tour.env("BEEGATE_ARTIFACTS", &artifacts))?;
+        tour.env("TEST_PAGE_TOKEN", TOKEN).env("TEST_BINARY", &binary);
+        run(tour.env("TEST_ARTIFACTS", &artifacts))?;
     }
     if !skipped(program("nginx"))? {
         let (_nginx, [_, port]) = Proxy::nginx([&open, &open])?;
         let mut tour = script(&python, "proxy_tour.py");
         point(&mut tour, &Target::beegate(&open));
-        run(tour.env("BEEGATE_PROXY_PORT", port.to_string()).env("BEEGATE_ARTIFACTS", &artifacts))?;
+        run(tour.env("TEST_PROXY_PORT", port.to_string()).env("TEST_ARTIFACTS", &artifacts))?;
     }
     guarded.stop()?;
     open.stop()?;
     for name in ["trouble_tour.py", "map_tour.py", "admin_tour.py"] {
         let mut tour = script(&python, name);
-        run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
+        run(tour.env("TEST_BINARY", &binary).env("TEST_ARTIFACTS", &artifacts))?;
     }
     Ok(())
 }
@@ -77,22 +77,20 @@ pub fn run_through_relay(releases: &[String]) -> Result<()> {
     python.env("PYTHONPATH", "tests/interop/python").args(["-m", "searches"]).args(releases);
     // The commands run in a folder of their own.
     run(python
-        .env("BEEGATE_BINARY", gateway::build()?.canonicalize()?)
-        .env("BEEGATE_ARTIFACTS", artifacts()?))
+        .env("TEST_BINARY", gateway::build()?.canonicalize()?)
+        .env("TEST_ARTIFACTS", artifacts()?))
 }
 
 /// Saves the images of the manual in a folder.
 pub fn screenshots(folder: &Path) -> Result<()> {
     browser()?;
     let mut script = script(Path::new("python3"), "screenshots.py");
-    run(script
-        .env("BEEGATE_BINARY", gateway::build()?.canonicalize()?)
-        .env("BEEGATE_ARTIFACTS", folder))
+    run(script.env("TEST_BINARY", gateway::build()?.canonicalize()?).env("TEST_ARTIFACTS", folder))
 }
 
-/// Where screenshots go: to `BEEGATE_ARTIFACTS`, or next to the logs in the cache.
+/// Where screenshots go: to `TEST_ARTIFACTS`, or next to the logs in the cache.
 pub fn artifacts() -> Result<PathBuf> {
-    match std::env::var_os("BEEGATE_ARTIFACTS") {
+    match std::env::var_os("TEST_ARTIFACTS") {
         Some(folder) => Ok(folder.into()),
         None => Ok(cache()?.join("page")),
     }

@@ -21,7 +21,7 @@ pub fn run_tour() -> Result<()> {
         }
     }
     let mut command = Command::new("python3");
-    run(command.arg(script).env("BEEGATE_BINARY", binary).env("PATH", std::env::join_paths(path)?))
+    run(command.arg(script).env("TEST_BINARY", binary).env("PATH", std::env::join_paths(path)?))
 }
 
 /// Installs the charts on an API server, and calls a gateway through Traefik.
@@ -49,7 +49,7 @@ fn with_servers(script: &str) -> Result<Command> {
     let binary = gateway::build()?.canonicalize()?;
     let ports: Vec<_> = ports::free(60)?.iter().map(u16::to_string).collect();
     let mut command = Command::new("python3");
-    command.arg(format!("tests/interop/shipping/{script}")).env("BEEGATE_BINARY", binary);
-    command.env("BEEGATE_CACHE", cache()?).env("FREE_PORTS", ports.join(" "));
+    command.arg(format!("tests/interop/shipping/{script}")).env("TEST_BINARY", binary);
+    command.env("XTASK_CACHE", cache()?).env("FREE_PORTS", ports.join(" "));
     Ok(command)
 }

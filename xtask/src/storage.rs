@@ -11,7 +11,7 @@ use crate::{gateway, run};
 /// Runs the faults with each of these seeds, or with its default one.
 pub fn run_faults(seeds: &[u64]) -> Result<()> {
     let binary = gateway::build()?;
-    run(script(Path::new("python3"), "document_upload.py").env("BEEGATE_BINARY", &binary))?;
+    run(script(Path::new("python3"), "document_upload.py").env("TEST_BINARY", &binary))?;
     run(script(Path::new("python3"), "storage_faults.py")
         .arg(binary)
         .args(seeds.iter().map(u64::to_string)))

@@ -1,7 +1,7 @@
 // Tests a running gateway with Zeebe's Go client and its CLI, zbctl.
 //
-// Configured by the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_ZBCTL (the binary) and
-// BEEGATE_TOUR_LACKS (comma-separated features that the broker does not support). Each step is
+// Configured by the environment: TEST_TOUR_GRPC (host:port), TEST_TOUR_ZBCTL (the binary) and
+// TEST_TOUR_LACKS (comma-separated features that the broker does not support). Each step is
 // checked; the first failure ends the tour with exit code 1.
 package main
 
@@ -139,7 +139,7 @@ func main() {
 	if err != nil {
 		panic(err)
 	}
-	address := os.Getenv("BEEGATE_TOUR_GRPC")
+	address := os.Getenv("TEST_TOUR_GRPC")
 	client, err := zbc.NewClient(&zbc.ClientConfig{
 		GatewayAddress:         address,
 		UsePlaintextConnection: true,
@@ -154,7 +154,7 @@ func main() {
 	t := &tour{
 		client:  client,
 		address: address,
-		lacking: strings.Split(os.Getenv("BEEGATE_TOUR_LACKS"), ","),
+		lacking: strings.Split(os.Getenv("TEST_TOUR_LACKS"), ","),
 		prefix:  "tour-" + hex.EncodeToString(word) + "-",
 		folder:  folder,
 	}

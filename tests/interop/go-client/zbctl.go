@@ -11,7 +11,7 @@ import (
 
 // zbctl runs the same operations through the CLI.
 func (t *tour) zbctl() {
-	binary := os.Getenv("BEEGATE_TOUR_ZBCTL")
+	binary := os.Getenv("TEST_TOUR_ZBCTL")
 	call := func(arguments ...string) (string, error) {
 		all := append([]string{"--insecure", "--address", t.address}, arguments...)
 		out, err := exec.Command(binary, all...).CombinedOutput()

@@ -1,6 +1,6 @@
-// Load from a gRPC client with client-side load balancing. Dials BEEGATE_TOUR_TARGET (xds:///...)
+// Load from a gRPC client with client-side load balancing. Dials TEST_TOUR_TARGET (xds:///...)
 // with the bootstrap in GRPC_XDS_BOOTSTRAP_CONFIG and sends health checks until standard input
-// closes. If BEEGATE_TOUR_CA is set, it uses TLS and trusts the CA in that file.
+// closes. If TEST_TOUR_CA is set, it uses TLS and trusts the CA in that file.
 //
 // The channel uses gRPC's defaults: no retry policy, no wait for ready. The first failures are
 // printed, and any failure results in exit code 1.
@@ -27,7 +27,7 @@ const (
 )
 
 func transport() (credentials.TransportCredentials, error) {
-	authority := os.Getenv("BEEGATE_TOUR_CA")
+	authority := os.Getenv("TEST_TOUR_CA")
 	if authority == "" {
 		return insecure.NewCredentials(), nil
 	}
@@ -40,7 +40,7 @@ func main() {
 		fmt.Println("cannot trust:", err)
 		os.Exit(1)
 	}
-	channel, err := grpc.NewClient(os.Getenv("BEEGATE_TOUR_TARGET"), grpc.WithTransportCredentials(trust))
+	channel, err := grpc.NewClient(os.Getenv("TEST_TOUR_TARGET"), grpc.WithTransportCredentials(trust))
 	if err != nil {
 		fmt.Println("cannot dial:", err)
 		os.Exit(1)

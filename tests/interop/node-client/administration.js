@@ -25,7 +25,7 @@ async function tour(tour) {
  */
 async function searches(tour) {
   const { client } = tour.api;
-  const { BEEGATE_TOUR_ADMIN: admin, BEEGATE_TOUR_EMBEDDED: embedded } = process.env;
+  const { TEST_TOUR_ADMIN: admin, TEST_TOUR_EMBEDDED: embedded } = process.env;
   const answered = Boolean(admin) && admin === embedded; // one process is both
   const calls = {
     'process instances': () => client.searchProcessInstances({ filter: {} }),

@@ -2,8 +2,8 @@
 
 /*
  * The tour that Camunda's library for Node takes through a running gateway, over gRPC and then over
- * REST. Addresses come from the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_REST (URL),
- * BEEGATE_TOUR_MONITORING (set where the gateway is beegate). BEEGATE_TOUR_LACKS lists, with commas between,
+ * REST. Addresses come from the environment: TEST_TOUR_GRPC (host:port), TEST_TOUR_REST (URL),
+ * TEST_TOUR_MONITORING (set where the gateway is beegate). TEST_TOUR_LACKS lists, with commas between,
  * what the broker behind cannot do.
  */
 
@@ -27,7 +27,7 @@ function withoutCancelled(print) {
 
 async function main() {
   console.error = withoutCancelled(console.error);
-  const { BEEGATE_TOUR_GRPC: grpcAddress, BEEGATE_TOUR_REST: restAddress } = process.env;
+  const { TEST_TOUR_GRPC: grpcAddress, TEST_TOUR_REST: restAddress } = process.env;
   const clients = new Camunda8({
     ZEEBE_GRPC_ADDRESS: `grpc://${grpcAddress}`,
     ZEEBE_REST_ADDRESS: restAddress,
@@ -39,8 +39,8 @@ async function main() {
   });
   const grpc = new Grpc(clients);
   const gateway = {
-    lacking: (process.env.BEEGATE_TOUR_LACKS ?? '').split(','),
-    beegate: Boolean(process.env.BEEGATE_TOUR_MONITORING),
+    lacking: (process.env.TEST_TOUR_LACKS ?? '').split(','),
+    beegate: Boolean(process.env.TEST_TOUR_MONITORING),
   };
   const rest = new Rest(clients);
   for (const api of [grpc, rest]) {

@@ -1,9 +1,9 @@
 'use strict';
 
 /*
- * Calls every tool at `/mcp/cluster` of a fresh `beegate dev`, BEEGATE_TOUR_REST (URL), with the official MCP client.
+ * Calls every tool at `/mcp/cluster` of a fresh `beegate dev`, TEST_TOUR_REST (URL), with the official MCP client.
  * An argument pins a protocol version that has no handshake. Without one, the client sends `initialize`, and connects
- * through `c8ctl mcp-proxy` if BEEGATE_C8CTL is the path of c8ctl.
+ * through `c8ctl mcp-proxy` if TEST_C8CTL is the path of c8ctl.
  */
 
 const { readFileSync } = require('node:fs');
@@ -13,7 +13,7 @@ const { StdioClientTransport } = require('@modelcontextprotocol/client/stdio');
 const { AjvJsonSchemaValidator } = require('@modelcontextprotocol/client/validators/ajv');
 const tap = require('./tap');
 
-const REST = process.env.BEEGATE_TOUR_REST;
+const REST = process.env.TEST_TOUR_REST;
 const VERSION = process.argv[2];
 const RESOURCES = ['contract/processes.bpmn', 'clients/decision.dmn', 'clients/form.form'];
 /** The tools in the documentation of Camunda 8.9. */
@@ -22,7 +22,7 @@ const TOOLS = `assignUserTask createProcessInstance getClusterStatus getIncident
   searchProcessDefinitions searchProcessInstances searchUserTaskVariables searchUserTasks searchVariables`.split(/\s+/);
 
 function transport() {
-  const c8ctl = process.env.BEEGATE_C8CTL;
+  const c8ctl = process.env.TEST_C8CTL;
   if (!c8ctl || VERSION) return new StreamableHTTPClientTransport(new URL('/mcp/cluster', REST));
   // With CI set, c8ctl does not look for updates.
   const env = { CAMUNDA_BASE_URL: `${REST}/v2`, CI: '1' };

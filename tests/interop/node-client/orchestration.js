@@ -2,7 +2,7 @@
 
 /*
  * The tour that Camunda's newest library for TypeScript takes through the REST API of a running gateway,
- * BEEGATE_TOUR_REST (URL). It wants keys as strings.
+ * TEST_TOUR_REST (URL). It wants keys as strings.
  */
 
 const { randomUUID } = require('node:crypto');
@@ -19,7 +19,7 @@ async function main() {
   console.log(`# ${library} ${dependencies[library]}`);
   const client = createCamundaClient({
     config: {
-      CAMUNDA_REST_ADDRESS: process.env.BEEGATE_TOUR_REST,
+      CAMUNDA_REST_ADDRESS: process.env.TEST_TOUR_REST,
       CAMUNDA_AUTH_STRATEGY: 'NONE',
       CAMUNDA_SDK_VALIDATION: 'req:strict,res:strict',
     },

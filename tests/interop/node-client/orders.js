@@ -7,7 +7,7 @@ const { createCamundaClient } = require('@camunda8/orchestration-cluster-api');
 const { Camunda8 } = require('@camunda8/sdk');
 
 const CONNECTION = {
-  CAMUNDA_REST_ADDRESS: process.env.BEEGATE_TOUR_REST,
+  CAMUNDA_REST_ADDRESS: process.env.TEST_TOUR_REST,
   CAMUNDA_AUTH_STRATEGY: 'NONE',
   CAMUNDA_SDK_LOG_LEVEL: 'silent',
 };
@@ -16,7 +16,7 @@ const OVERSIZED = 'x'.repeat(5_000_000);
 
 const sdk = new Camunda8({
   ...CONNECTION,
-  ZEEBE_GRPC_ADDRESS: `grpc://${process.env.BEEGATE_TOUR_GRPC}`,
+  ZEEBE_GRPC_ADDRESS: `grpc://${process.env.TEST_TOUR_GRPC}`,
   ZEEBE_REST_ADDRESS: CONNECTION.CAMUNDA_REST_ADDRESS,
   CAMUNDA_LOG_LEVEL: 'none',
   zeebeGrpcSettings: { ZEEBE_CLIENT_LOG_LEVEL: 'NONE' },

@@ -2,7 +2,7 @@
 
 /*
  * Load for `cargo xtask interop --restarts`, from Camunda's TypeScript SDK with its retries off. It runs until
- * standard input closes, and logs the start and end of each call to the file BEEGATE_TOUR_CALLS.
+ * standard input closes, and logs the start and end of each call to the file TEST_TOUR_CALLS.
  * A line of input makes each of Camunda's three clients for Node await a result, with its default retries.
  */
 
@@ -23,9 +23,9 @@ const OVERSIZED = 'x'.repeat(600_000);
 const LOCK_MS = 1_800_000;
 const GRPC_ABORTED = 10;
 const CONNECTION = {
-  CAMUNDA_REST_ADDRESS: process.env.BEEGATE_TOUR_REST,
+  CAMUNDA_REST_ADDRESS: process.env.TEST_TOUR_REST,
   CAMUNDA_AUTH_STRATEGY: 'OAUTH',
-  CAMUNDA_OAUTH_URL: process.env.BEEGATE_TOUR_TOKEN_URL,
+  CAMUNDA_OAUTH_URL: process.env.TEST_TOUR_TOKEN_URL,
   CAMUNDA_CLIENT_ID: CLIENT,
   CAMUNDA_CLIENT_SECRET: 'test',
   CAMUNDA_SDK_LOG_LEVEL: 'silent',
@@ -38,7 +38,7 @@ let orders = 0;
 let calls = 0;
 
 function log(line) {
-  appendFileSync(process.env.BEEGATE_TOUR_CALLS, `${JSON.stringify(line)}\n`);
+  appendFileSync(process.env.TEST_TOUR_CALLS, `${JSON.stringify(line)}\n`);
 }
 
 /** Makes a call and records it. Returns its result, or undefined if it failed. */
@@ -118,7 +118,7 @@ function awaitResults() {
   const typescript = createCamundaClient({ config: CONNECTION });
   const sdk = new Camunda8({
     ...CONNECTION,
-    ZEEBE_GRPC_ADDRESS: `grpcs://${process.env.BEEGATE_TOUR_GRPC.replace('127.0.0.1', 'localhost')}`,
+    ZEEBE_GRPC_ADDRESS: `grpcs://${process.env.TEST_TOUR_GRPC.replace('127.0.0.1', 'localhost')}`,
     ZEEBE_REST_ADDRESS: CONNECTION.CAMUNDA_REST_ADDRESS,
     ZEEBE_CLIENT_ID: CONNECTION.CAMUNDA_CLIENT_ID,
     ZEEBE_CLIENT_SECRET: CONNECTION.CAMUNDA_CLIENT_SECRET,

@@ -20,7 +20,7 @@ function credentials(kind, name, secret) {
     CAMUNDA_AUTH_STRATEGY: 'OAUTH',
     CAMUNDA_CLIENT_ID: name,
     CAMUNDA_CLIENT_SECRET: secret,
-    CAMUNDA_OAUTH_URL: process.env.BEEGATE_TOUR_TOKEN_URL,
+    CAMUNDA_OAUTH_URL: process.env.TEST_TOUR_TOKEN_URL,
   };
 }
 
@@ -45,7 +45,7 @@ async function check(caller) {
   const [kind, name, secret, tenantId, status] = caller.split(' ');
   const client = createCamundaClient({
     config: {
-      CAMUNDA_REST_ADDRESS: process.env.BEEGATE_TOUR_REST,
+      CAMUNDA_REST_ADDRESS: process.env.TEST_TOUR_REST,
       CAMUNDA_SDK_VALIDATION: 'req:strict,res:strict',
       ...credentials(kind, name, secret),
     },

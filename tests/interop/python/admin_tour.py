@@ -1,6 +1,6 @@
 """Tests that the admin page changes only what its operator meant, and explains what has happened.
 
-BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
+TEST_BINARY is the binary to start. Screenshots go to TEST_ARTIFACTS.
 """
 
 import http.client

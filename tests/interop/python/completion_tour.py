@@ -1,7 +1,7 @@
 """Tests in headless Chromium that completing a form changes only what the user has changed.
 
-BEEGATE_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
-Screenshots go to BEEGATE_ARTIFACTS.
+TEST_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
+Screenshots go to TEST_ARTIFACTS.
 """
 
 import itertools

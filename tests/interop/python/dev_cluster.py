@@ -18,7 +18,7 @@ class Cluster:
     rest: str
 
     def fault(self, words: str) -> None:
-        command = [os.environ["BEEGATE_BINARY"], "fault", "--address", self.control, *words.split()]
+        command = [os.environ["TEST_BINARY"], "fault", "--address", self.control, *words.split()]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
@@ -38,7 +38,7 @@ def publish(rest: str, agent: str, stop: threading.Event) -> None:
 @contextmanager
 def busy_cluster(*agents: str) -> Iterator[Cluster]:
     """Runs the cluster until the block ends, with a client for each user agent."""
-    command = [os.environ["BEEGATE_BINARY"], "dev", "--ephemeral", "--brokers=3", "--gateways=2"]
+    command = [os.environ["TEST_BINARY"], "dev", "--ephemeral", "--brokers=3", "--gateways=2"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={}) as dev:
         assert dev.stdout
         addresses, stop = json.loads(dev.stdout.readline()), threading.Event()

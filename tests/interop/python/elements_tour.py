@@ -1,7 +1,7 @@
 """Runs every element that the embedded broker supports: deploys tests/interop/resources/elements
 and checks the result of each process.
 
-BEEGATE_TOUR_REST is the gateway's address. Needs no Python package.
+TEST_TOUR_REST is the gateway's address. Needs no Python package.
 """
 
 import json
@@ -19,7 +19,7 @@ import launcher
 from checks import check
 
 RESOURCES = Path(__file__).resolve().parents[1] / "resources" / "elements"
-REST = os.environ["BEEGATE_TOUR_REST"]
+REST = os.environ["TEST_TOUR_REST"]
 TIMEOUT = 40
 until = partial(launcher.until, seconds=TIMEOUT, pause=0.05)
 

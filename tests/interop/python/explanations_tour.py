@@ -1,7 +1,7 @@
 """Tests finding instances, and the explanations on the processes page, in headless Chromium.
 
-BEEGATE_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
-Screenshots go to BEEGATE_ARTIFACTS.
+TEST_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
+Screenshots go to TEST_ARTIFACTS.
 """
 
 import json

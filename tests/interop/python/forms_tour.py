@@ -1,7 +1,7 @@
 """Tests forms, tasks that run as jobs, and diagrams in headless Chromium, mostly by keyboard.
 
-BEEGATE_TOUR_REST is the address of a gateway with an embedded broker and no open tasks. Screenshots
-go to BEEGATE_ARTIFACTS.
+TEST_TOUR_REST is the address of a gateway with an embedded broker and no open tasks. Screenshots
+go to TEST_ARTIFACTS.
 """
 
 import base64

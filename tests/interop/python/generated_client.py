@@ -1,6 +1,6 @@
 """Generates a Python client from the served OpenAPI document, and calls every operation with it.
 
-BEEGATE_TOUR_REST is the URL of a gateway with a new embedded broker.
+TEST_TOUR_REST is the URL of a gateway with a new embedded broker.
 """
 
 import importlib
@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
 
-REST = os.environ["BEEGATE_TOUR_REST"]
+REST = os.environ["TEST_TOUR_REST"]
 MODEL = Path(__file__).resolve().parents[1] / "resources/one_task.bpmn"
 # Parameters that name nothing, by their type.
 UNKNOWN = {int: (1 << 51) + 999_999, str: str((1 << 51) + 999_999), datetime: datetime(2020, 1, 1, tzinfo=UTC)}

@@ -2,9 +2,9 @@
 killed. These recordings hold response shapes, not sequences of requests and responses.
 
 Addresses come from the same environment variables as for the replay; beegate runs in strict 8.6
-mode. BEEGATE_HARD_TIMES selects the case: `overload` sets a request limit on the brokers through
-beegate's admin endpoints (BEEGATE_TOUR_ADMIN) and removes it afterwards; `lost` kills the process
-BEEGATE_HARD_TIMES_BROKER.
+mode. TEST_HARD_TIMES selects the case: `overload` sets a request limit on the brokers through
+beegate's admin endpoints (TEST_TOUR_ADMIN) and removes it afterwards; `lost` kills the process
+TEST_HARD_TIMES_BROKER.
 """
 
 import copy
@@ -32,7 +32,7 @@ JOB_TYPE = "hard-times"
 ANY_KEY = str((1 << 51) + 1)
 
 # Messages in which beegate names the partition and its leader; same format as TEXTS.
-BEEGATE_MESSAGES = [
+OWN_MESSAGES = [
     ("a closed connection", r"^(Connection ).*( was closed)$", r"\1\2"),
     ("the same over REST", r"(?<=may not be safe to retry): Connection .* was closed$", ""),
     ("a partition without leader", r"(?<=connection error with one of the brokers): .*$", ""),
@@ -63,7 +63,7 @@ def shaped(area: str, step: dict, response: dict) -> dict:
     form = recorded_form(area, copy.deepcopy(response), step["expect"])
     form = unpacked(form)
     form = substituted(form, r"(?<=partition ')\d+", "N")
-    for _, pattern, mask in [*TEXTS, *BEEGATE_MESSAGES]:
+    for _, pattern, mask in [*TEXTS, *OWN_MESSAGES]:
         form = substituted(form, pattern, mask)
     return form
 
@@ -116,7 +116,7 @@ def limit_requests(admin: str, request: dict) -> None:
 
 
 def overload(gateway: Gateway) -> None:
-    admin = os.environ["BEEGATE_TOUR_ADMIN"]
+    admin = os.environ["TEST_TOUR_ADMIN"]
     steps = recorded("grpc", "23") + recorded("rest", "23")
     limit_requests(admin, {"enabled": True, "algorithm": "FIXED", "fixed": {"limit": 1}})
     try:
@@ -208,7 +208,7 @@ def lost(gateway: Gateway) -> None:
     waiting = threading.Thread(target=compare, args=(gateway, before))
     waiting.start()
     await_jobs(gateway, len(before))
-    os.kill(int(os.environ["BEEGATE_HARD_TIMES_BROKER"]), signal.SIGKILL)
+    os.kill(int(os.environ["TEST_HARD_TIMES_BROKER"]), signal.SIGKILL)
     waiting.join(timeout=10)
     time.sleep(0.2)
     check(not waiting.is_alive(), "calls in flight fail when the connection closes")
@@ -242,9 +242,9 @@ def await_departure(gateway: Gateway) -> None:
 
 def main() -> int:
     env = os.environ
-    gateway = Gateway("beegate", env["BEEGATE_TOUR_GRPC"], env["BEEGATE_TOUR_REST"], descriptors())
-    print(f"# hard times: {env['BEEGATE_HARD_TIMES']}", flush=True)
-    {"overload": overload, "lost": lost}[env["BEEGATE_HARD_TIMES"]](gateway)
+    gateway = Gateway("beegate", env["TEST_TOUR_GRPC"], env["TEST_TOUR_REST"], descriptors())
+    print(f"# hard times: {env['TEST_HARD_TIMES']}", flush=True)
+    {"overload": overload, "lost": lost}[env["TEST_HARD_TIMES"]](gateway)
     gateway.close()
     print(f"{len(failures)} failed{': ' + ', '.join(failures) if failures else ''}", flush=True)
     return 1 if failures else 0

@@ -1,8 +1,8 @@
 """Tests the page of an instance, and the loop of editing a model, in headless Chromium.
 
-BEEGATE_TOUR_REST and BEEGATE_TOUR_ADMIN are the addresses of a gateway with an embedded broker that
-has not run this tour, BEEGATE_PAGE_TOKEN is its admin token, and BEEGATE_BINARY runs the downloaded
-test case. Screenshots go to BEEGATE_ARTIFACTS.
+TEST_TOUR_REST and TEST_TOUR_ADMIN are the addresses of a gateway with an embedded broker that
+has not run this tour, TEST_PAGE_TOKEN is its admin token, and TEST_BINARY runs the downloaded
+test case. Screenshots go to TEST_ARTIFACTS.
 """
 
 import json
@@ -36,8 +36,8 @@ def open_jobs(job_type: str) -> list[str]:
 
 
 def change_rule(action: str) -> None:
-    token = {"Authorization": f"Bearer {os.environ['BEEGATE_PAGE_TOKEN']}"}
-    request(f"{os.environ['BEEGATE_TOUR_ADMIN']}/job-types/wrap/{action}", {}, token)
+    token = {"Authorization": f"Bearer {os.environ['TEST_PAGE_TOKEN']}"}
+    request(f"{os.environ['TEST_TOUR_ADMIN']}/job-types/wrap/{action}", {}, token)
 
 
 def texts(page: Page, selector: str) -> list[str]:
@@ -231,7 +231,7 @@ def downloads_a_test(page: Page) -> None:
         press(page, "instance", "Download test case")
         eventually("a completed one is downloaded", Path(folder, "shipment.test.json").exists)
         shutil.copy(MODELS / "shipment.bpmn", folder)
-        run = subprocess.run([os.environ["BEEGATE_BINARY"], "test", folder], capture_output=True, text=True)
+        run = subprocess.run([os.environ["TEST_BINARY"], "test", folder], capture_output=True, text=True)
         check(run.returncode == 0 and "1 passed" in run.stdout, "and passes", run.stdout + run.stderr)
 
 

@@ -1,7 +1,7 @@
 """Follows one trace from a creation or message to each worker, through a fleet of two gateways.
 
 The client and the worker use the OpenTelemetry SDK. They and the gateways export to the Collector's
-OTLP receiver in BEEGATE_COLLECTOR, which prints what it accepts.
+OTLP receiver in TEST_COLLECTOR, which prints what it accepts.
 """
 
 import json
@@ -109,7 +109,7 @@ def deploy(stub: GatewayStub, broker: Gateway) -> None:
 def main() -> None:
     address = f"127.0.0.1:{free_port()}"
     with ExitStack() as stack:
-        collector = subprocess.Popen([os.environ["BEEGATE_COLLECTOR"], address], stdout=subprocess.PIPE, text=True)
+        collector = subprocess.Popen([os.environ["TEST_COLLECTOR"], address], stdout=subprocess.PIPE, text=True)
         stack.callback(collector.kill)
         assert collector.stdout and collector.stdout.readline() == "ready\n"
         threading.Thread(target=collect, args=(collector,), daemon=True).start()

@@ -46,7 +46,7 @@ class Gateway:
 
 @contextmanager
 def gateway(*settings: str, config: Path | None = None) -> Iterator[Gateway]:
-    """Runs the binary in BEEGATE_BINARY until the block ends, and yields once it is ready."""
+    """Runs the binary in TEST_BINARY until the block ends, and yields once it is ready."""
     ports = {name: free_port() for name in ("grpc", "rest", "monitoring", "admin", "cluster")}
     internal = free_port()
     own = [f"{name}.{key}" for name, port in ports.items() for key in ("host=127.0.0.1", f"port={port}")]
@@ -54,7 +54,7 @@ def gateway(*settings: str, config: Path | None = None) -> Iterator[Gateway]:
     arguments = [word for setting in [*own, *settings] for word in ("--set", setting)]
     if config:
         arguments.append(f"--config={config}")
-    process = subprocess.Popen([os.environ["BEEGATE_BINARY"], *arguments], env={}, cwd="/")
+    process = subprocess.Popen([os.environ["TEST_BINARY"], *arguments], env={}, cwd="/")
     url = lambda name: f"http://127.0.0.1:{ports[name]}"
     try:
         deadline = time.monotonic() + TIMEOUT

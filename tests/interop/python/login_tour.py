@@ -1,4 +1,4 @@
-"""Tests the processes page of BEEGATE_BINARY in headless Chromium, as a user with a password and two tenants."""
+"""Tests the processes page of TEST_BINARY in headless Chromium, as a user with a password and two tenants."""
 
 import base64
 import tempfile

@@ -1,6 +1,6 @@
 """Tests the admin page's map: on a cluster of `beegate dev` with faults, and with the data of a large one.
 
-BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
+TEST_BINARY is the binary to start. Screenshots go to TEST_ARTIFACTS.
 """
 
 import re

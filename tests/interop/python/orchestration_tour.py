@@ -1,7 +1,7 @@
 """Tests the REST API of a running gateway with Camunda's Python client.
 
 The client parses responses strictly: it fails if a field is missing or a key is a number.
-BEEGATE_TOUR_REST is the gateway's URL.
+TEST_TOUR_REST is the gateway's URL.
 """
 
 import inspect
@@ -23,7 +23,7 @@ from checks import check
 
 ROOT = Path(__file__).resolve().parents[3]
 RESOURCES = ROOT / "tests" / "interop" / "resources"
-REST = os.environ["BEEGATE_TOUR_REST"]
+REST = os.environ["TEST_TOUR_REST"]
 
 
 def is_key(value: object) -> bool:

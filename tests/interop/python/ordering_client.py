@@ -18,7 +18,7 @@ def send(client: CamundaClient, action: str, order: str) -> object:
 
 
 def main() -> None:
-    settings = {"CAMUNDA_REST_ADDRESS": f"{os.environ['BEEGATE_TOUR_REST']}/v2", "CAMUNDA_AUTH_STRATEGY": "NONE"}
+    settings = {"CAMUNDA_REST_ADDRESS": f"{os.environ['TEST_TOUR_REST']}/v2", "CAMUNDA_AUTH_STRATEGY": "NONE"}
     with CamundaClient(configuration=settings) as client:
         client.get_topology()
         print("ready", flush=True)

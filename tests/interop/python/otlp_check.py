@@ -2,7 +2,7 @@
 
 Acts as an OpenTelemetry collector, makes gRPC and REST calls, and expects their spans. Every export
 must be an ExportTraceServiceRequest without unknown fields. Addresses come from the environment:
-BEEGATE_TOUR_GRPC, BEEGATE_TOUR_REST, and BEEGATE_OTLP_PORT, to which the gateway exports.
+TEST_TOUR_GRPC, TEST_TOUR_REST, and TEST_OTLP_PORT, to which the gateway exports.
 """
 
 import base64
@@ -71,7 +71,7 @@ def traceparent(number: int) -> str:
 
 
 def calls() -> None:
-    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"]) as channel:
+    with grpc.insecure_channel(os.environ["TEST_TOUR_GRPC"]) as channel:
         stub = GatewayStub(channel)
         at = lambda number: [("traceparent", traceparent(number))]
         stub.Topology(pb.TopologyRequest(), metadata=at(1), timeout=TIMEOUT)
@@ -81,13 +81,13 @@ def calls() -> None:
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.NOT_FOUND, error
     headers = {"traceparent": traceparent(3), "tracestate": "vendor=1"}
-    rest = urllib.request.Request(f"{os.environ['BEEGATE_TOUR_REST']}/v2/topology", headers=headers)
+    rest = urllib.request.Request(f"{os.environ['TEST_TOUR_REST']}/v2/topology", headers=headers)
     with urllib.request.urlopen(rest, timeout=TIMEOUT) as response:
         assert response.status == 200, response.status
 
 
 def main() -> None:
-    collector = ThreadingHTTPServer(("127.0.0.1", int(os.environ["BEEGATE_OTLP_PORT"])), Collector)
+    collector = ThreadingHTTPServer(("127.0.0.1", int(os.environ["TEST_OTLP_PORT"])), Collector)
     threading.Thread(target=collector.serve_forever, daemon=True).start()
     calls()
     end = time.monotonic() + TIMEOUT

@@ -3,7 +3,7 @@
 Usage: page_comparison.py NODE_MODULES [FOLDER]
 
 Every .bpmn and .form file below FOLDER is compared; the default is this project's own. A form gets
-the variables in the .json file of the same name, if there is one. BEEGATE_TOUR_REST is the address
+the variables in the .json file of the same name, if there is one. TEST_TOUR_REST is the address
 of a gateway with an embedded broker.
 """
 
@@ -20,7 +20,7 @@ from browser import Browser
 from pages import ARTIFACTS
 
 INTEROP = Path(__file__).resolve().parent.parent
-REST = os.environ["BEEGATE_TOUR_REST"]
+REST = os.environ["TEST_TOUR_REST"]
 BUNDLES = ["bpmn-js/dist/bpmn-viewer.production.min.js", "@bpmn-io/form-js/dist/form-viewer.umd.js"]
 # The policy keeps the references from loading the images and frames that a form names.
 BLANK = (

@@ -1,8 +1,8 @@
 """Tests the admin port's page in headless Chromium, while many kinds of client are connected.
 
-Addresses come from the environment. BEEGATE_TOUR_GRPC, BEEGATE_TOUR_REST and BEEGATE_TOUR_ADMIN
-belong to a gateway with its embedded broker. BEEGATE_PAGE_GUARDED is the admin URL of another
-gateway, which requires BEEGATE_PAGE_TOKEN. Screenshots go to BEEGATE_ARTIFACTS.
+Addresses come from the environment. TEST_TOUR_GRPC, TEST_TOUR_REST and TEST_TOUR_ADMIN
+belong to a gateway with its embedded broker. TEST_PAGE_GUARDED is the admin URL of another
+gateway, which requires TEST_PAGE_TOKEN. Screenshots go to TEST_ARTIFACTS.
 """
 
 import json
@@ -21,10 +21,10 @@ from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 HERE = Path(__file__).resolve().parent
-ADMIN = os.environ["BEEGATE_TOUR_ADMIN"]
-REST = os.environ["BEEGATE_TOUR_REST"]
-GUARDED = os.environ["BEEGATE_PAGE_GUARDED"]
-TOKEN = os.environ["BEEGATE_PAGE_TOKEN"]
+ADMIN = os.environ["TEST_TOUR_ADMIN"]
+REST = os.environ["TEST_TOUR_REST"]
+GUARDED = os.environ["TEST_PAGE_GUARDED"]
+TOKEN = os.environ["TEST_PAGE_TOKEN"]
 
 
 def fetch(url: str, **headers: str):
@@ -42,7 +42,7 @@ class Load:
 
     def __init__(self) -> None:
         options = [("grpc.primary_user_agent", HOSTILE)]
-        self.channel = grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"], options)
+        self.channel = grpc.insecure_channel(os.environ["TEST_TOUR_GRPC"], options)
         self.stub = GatewayStub(self.channel)
 
     def start(self) -> None:
@@ -201,7 +201,7 @@ def levels(page: Page) -> None:
 def end_session(page: Page) -> None:
     page.tab("Sessions")
     options = [("grpc.primary_user_agent", "to-be-ended")]
-    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"], options) as channel:
+    with grpc.insecure_channel(os.environ["TEST_TOUR_GRPC"], options) as channel:
         request = pb.StreamActivatedJobsRequest(type="ended", worker="ended", timeout=1000)
         stream = GatewayStub(channel).StreamActivatedJobs(request, timeout=120)
         eventually("a new session is listed", lambda: "to-be-ended" in page.text("session-rows"))
@@ -312,7 +312,7 @@ def anchoring(page: Page) -> None:
     page.focus("#rule-type")
     top = "return document.getElementById('rule-type').getBoundingClientRect().top"
     before = browser.run(top)
-    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"]) as channel:
+    with grpc.insecure_channel(os.environ["TEST_TOUR_GRPC"]) as channel:
         request = pb.StreamActivatedJobsRequest(type="added-above", worker="added-above", timeout=1000)
         stream = GatewayStub(channel).StreamActivatedJobs(request, timeout=120)
         eventually("a refresh adds rows above the field", lambda: "added-above" in page.text("type-rows"))

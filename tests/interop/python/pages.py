@@ -11,7 +11,7 @@ from browser import Browser
 from checks import check
 from launcher import until
 
-ARTIFACTS = Path(os.environ["BEEGATE_ARTIFACTS"])
+ARTIFACTS = Path(os.environ["TEST_ARTIFACTS"])
 # Markup that a client may put in its name or in a variable. It must be rendered as text.
 HOSTILE = "<img src=x onerror=window.pwned=1>"
 

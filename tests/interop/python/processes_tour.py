@@ -1,7 +1,7 @@
 """Tests the REST port's page in headless Chromium: a process from deployment to completion.
 
-BEEGATE_TOUR_REST is the address of a gateway with an empty embedded broker. Screenshots go to
-BEEGATE_ARTIFACTS.
+TEST_TOUR_REST is the address of a gateway with an empty embedded broker. Screenshots go to
+TEST_ARTIFACTS.
 """
 
 import json
@@ -15,7 +15,7 @@ from page_checks import AXE, CONTRAST, OVERFLOW, STRUCTURE
 from pages import HOSTILE, Page, eventually, tour
 
 MODELS = Path(__file__).resolve().parent.parent / "resources" / "page"
-REST = os.environ["BEEGATE_TOUR_REST"]
+REST = os.environ["TEST_TOUR_REST"]
 
 DROP = """
 const data = new DataTransfer();

@@ -1,6 +1,6 @@
 """Tests the processes page behind deploy/nginx/nginx.conf in headless Chromium, with models that are not UTF-8.
 
-BEEGATE_PROXY_PORT is the REST port of nginx on 127.0.0.1, and BEEGATE_TOUR_REST the gateway behind it. The browser
+TEST_PROXY_PORT is the REST port of nginx on 127.0.0.1, and TEST_TOUR_REST the gateway behind it. The browser
 uses a host name, because it treats loopback addresses as secure and then states that a request is same-origin.
 """
 
@@ -37,7 +37,7 @@ def shows(page: Page, encoding: str) -> None:
 
 def main() -> None:
     with tour("proxy") as page:
-        page.browser.open(f"http://zeebe.test:{os.environ['BEEGATE_PROXY_PORT']}/")
+        page.browser.open(f"http://zeebe.test:{os.environ['TEST_PROXY_PORT']}/")
         check(not page.browser.run("return isSecureContext"), "the browser uses plain HTTP")
         page.live()
         for encoding in ("UTF-16", "ISO-8859-1"):

@@ -1,4 +1,4 @@
-"""Tests that the page of BEEGATE_BINARY keeps every function if its embedded broker follows Camunda 8.8.
+"""Tests that the page of TEST_BINARY keeps every function if its embedded broker follows Camunda 8.8.
 
 The package `searches` tests what it offers in front of a cluster.
 """
@@ -15,7 +15,7 @@ from processes_tour import MODELS
 
 def command(through: Gateway, *arguments: str) -> str:
     addresses = ["--address", through.grpc, "--rest-address", through.rest]
-    done = subprocess.run([os.environ["BEEGATE_BINARY"], *arguments, *addresses], capture_output=True, text=True)
+    done = subprocess.run([os.environ["TEST_BINARY"], *arguments, *addresses], capture_output=True, text=True)
     return (done.stderr if done.returncode else done.stdout).strip()
 
 

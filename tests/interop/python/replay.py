@@ -1,7 +1,7 @@
 """Replays every recorded exchange against beegate and compares the responses.
 
-The recordings come from a gateway and brokers of version 8.6.0. BEEGATE_TOUR_GRPC and
-BEEGATE_TOUR_REST are the addresses of a beegate with the embedded broker. BEEGATE_REPLAY_SUITE
+The recordings come from a gateway and brokers of version 8.6.0. TEST_TOUR_GRPC and
+TEST_TOUR_REST are the addresses of a beegate with the embedded broker. TEST_REPLAY_SUITE
 names the gateway's configuration: `plain`, `multitenancy`, `identity` (with identity_provider.py)
 or `no-brokers`. Arguments select scenarios (`grpc/03`); by default the whole suite runs.
 
@@ -132,9 +132,9 @@ def skip_reason(title: str, suite: str) -> str | None:
 
 
 def main(names: list) -> int:
-    suite = os.environ.get("BEEGATE_REPLAY_SUITE", "plain")
+    suite = os.environ.get("TEST_REPLAY_SUITE", "plain")
     env = os.environ
-    gateway = Gateway("beegate", env["BEEGATE_TOUR_GRPC"], env["BEEGATE_TOUR_REST"], descriptors())
+    gateway = Gateway("beegate", env["TEST_TOUR_GRPC"], env["TEST_TOUR_REST"], descriptors())
     tally = Tally()
     print(f"# replay, suite {suite}", flush=True)
     total = 0

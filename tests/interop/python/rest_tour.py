@@ -1,6 +1,6 @@
 """Tests the REST API of a running gateway with curl.
 
-Addresses come from the environment: BEEGATE_TOUR_REST, BEEGATE_TOUR_MONITORING, BEEGATE_TOUR_ADMIN
+Addresses come from the environment: TEST_TOUR_REST, TEST_TOUR_MONITORING, TEST_TOUR_ADMIN
 (URLs; the last may be empty). Needs no Python package.
 """
 
@@ -16,9 +16,9 @@ import checks
 from checks import check
 
 ROOT = Path(__file__).resolve().parents[3]
-REST = os.environ["BEEGATE_TOUR_REST"]
-MONITORING = os.environ.get("BEEGATE_TOUR_MONITORING", "")
-ADMIN = os.environ.get("BEEGATE_TOUR_ADMIN", "")
+REST = os.environ["TEST_TOUR_REST"]
+MONITORING = os.environ.get("TEST_TOUR_MONITORING", "")
+ADMIN = os.environ.get("TEST_TOUR_ADMIN", "")
 
 
 def curl(*arguments: str) -> tuple[int, str, object]:

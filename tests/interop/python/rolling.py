@@ -16,8 +16,8 @@ from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 from traffic import GRPC, PROCESS, Traffic
 
 # The optional host:port for REST requests, and the source address of all connections.
-REST = os.environ.get("BEEGATE_TOUR_REST_ADDRESS")
-SOURCE = os.environ.get("BEEGATE_TOUR_SOURCE")
+REST = os.environ.get("TEST_TOUR_REST_ADDRESS")
+SOURCE = os.environ.get("TEST_TOUR_SOURCE")
 # Longer than the suite runs, so a lost job never reappears.
 LOCK_MS = 1_800_000
 

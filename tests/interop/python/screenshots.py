@@ -1,4 +1,4 @@
-"""Makes the images of the manual: runs BEEGATE_BINARY with our own models and saves them in BEEGATE_ARTIFACTS."""
+"""Makes the images of the manual: runs TEST_BINARY with our own models and saves them in TEST_ARTIFACTS."""
 
 import base64
 import os
@@ -20,7 +20,7 @@ BOTTOM = "return document.querySelector(arguments[0]).getBoundingClientRect().bo
 
 def deploy(broker: Gateway, *files: Path) -> None:
     options = ["--address", broker.grpc, "--timeout", f"{TIMEOUT}s"]
-    subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", *files, *options], check=True)
+    subprocess.run([os.environ["TEST_BINARY"], "deploy", *files, *options], check=True)
 
 
 def work(broker: Gateway, job_type: str, result: str = "completion", **body: Any) -> None:

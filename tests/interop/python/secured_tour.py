@@ -22,7 +22,7 @@ def credentials(kind: str, name: str, secret: str) -> dict[str, str]:
         "CAMUNDA_AUTH_STRATEGY": "OAUTH",
         "CAMUNDA_CLIENT_ID": name,
         "CAMUNDA_CLIENT_SECRET": secret,
-        "CAMUNDA_OAUTH_URL": os.environ["BEEGATE_TOUR_TOKEN_URL"],
+        "CAMUNDA_OAUTH_URL": os.environ["TEST_TOUR_TOKEN_URL"],
     }
 
 
@@ -51,7 +51,7 @@ def correct_user_task(client: CamundaClient, tenant: str) -> None:
 
 def check(caller: str) -> None:
     kind, name, secret, tenant, status = caller.split()
-    address = {"CAMUNDA_REST_ADDRESS": os.environ["BEEGATE_TOUR_REST"]}
+    address = {"CAMUNDA_REST_ADDRESS": os.environ["TEST_TOUR_REST"]}
     creation = ProcessCreationById(process_definition_id="order", tenant_id=tenant)
     message = models.MessagePublicationRequest(name="m", correlation_key="k", tenant_id=tenant)
     with CamundaClient(configuration=address | credentials(kind, name, secret)) as client:

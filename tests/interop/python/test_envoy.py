@@ -1,6 +1,6 @@
 """Runs the official clients with TLS and tokens behind Envoy, as each controller configures it for our chart.
 
-BEEGATE_PROGRAMS is a JSON object with the commands of the clients, the proxies and Helm. A client gets a token in
+TEST_PROGRAMS is a JSON object with the commands of the clients, the proxies and Helm. A client gets a token in
 TOKEN, the proxies' certificate in the file CERTIFICATE, and an argument `NAME,GRPC_PORT,REST_PORT` for each proxy.
 Through each, it streams the jobs of the type NAME and awaits the result of the process NAME. It then prints `done`,
 and keeps its streams open. Java's client also has a mode for refused calls, which run through HAProxy and nginx too.

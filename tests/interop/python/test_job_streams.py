@@ -1,6 +1,6 @@
 """Checks that official libraries still get pushes after their token has expired and after a restart.
 
-BEEGATE_WORKERS is a JSON object of job types and the commands of their workers. Each command is given
+TEST_WORKERS is a JSON object of job types and the commands of their workers. Each command is given
 the gRPC address, a URL for tokens and a file to cache them in. It uses its library's OAuth provider, and
 completes its jobs. The libraries also poll, which would hide a lost stream, so the test reads the
 gateway's count of accepted pushes. Each worker must also appear in the attempts of its instances, both
@@ -21,7 +21,7 @@ from typing import Any
 from identity_provider import AUDIENCE, Provider, signer
 from launcher import TIMEOUT, Gateway, gateway, request, until
 
-WORKERS = json.loads(os.environ["BEEGATE_WORKERS"])
+WORKERS = json.loads(os.environ["TEST_WORKERS"])
 TOKEN_SECONDS = 8
 # The Node SDK reopens a stream only from 8.8.19 on.
 REOPENING = [name for name in WORKERS if name != "node"]
@@ -87,7 +87,7 @@ def deploy(broker):
         model = Path(folder) / "work.bpmn"
         model.write_text(MODEL)
         addresses = [f"--address={broker.grpc}", f"--rest-address={broker.rest}"]
-        subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", model, *addresses], env={}, check=True)
+        subprocess.run([os.environ["TEST_BINARY"], "deploy", model, *addresses], env={}, check=True)
 
 
 def main(stack):

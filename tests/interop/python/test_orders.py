@@ -1,6 +1,6 @@
 """Counts the instances that one order starts, when its call times out in Camunda's libraries.
 
-BEEGATE_CLIENTS maps each language to the command of a client program. It prints `ready` once it is connected. For each
+TEST_CLIENTS maps each language to the command of a client program. It prints `ready` once it is connected. For each
 line of input, an action, each of its libraries makes one call about the order `LIBRARY-ACTION`. It then prints that
 order and the call's status. The actions are:
 
@@ -52,7 +52,7 @@ class Program:
     """A running client, and the statuses that it has printed."""
 
     def __init__(self, command: list[str], target: Gateway) -> None:
-        environment = {**os.environ, "BEEGATE_TOUR_GRPC": target.grpc, "BEEGATE_TOUR_REST": target.rest}
+        environment = {**os.environ, "TEST_TOUR_GRPC": target.grpc, "TEST_TOUR_REST": target.rest}
         pipe = subprocess.PIPE
         self.process = subprocess.Popen(command, stdin=pipe, stdout=pipe, env=environment, text=True)
         self.printed: dict[str, str] = {}
@@ -101,7 +101,7 @@ def place_orders(broker: Gateway, programs: dict[str, Program]) -> None:
 
 
 def main() -> None:
-    commands = json.loads(os.environ["BEEGATE_CLIENTS"])
+    commands = json.loads(os.environ["TEST_CLIENTS"])
     # Gossip must not give up the paused broker.
     common = ["rest.keys=string", "cluster.membership.probe_timeout=10s"]
     with ExitStack() as stack:

@@ -1,6 +1,6 @@
 """Runs the safe retries that the manual shows, and loses the first response of each.
 
-BEEGATE_CLIENTS maps each language to the command of a program. It starts the order 4711 at CAMUNDA_REST_ADDRESS, and
+TEST_CLIENTS maps each language to the command of a program. It starts the order 4711 at CAMUNDA_REST_ADDRESS, and
 prints the instance's key last.
 """
 
@@ -56,9 +56,9 @@ async def run_through(relay: LossyRelay, command: list[str]) -> str:
 
 
 def main() -> None:
-    for language, command in json.loads(os.environ["BEEGATE_CLIENTS"]).items():
+    for language, command in json.loads(os.environ["TEST_CLIENTS"]).items():
         with gateway("rest.keys=string") as target:
-            subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", "--address", target.grpc, ORDER], check=True)
+            subprocess.run([os.environ["TEST_BINARY"], "deploy", "--address", target.grpc, ORDER], check=True)
             relay = LossyRelay(target)
             key = asyncio.run(run_through(relay, command))
             lost = relay.lost or b""

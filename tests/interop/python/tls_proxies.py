@@ -13,7 +13,7 @@ from envoy_config import CONTROLLERS, Chart, cluster, listener
 from launcher import Gateway, until
 from ports import free_port
 
-PROGRAMS: dict[str, list[str]] = json.loads(os.environ["BEEGATE_PROGRAMS"])
+PROGRAMS: dict[str, list[str]] = json.loads(os.environ["TEST_PROGRAMS"])
 DEPLOY = Path(__file__).resolve().parents[3] / "deploy"
 
 

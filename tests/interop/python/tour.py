@@ -1,6 +1,6 @@
 """Tests a running gateway with pyzeebe, a third-party client.
 
-Addresses come from the environment: BEEGATE_TOUR_GRPC (host:port) and BEEGATE_TOUR_EMBEDDED
+Addresses come from the environment: TEST_TOUR_GRPC (host:port) and TEST_TOUR_EMBEDDED
 (comma-separated admin URLs of the embedded brokers, or empty for other brokers). Every step is
 checked; the first failure ends the tour with a message and exit code 1.
 """
@@ -25,8 +25,8 @@ from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 ROOT = Path(__file__).resolve().parents[3]
 RESOURCES = ROOT / "tests" / "interop" / "resources"
-GRPC = os.environ["BEEGATE_TOUR_GRPC"]
-EMBEDDED = os.environ.get("BEEGATE_TOUR_EMBEDDED", "")
+GRPC = os.environ["TEST_TOUR_GRPC"]
+EMBEDDED = os.environ.get("TEST_TOUR_EMBEDDED", "")
 
 
 async def eventually(what: str, probe, seconds: float = 20.0):

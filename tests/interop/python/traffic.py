@@ -16,7 +16,7 @@ import grpc
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-GRPC = os.environ["BEEGATE_TOUR_GRPC"]
+GRPC = os.environ["TEST_TOUR_GRPC"]
 # One connection per channel, as if each client were a separate process.
 SEPARATE_CONNECTION = [("grpc.use_local_subchannel_pool", 1)]
 PROCESS = f"traffic-{uuid.uuid4().hex[:8]}"

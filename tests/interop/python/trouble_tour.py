@@ -1,6 +1,6 @@
 """Tests the admin page of a fleet in trouble: job types without workers, pauses, and a frozen broker.
 
-BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
+TEST_BINARY is the binary to start. Screenshots go to TEST_ARTIFACTS.
 """
 
 import signal

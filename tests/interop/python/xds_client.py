@@ -1,6 +1,6 @@
-"""Load from a gRPC client with client-side load balancing. Dials BEEGATE_TOUR_TARGET (xds:///...)
+"""Load from a gRPC client with client-side load balancing. Dials TEST_TOUR_TARGET (xds:///...)
 with the bootstrap in GRPC_XDS_BOOTSTRAP_CONFIG and requests the topology until standard input
-closes. If BEEGATE_TOUR_CA is set, it uses TLS and trusts the CA in that file.
+closes. If TEST_TOUR_CA is set, it uses TLS and trusts the CA in that file.
 
 The channel uses grpcio's defaults: no retry policy, no wait for ready. The first failures are
 printed, and any failure results in exit code 1.
@@ -25,7 +25,7 @@ def wait() -> None:
 
 
 def channel() -> grpc.Channel:
-    target, authority = os.environ["BEEGATE_TOUR_TARGET"], os.environ.get("BEEGATE_TOUR_CA")
+    target, authority = os.environ["TEST_TOUR_TARGET"], os.environ.get("TEST_TOUR_CA")
     if authority is None:
         return grpc.insecure_channel(target)
     return grpc.secure_channel(target, grpc.ssl_channel_credentials(Path(authority).read_bytes()))

@@ -32,7 +32,7 @@ def environment(folder):
 
 def install():
     """Downloads and builds Keycloak, unless the cache has it."""
-    home = Path(os.environ["BEEGATE_CACHE"]) / f"keycloak-{VERSION}"
+    home = Path(os.environ["XTASK_CACHE"]) / f"keycloak-{VERSION}"
     if not home.exists():
         with tempfile.TemporaryDirectory(dir=home.parent) as folder:
             artifact = f"-Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz"

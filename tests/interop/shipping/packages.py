@@ -85,12 +85,12 @@ def archive(file: Path, folder: Path) -> None:
     version = run([binary, "--version"])[1]
     code, commit, _ = run(["git", "-C", ROOT, "rev-parse", "HEAD"])
     if code == 0:
-        commit = os.environ.get("BEEGATE_COMMIT") or commit
+        commit = os.environ.get("BUILD_BEEGATE_COMMIT") or commit
         report(version.endswith(f" ({commit[:9]})\n"), "--version names the commit", version)
     report(file.name.startswith(f"beegate-{version.split()[1]}-"), "the archive is named after the version", version)
 
     runner = [sys.executable, ROOT / "tests/guides/run.py", *FIRST_PROCESS, home / "README.md"]
-    code, out, error = run(runner, env={**os.environ, "BEEGATE_BINARY": str(binary)})
+    code, out, error = run(runner, env={**os.environ, "TEST_BINARY": str(binary)})
     report(code == 0, "the README's first process runs on the archive's binary", out + error)
     projects.script(file, folder)
 
@@ -113,7 +113,7 @@ def install(machine: Machine, package: str) -> None:
     secured = "beegate --config /etc/beegate/config.toml --print-config | grep '^mode = \"cluster\"'"
     shell(machine, "its configuration requires credentials", secured)
     runner = ["python3", "/mnt/files/guides/run.py", *FIRST_PROCESS, "/usr/share/doc/beegate/README.md"]
-    code, output = machine.inside("env", "BEEGATE_BINARY=/usr/bin/beegate", *runner)
+    code, output = machine.inside("env", "TEST_BINARY=/usr/bin/beegate", *runner)
     report(code == 0, "the README's first process runs on the installed binary", output)
     shell(machine, "an upgrade does not start a stopped service", f"dpkg --install {package}; {off}")
     machine.configure(CONFIGURATION)

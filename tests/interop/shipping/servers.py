@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tap import run
 
-BINARY = os.environ["BEEGATE_BINARY"]
+BINARY = os.environ["TEST_BINARY"]
 # Free ports, which xtask has reserved.
 PORTS = iter(map(int, os.environ["FREE_PORTS"].split()))
 # Enough for a JVM to start on a busy machine.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 r"""Tests the shipped files: the systemd unit, the Kubernetes manifest, the Helm chart, the Docker files.
 
-    BEEGATE_BINARY=target/release/beegate python3 tests/interop/shipping/shipping.py [MANIFEST]
+    TEST_BINARY=target/release/beegate python3 tests/interop/shipping/shipping.py [MANIFEST]
 
 The unit runs under a systemd of its own. The manifest is decoded strictly; then its pod runs as a
 node of Kubernetes would run it, with the binary in a root folder made like the image, in front of
@@ -67,7 +67,7 @@ def decoded(manifest):
     """The objects of a manifest, or None if an API server would reject it."""
     if missing("go"):
         return None
-    cache = Path(os.environ.get("BEEGATE_CACHE") or Path.home() / ".cache/beegate")
+    cache = Path(os.environ.get("XTASK_CACHE") or Path.home() / ".cache/beegate")
     cache.mkdir(parents=True, exist_ok=True)
     program = cache / "shipping-manifest"
     build = ["go", "build", "-C", HERE, "-mod=readonly", "-o", program, "."]
@@ -158,9 +158,9 @@ def chart(binary: Path, folder: Path) -> None:
 
 
 def main():
-    binary = Path(os.environ.get("BEEGATE_BINARY") or ROOT / "target/release/beegate").resolve()
+    binary = Path(os.environ.get("TEST_BINARY") or ROOT / "target/release/beegate").resolve()
     if not binary.is_file():
-        sys.exit(f"{binary} does not exist: build it, or name another in BEEGATE_BINARY")
+        sys.exit(f"{binary} does not exist: build it, or name another in TEST_BINARY")
     named = sys.argv[1] if len(sys.argv) > 1 else ROOT / "deploy/kubernetes/beegate.yaml"
     manifest = sys.stdin.read() if named == "-" else Path(named).read_text()
     with tempfile.TemporaryDirectory(prefix="beegate-shipping-") as folder:

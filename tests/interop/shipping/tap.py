@@ -22,8 +22,8 @@ def report(passed, what, details=""):
 
 def skip(why):
     """Reports a skipped check, or a failure if all checks are required."""
-    if os.environ.get("BEEGATE_INTEROP_REQUIRE") == "1":
-        report(False, why, "BEEGATE_INTEROP_REQUIRE is set, so this is not skipped")
+    if os.environ.get("TEST_INTEROP_REQUIRE") == "1":
+        report(False, why, "TEST_INTEROP_REQUIRE is set, so this is not skipped")
     else:
         print(f"skipped: {why}", flush=True)
 

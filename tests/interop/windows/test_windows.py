@@ -1,4 +1,4 @@
-"""What differs on Windows, for the binary in BEEGATE_BINARY. Runs there, or under Wine through wine.sh."""
+"""What differs on Windows, for the binary in TEST_BINARY. Runs there, or under Wine through wine.sh."""
 
 import json
 import os
@@ -10,7 +10,7 @@ import unittest
 import urllib.request
 from pathlib import Path
 
-BINARY = Path(os.environ["BEEGATE_BINARY"]).resolve()
+BINARY = Path(os.environ["TEST_BINARY"]).resolve()
 IS_WINE = sys.platform != "win32"
 BEEGATE = ["wine", BINARY] if IS_WINE else [BINARY]
 ORDER = '{"orderId": "o-1", "amount": 20}'

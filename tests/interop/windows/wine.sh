@@ -12,8 +12,8 @@ wine wineboot --init
 
 cp "$1" "$scratch/beegate.exe"
 x86_64-w64-mingw32-gcc -shared -o "$scratch/bcryptprimitives.dll" "$here/random.c"
-BEEGATE_BINARY=$scratch/beegate.exe python3 -B "$here/test_windows.py" --verbose
+TEST_BINARY=$scratch/beegate.exe python3 -B "$here/test_windows.py" --verbose
 
 printf '#!/bin/sh\nexec wine "%s" "$@"\n' "$scratch/beegate.exe" >"$scratch/beegate"
 chmod +x "$scratch/beegate"
-BEEGATE_BINARY=$scratch/beegate python3 -B "$here/../../guides/run.py" "$here/../../../README.md"
+TEST_BINARY=$scratch/beegate python3 -B "$here/../../guides/run.py" "$here/../../../README.md"

@@ -40,7 +40,7 @@ pub fn check(binary: &Path, python: &Path, node: Option<&Path>) -> Result<()> {
             let fresh = Dev::start(binary, &[])?;
             let mut client = Command::new("node");
             client.arg(node.join("mcp.js")).args(version);
-            run(client.env("BEEGATE_TOUR_REST", &fresh.rest))?;
+            run(client.env("TEST_TOUR_REST", &fresh.rest))?;
             fresh.stop()?;
         }
     }
@@ -59,7 +59,7 @@ impl Dev {
         let mut command = Command::new(binary);
         command.args(["dev", "--ephemeral"]).args(settings.iter().flat_map(|it| ["--set", it]));
         // Outside the repository, so that its config.toml is not picked up.
-        command.current_dir(std::env::temp_dir()).env_remove("BEEGATE_BINARY");
+        command.current_dir(std::env::temp_dir()).env_remove("TEST_BINARY");
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let mut line = String::new();
         BufReader::new(child.stdout.as_mut().context("no output")?).read_line(&mut line)?;

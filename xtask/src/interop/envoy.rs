@@ -34,6 +34,6 @@ pub fn check(binary: &Path) -> Result<()> {
         ("nginx", words(&Command::new(program("nginx")?))),
     ]);
     let mut test = tours::script(&python, "test_envoy.py");
-    test.env("BEEGATE_PROGRAMS", serde_json::to_string(&programs)?);
-    run(test.env("BEEGATE_BINARY", binary))
+    test.env("TEST_PROGRAMS", serde_json::to_string(&programs)?);
+    run(test.env("TEST_BINARY", binary))
 }

@@ -23,7 +23,7 @@ pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
         workers.insert("go", words(&go));
     }
     let mut test = tours.script("test_job_streams.py");
-    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_WORKERS", serde_json::to_string(&workers)?))
+    run(test.env("TEST_BINARY", binary).env("TEST_WORKERS", serde_json::to_string(&workers)?))
 }
 
 /// The program and the arguments of a command.

@@ -80,7 +80,7 @@ impl Libraries {
         }
         if let Some(folder) = &self.go {
             let mut command = Command::new(folder.join("go-client"));
-            command.env("BEEGATE_TOUR_ZBCTL", folder.join("zbctl"));
+            command.env("TEST_TOUR_ZBCTL", folder.join("zbctl"));
             commands.push(command);
         }
         if let Some(folder) = &self.node {

@@ -17,7 +17,7 @@ pub(super) struct Load {
 impl Load {
     /// Starts the script against this port, and waits until it makes calls.
     pub(super) fn start(script: &mut Command, grpc: u16) -> Result<Self> {
-        script.current_dir(root()).env("BEEGATE_TOUR_GRPC", format!("127.0.0.1:{grpc}"));
+        script.current_dir(root()).env("TEST_TOUR_GRPC", format!("127.0.0.1:{grpc}"));
         let mut child = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let output = BufReader::new(child.stdout.take().context("no output")?);
         let mut load = Self { child, output };

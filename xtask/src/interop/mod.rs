@@ -80,7 +80,7 @@ pub enum Mode {
     Envoy,
     /// Test exporters against a real OpenSearch that is killed mid-run.
     ///
-    /// It is installed with micromamba, unless BEEGATE_OPENSEARCH names its folder.
+    /// It is installed with micromamba, unless TEST_OPENSEARCH names its folder.
     #[command(long_flag = "opensearch")]
     Opensearch,
     /// Grow and restart a fleet and its brokers under Java and TypeScript, with TLS and tokens.

@@ -256,9 +256,9 @@ impl Drop for Server {
     }
 }
 
-/// The folder that `BEEGATE_OPENSEARCH` names, or one from conda-forge.
+/// The folder that `TEST_OPENSEARCH` names, or one from conda-forge.
 fn home() -> Result<PathBuf> {
-    if let Some(home) = std::env::var_os("BEEGATE_OPENSEARCH") {
+    if let Some(home) = std::env::var_os("TEST_OPENSEARCH") {
         return Ok(home.into());
     }
     // Not in the cache: another user must be able to read it.

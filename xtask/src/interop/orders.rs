@@ -26,7 +26,7 @@ pub fn check(binary: &Path) -> Result<()> {
         clients.insert("go", words(&go));
     }
     let mut test = script(&python, "test_orders.py");
-    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_CLIENTS", serde_json::to_string(&clients)?))
+    run(test.env("TEST_BINARY", binary).env("TEST_CLIENTS", serde_json::to_string(&clients)?))
 }
 
 /// Runs the manual's safe retries, in the languages whose toolchains are installed.
@@ -42,5 +42,5 @@ pub fn check_retries(binary: &Path) -> Result<()> {
             .insert("TypeScript", words(Command::new("node").arg(folder.join("safe_retry.mts"))));
     }
     let mut test = script(&python, "test_retries.py");
-    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_CLIENTS", serde_json::to_string(&clients)?))
+    run(test.env("TEST_BINARY", binary).env("TEST_CLIENTS", serde_json::to_string(&clients)?))
 }

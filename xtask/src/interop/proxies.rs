@@ -86,8 +86,8 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
 /// Sends load through a proxy's two ports while a gateway behind it is stopped.
 fn through(tours: &Tours, [grpc, rest]: [u16; 2], leaving: Gateway) -> Result<()> {
     let more = [
-        ("BEEGATE_TOUR_REST_ADDRESS", format!("127.0.0.1:{rest}")),
-        ("BEEGATE_TOUR_SOURCE", SOURCE.to_owned()),
+        ("TEST_TOUR_REST_ADDRESS", format!("127.0.0.1:{rest}")),
+        ("TEST_TOUR_SOURCE", SOURCE.to_owned()),
     ];
     let load = Load::start(tours.script("rolling.py").envs(more), grpc)?;
     std::thread::sleep(PAUSE * 2);

@@ -79,15 +79,15 @@ impl Tours {
 
     /// Replays the recorded exchanges of a suite against the only gateway of a broker.
     pub fn replay(&self, target: &Target, suite: &str) -> Result<()> {
-        with(self.script("replay.py").env("BEEGATE_REPLAY_SUITE", suite), target)
+        with(self.script("replay.py").env("TEST_REPLAY_SUITE", suite), target)
     }
 
     /// Checks what clients see when brokers are overloaded, or when the broker process `lost` dies.
     pub fn hard_times(&self, target: &Target, lost: Option<u32>) -> Result<()> {
         let mut script = self.script("hard_times.py");
         script
-            .env("BEEGATE_HARD_TIMES", if lost.is_some() { "lost" } else { "overload" })
-            .env("BEEGATE_HARD_TIMES_BROKER", lost.map_or(String::new(), |pid| pid.to_string()));
+            .env("TEST_HARD_TIMES", if lost.is_some() { "lost" } else { "overload" })
+            .env("TEST_HARD_TIMES_BROKER", lost.map_or(String::new(), |pid| pid.to_string()));
         with(&mut script, target)
     }
 
@@ -137,12 +137,12 @@ fn with(command: &mut Command, target: &Target) -> Result<()> {
 /// Passes the target's addresses to a tour.
 pub fn point(command: &mut Command, target: &Target) {
     command
-        .env("BEEGATE_TOUR_GRPC", &target.grpc)
-        .env("BEEGATE_TOUR_REST", &target.rest)
-        .env("BEEGATE_TOUR_MONITORING", &target.monitoring)
-        .env("BEEGATE_TOUR_ADMIN", &target.admin)
-        .env("BEEGATE_TOUR_EMBEDDED", &target.embedded)
-        .env("BEEGATE_TOUR_LACKS", if target.embedded.is_empty() { "" } else { EMBEDDED_LACKS });
+        .env("TEST_TOUR_GRPC", &target.grpc)
+        .env("TEST_TOUR_REST", &target.rest)
+        .env("TEST_TOUR_MONITORING", &target.monitoring)
+        .env("TEST_TOUR_ADMIN", &target.admin)
+        .env("TEST_TOUR_EMBEDDED", &target.embedded)
+        .env("TEST_TOUR_LACKS", if target.embedded.is_empty() { "" } else { EMBEDDED_LACKS });
 }
 
 /// A Python with pyzeebe.

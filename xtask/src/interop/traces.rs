@@ -21,7 +21,7 @@ pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
     let gateway = Gateway::start(binary, Backend::Embedded, &[&endpoint], log)?;
     let mut script = tours.script("otlp_check.py");
     point(&mut script, &Target::beegate(&gateway));
-    run(script.env("BEEGATE_OTLP_PORT", port.to_string()))?;
+    run(script.env("TEST_OTLP_PORT", port.to_string()))?;
     gateway.stop()?;
     job_traces(binary)
 }
@@ -38,5 +38,5 @@ fn job_traces(binary: &Path) -> Result<()> {
     })?;
     let python = environment("traces-venv", "traces-requirements.txt")?.join("python");
     let mut test = script(&python, "job_traces.py");
-    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_COLLECTOR", collector))
+    run(test.env("TEST_BINARY", binary).env("TEST_COLLECTOR", collector))
 }

@@ -60,9 +60,9 @@ impl Client {
             "node": { "id": name, "locality": { "zone": rack } },
         });
         command
-            .env("BEEGATE_TOUR_TARGET", format!("xds:///{NAME}"))
+            .env("TEST_TOUR_TARGET", format!("xds:///{NAME}"))
             .env("GRPC_XDS_BOOTSTRAP_CONFIG", bootstrap.to_string())
-            .envs(authority.map(|file| ("BEEGATE_TOUR_CA", file)))
+            .envs(authority.map(|file| ("TEST_TOUR_CA", file)))
             .stdin(Stdio::piped());
         let child = command.spawn().with_context(|| format!("cannot run {command:?}"))?;
         Ok(Self { name, method, child })

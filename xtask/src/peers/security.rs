@@ -85,7 +85,7 @@ pub fn check(
     let before = peers.mark();
     for mut client in clients.commands()? {
         point(&mut client, &Target::beegate(&gateway));
-        run(client.env("BEEGATE_TOUR_TOKEN_URL", format!("{}/token", peers.rest)).args(CALLERS))?;
+        run(client.env("TEST_TOUR_TOKEN_URL", format!("{}/token", peers.rest)).args(CALLERS))?;
     }
     // It must be the brokers who decide on permissions and tenants, not the gateway.
     let received = peers.commands(before)?;

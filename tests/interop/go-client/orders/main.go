@@ -25,7 +25,7 @@ func send(client zbc.Client, action string) {
 }
 
 func main() {
-	config := zbc.ClientConfig{GatewayAddress: os.Getenv("BEEGATE_TOUR_GRPC"), UsePlaintextConnection: true}
+	config := zbc.ClientConfig{GatewayAddress: os.Getenv("TEST_TOUR_GRPC"), UsePlaintextConnection: true}
 	client, err := zbc.NewClient(&config)
 	if err != nil {
 		log.Fatal(err)

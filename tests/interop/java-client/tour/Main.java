@@ -5,8 +5,8 @@ import java.util.List;
 
 /**
  * Tests a running gateway with Camunda's Java library, over gRPC and then over REST. Addresses come
- * from the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_REST (URL) and
- * BEEGATE_TOUR_MONITORING (set if the gateway is beegate). BEEGATE_TOUR_LACKS is a comma-separated
+ * from the environment: TEST_TOUR_GRPC (host:port), TEST_TOUR_REST (URL) and
+ * TEST_TOUR_MONITORING (set if the gateway is beegate). TEST_TOUR_LACKS is a comma-separated
  * list of features that the broker does not support.
  */
 public final class Main {
@@ -17,8 +17,8 @@ public final class Main {
       for (boolean rest : new boolean[] {false, true}) {
         tour(rest);
       }
-      if (isSet("BEEGATE_TOUR_MONITORING")) {
-        Offers.tour(URI.create(System.getenv("BEEGATE_TOUR_REST")));
+      if (isSet("TEST_TOUR_MONITORING")) {
+        Offers.tour(URI.create(System.getenv("TEST_TOUR_REST")));
       }
       Tap.end();
       System.exit(0);
@@ -31,7 +31,7 @@ public final class Main {
   private static void tour(boolean rest) {
     long began = System.nanoTime();
     String how = Library.NAME + ", " + (rest ? "REST" : "gRPC");
-    boolean beegate = isSet("BEEGATE_TOUR_MONITORING");
+    boolean beegate = isSet("TEST_TOUR_MONITORING");
     if (rest && !Library.REST) {
       return;
     }
@@ -40,10 +40,10 @@ public final class Main {
       return;
     }
     System.out.printf("# %s%n", how);
-    var grpcAddress = URI.create("http://" + System.getenv("BEEGATE_TOUR_GRPC"));
-    var restAddress = URI.create(System.getenv("BEEGATE_TOUR_REST"));
+    var grpcAddress = URI.create("http://" + System.getenv("TEST_TOUR_GRPC"));
+    var restAddress = URI.create(System.getenv("TEST_TOUR_REST"));
     try (var client = Library.connect(grpcAddress, restAddress, rest)) {
-      var lacking = System.getenv().getOrDefault("BEEGATE_TOUR_LACKS", "").split(",");
+      var lacking = System.getenv().getOrDefault("TEST_TOUR_LACKS", "").split(",");
       var tour = new Tour(client, rest, List.of(lacking), beegate);
       Deployments.tour(tour);
       Instances.tour(tour);

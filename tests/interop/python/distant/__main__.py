@@ -1,6 +1,6 @@
 """Runs scenes with distant clients: real TCP over a link with delay, a limited rate and loss.
 
-    BEEGATE_BINARY=BINARY python3 -m distant
+    TEST_BINARY=BINARY python3 -m distant
 
 The scenes mostly wait, so they run at once. They use a network namespace of their own, and are skipped without the
 right to make one.
@@ -24,7 +24,7 @@ from .stage import SETTINGS, Stage, ip
 
 SCENES = [grpc_at_age, rest_at_age, grpc_in_shutdown, rest_in_shutdown, restart]
 # Set for the process that runs in the namespace.
-INSIDE = "BEEGATE_DISTANT_INSIDE"
+INSIDE = "TEST_DISTANT_INSIDE"
 
 
 def run_in_namespace() -> int:

@@ -1,6 +1,6 @@
-"""Runs the commands and the processes page of BEEGATE_BINARY through the relay: python3 -m searches [RELEASE...]
+"""Runs the commands and the processes page of TEST_BINARY through the relay: python3 -m searches [RELEASE...]
 
-Screenshots go to BEEGATE_ARTIFACTS.
+Screenshots go to TEST_ARTIFACTS.
 """
 
 import sys

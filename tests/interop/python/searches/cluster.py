@@ -43,7 +43,7 @@ class Cluster:
         if words[0] in ADMIN_COMMANDS:
             addresses = ["--address", self.gateway.admin]
         # A busy machine must not end a call.
-        command = [os.environ["BEEGATE_BINARY"], *words, *addresses, "--timeout", f"{TIMEOUT}s"]
+        command = [os.environ["TEST_BINARY"], *words, *addresses, "--timeout", f"{TIMEOUT}s"]
         name, before = name_of(line), len(self.relay.reads)
         done = subprocess.run(command, capture_output=True, text=True, cwd=self.folder, timeout=3 * TIMEOUT)
         self.most_reads[name] = max(self.most_reads.get(name, 0), len(self.relay.reads) - before)

@@ -248,7 +248,7 @@ def verifies(cluster: Cluster) -> None:
 
 
 def leaves_none_out(cluster: Cluster) -> None:
-    subprocess.run([os.environ["BEEGATE_BINARY"], "man", cluster.folder / "man"], check=True)
+    subprocess.run([os.environ["TEST_BINARY"], "man", cluster.folder / "man"], check=True)
     names = {page.stem for page in (cluster.folder / "man").iterdir()}
     check("beegate-instances-describe" in names, "the man pages name the commands", names)
     exempt = tuple(f"beegate-{name}-" for name in WITHOUT_CLUSTER)

@@ -1,6 +1,6 @@
 //! Tests a running gateway with zeebe-rs, a third-party client.
 //!
-//! `BEEGATE_TOUR_GRPC` holds host:port. Run it from the repository root. The first failure ends the
+//! `TEST_TOUR_GRPC` holds host:port. Run it from the repository root. The first failure ends the
 //! tour with exit code 1.
 
 use std::error::Error;
@@ -69,8 +69,8 @@ async fn charge(_client: Client, job: ActivatedJob) -> Result<Charged, WorkerErr
 }
 
 async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
-    let address = std::env::var("BEEGATE_TOUR_GRPC")?;
-    let (host, port) = address.rsplit_once(':').ok_or("BEEGATE_TOUR_GRPC is not host:port")?;
+    let address = std::env::var("TEST_TOUR_GRPC")?;
+    let (host, port) = address.rsplit_once(':').ok_or("TEST_TOUR_GRPC is not host:port")?;
     let client =
         Client::builder().with_address(&format!("http://{host}"), port.parse()?).build().await?;
 

@@ -82,17 +82,17 @@ pub fn run(binary: &Path, cluster: &Cluster) -> Result<()> {
     let node_tokens = security.token_endpoint(NODE_TOKEN_LIFETIME, NODE_TOKEN_LIFETIME)?;
     let token_cache = TempDir::new()?;
     java.env("CAMUNDA_CA_CERTIFICATE_PATH", &security.ca_file)
-        .env("BEEGATE_TOUR_TOKEN_URL", url(java_tokens.port))
-        .env("BEEGATE_TOUR_TOKEN_CACHE", token_cache.path());
+        .env("TEST_TOUR_TOKEN_URL", url(java_tokens.port))
+        .env("TEST_TOUR_TOKEN_CACHE", token_cache.path());
     node.env("NODE_EXTRA_CA_CERTS", &security.ca_file)
         .env("CAMUNDA_CUSTOM_ROOT_CERT_PATH", &security.ca_file)
-        .env("BEEGATE_TOUR_TOKEN_URL", url(node_tokens.port));
+        .env("TEST_TOUR_TOKEN_URL", url(node_tokens.port));
 
     let mut stage = Stage::start(binary, cluster, &security)?;
     let (_haproxy, [grpc, rest]) = Proxy::haproxy("restarts", &stage.places)?;
     let start = |mut client: Command| {
-        client.env("BEEGATE_TOUR_REST", format!("https://127.0.0.1:{rest}"));
-        Load::start(client.env("BEEGATE_TOUR_CALLS", &stage.log), grpc)
+        client.env("TEST_TOUR_REST", format!("https://127.0.0.1:{rest}"));
+        Load::start(client.env("TEST_TOUR_CALLS", &stage.log), grpc)
     };
     let mut loads = [start(java)?, start(node)?];
     stage.phase("no restart", |_| Ok(()))?;
@@ -159,7 +159,7 @@ impl<'a> Stage<'a> {
         let rest_address = format!("--rest-address=https://127.0.0.1:{}", self.gateways[0].rest);
         let mut command = Command::new(self.binary);
         command.current_dir(root().join("tests/interop/resources"));
-        command.env_remove("BEEGATE_BINARY").args(arguments).args([address, rest_address]);
+        command.env_remove("TEST_BINARY").args(arguments).args([address, rest_address]);
         command.args(["--tls", "--ca-file"]).arg(&self.security.ca_file);
         command.env("CAMUNDA_OAUTH_TOKEN", authorization.trim_start_matches("Bearer "));
         xtask::output(&mut command)

@@ -43,9 +43,9 @@ fn simulate(seed: u64, flaw: Flaw) -> World {
     world
 }
 
-/// How many schedules are tried; `BEEGATE_SCHEDULES` sets another number.
+/// How many schedules are tried; `TEST_SCHEDULES` sets another number.
 fn schedules() -> u64 {
-    std::env::var("BEEGATE_SCHEDULES").ok().and_then(|n| n.parse().ok()).unwrap_or(3_000)
+    std::env::var("TEST_SCHEDULES").ok().and_then(|n| n.parse().ok()).unwrap_or(3_000)
 }
 
 #[test]

@@ -37,8 +37,8 @@ public final class Main {
   private static void check(String[] caller, boolean rest, Path cache) {
     int expected = Integer.parseInt(caller[4]);
     try (CamundaClient client = CamundaClient.newClientBuilder()
-        .grpcAddress(URI.create("http://" + System.getenv("BEEGATE_TOUR_GRPC")))
-        .restAddress(URI.create(System.getenv("BEEGATE_TOUR_REST")))
+        .grpcAddress(URI.create("http://" + System.getenv("TEST_TOUR_GRPC")))
+        .restAddress(URI.create(System.getenv("TEST_TOUR_REST")))
         .preferRestOverGrpc(rest)
         .credentialsProvider(credentials(caller, cache))
         .defaultTenantId(caller[3])
@@ -60,7 +60,7 @@ public final class Main {
     }
     return CredentialsProvider.newCredentialsProviderBuilder()
         .clientId(caller[1]).clientSecret(caller[2]).audience("orchestration-api")
-        .authorizationServerUrl(System.getenv("BEEGATE_TOUR_TOKEN_URL"))
+        .authorizationServerUrl(System.getenv("TEST_TOUR_TOKEN_URL"))
         .credentialsCachePath(cache.toString())
         .build();
   }

@@ -19,9 +19,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * Load from a gRPC client with client-side load balancing. Dials BEEGATE_TOUR_TARGET (xds:///...)
+ * Load from a gRPC client with client-side load balancing. Dials TEST_TOUR_TARGET (xds:///...)
  * with the bootstrap in GRPC_XDS_BOOTSTRAP_CONFIG and requests the fleet until standard input
- * closes. If BEEGATE_TOUR_CA is set, it uses TLS and trusts the CA in that file.
+ * closes. If TEST_TOUR_CA is set, it uses TLS and trusts the CA in that file.
  *
  * <p>The channel uses grpc-java's defaults: no retry policy, no wait for ready. The first failures
  * are printed, and any failure results in exit code 1.
@@ -57,7 +57,7 @@ public final class Main {
   private Main() {}
 
   public static void main(final String[] arguments) throws Exception {
-    final String target = System.getenv("BEEGATE_TOUR_TARGET");
+    final String target = System.getenv("TEST_TOUR_TARGET");
     final ManagedChannel channel = Grpc.newChannelBuilder(target, credentials()).build();
     final AtomicBoolean over = new AtomicBoolean();
     final Thread waiting = new Thread(() -> waitForEnd(over));
@@ -83,7 +83,7 @@ public final class Main {
   }
 
   private static ChannelCredentials credentials() throws IOException {
-    final String authority = System.getenv("BEEGATE_TOUR_CA");
+    final String authority = System.getenv("TEST_TOUR_CA");
     if (authority == null) {
       return InsecureChannelCredentials.create();
     }

@@ -25,8 +25,8 @@ public final class Orders {
   /** With the retry policy, which is the most that this library repeats. */
   private static CamundaClient connect(boolean rest) {
     return CamundaClient.newClientBuilder()
-        .grpcAddress(URI.create("http://" + System.getenv("BEEGATE_TOUR_GRPC")))
-        .restAddress(URI.create(System.getenv("BEEGATE_TOUR_REST")))
+        .grpcAddress(URI.create("http://" + System.getenv("TEST_TOUR_GRPC")))
+        .restAddress(URI.create(System.getenv("TEST_TOUR_REST")))
         .preferRestOverGrpc(rest)
         .useDefaultRetryPolicy(true)
         .build();

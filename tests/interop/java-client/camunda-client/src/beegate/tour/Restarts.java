@@ -27,7 +27,7 @@ import org.apache.hc.client5.http.async.AsyncExecChainHandler;
 
 /**
  * Load for `cargo xtask interop --restarts`, over gRPC and REST with the retries off. It runs until
- * standard input closes, and logs the start and end of each call to the file BEEGATE_TOUR_CALLS.
+ * standard input closes, and logs the start and end of each call to the file TEST_TOUR_CALLS.
  * A line of input makes it await a result over both APIs, with the retries on.
  */
 public final class Restarts {
@@ -43,7 +43,7 @@ public final class Restarts {
   private static final Duration LOCK = Duration.ofMinutes(30);
 
   private static final ObjectMapper JSON = new ObjectMapper();
-  private static final Path CALLS = Path.of(System.getenv("BEEGATE_TOUR_CALLS"));
+  private static final Path CALLS = Path.of(System.getenv("TEST_TOUR_CALLS"));
 
   /** The client has no setting for the retries of its HTTP library. */
   private static final AsyncExecChainHandler NO_RETRY =
@@ -79,15 +79,15 @@ public final class Restarts {
   private CamundaClientBuilder builder(boolean rest, String cacheFile) {
     var credentials =
         CredentialsProvider.newCredentialsProviderBuilder()
-            .authorizationServerUrl(System.getenv("BEEGATE_TOUR_TOKEN_URL"))
-            .credentialsCachePath(System.getenv("BEEGATE_TOUR_TOKEN_CACHE") + "/" + cacheFile)
+            .authorizationServerUrl(System.getenv("TEST_TOUR_TOKEN_URL"))
+            .credentialsCachePath(System.getenv("TEST_TOUR_TOKEN_CACHE") + "/" + cacheFile)
             .audience("zeebe-api")
             .clientId(name)
             .clientSecret("test")
             .build();
     return CamundaClient.newClientBuilder()
-        .grpcAddress(URI.create("https://" + System.getenv("BEEGATE_TOUR_GRPC")))
-        .restAddress(URI.create(System.getenv("BEEGATE_TOUR_REST")))
+        .grpcAddress(URI.create("https://" + System.getenv("TEST_TOUR_GRPC")))
+        .restAddress(URI.create(System.getenv("TEST_TOUR_REST")))
         .credentialsProvider(credentials)
         .preferRestOverGrpc(rest)
         .defaultRequestTimeout(Duration.ofMinutes(5))
