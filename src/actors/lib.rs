@@ -42,7 +42,7 @@
 //! `gateway/start.rs` connects the topology with the dispatchers and leader connections. What the
 //! actors read without a message is in [`shared`].
 //!
-//! # Partition physical tenants and bounds
+//! # Physical tenants and bounds
 //!
 //! Each physical tenant other than the default one has its own dispatchers, leader connections, job
 //! actors and idempotency keys (`paths`). Their names end with the physical tenant.

@@ -61,5 +61,5 @@ pub(super) fn start(
 pub(super) fn expose(lifecycle: &Lifecycle, out: &mut Exposition) {
     const DRAINING: &str = "beegate_draining";
     out.family(DRAINING, Kind::Gauge, "Whether the gateway is shutting down.");
-    out.sample(DRAINING, &[], u8::from(lifecycle.is_leaving()));
+    out.sample(DRAINING, &[], u8::from(lifecycle.is_draining()));
 }

@@ -40,7 +40,7 @@ impl Phase {
     }
 
     /// Whether the shutdown has begun.
-    pub fn is_leaving(self) -> bool {
+    pub fn is_draining(self) -> bool {
         self >= Self::Announcing
     }
 }
@@ -65,7 +65,7 @@ pub struct Lifecycle(Arc<Inner>);
 struct Inner {
     life: watch::Sender<Life>,
     /// Checked on every request, where reading `life` would take a lock.
-    leaving: AtomicBool,
+    draining: AtomicBool,
     authenticator: Option<Authenticator>,
 }
 
@@ -80,8 +80,8 @@ impl Lifecycle {
     pub fn new(authenticator: Option<Authenticator>) -> Self {
         let phase = Phase::Starting;
         let life = Life { phase, since: Instant::now(), cause: None, requested_by: None };
-        let leaving = AtomicBool::new(false);
-        Self(Arc::new(Inner { life: watch::Sender::new(life), leaving, authenticator }))
+        let draining = AtomicBool::new(false);
+        Self(Arc::new(Inner { life: watch::Sender::new(life), draining, authenticator }))
     }
 
     /// Why the gateway has never been able to check credentials.
@@ -113,7 +113,7 @@ impl Lifecycle {
         self.0.life.send_if_modified(|life| {
             let forward = life.phase < phase;
             if forward {
-                self.0.leaving.store(phase.is_leaving(), Ordering::Release);
+                self.0.draining.store(phase.is_draining(), Ordering::Release);
                 life.phase = phase;
                 life.since = Instant::now();
                 life.cause = life.cause.take().or_else(|| cause.map(str::to_owned));
@@ -125,7 +125,7 @@ impl Lifecycle {
     /// Requests a shutdown. Returns `false` if one was already requested or has begun.
     pub fn request_shutdown(&self, requested_by: &str) -> bool {
         self.0.life.send_if_modified(|life| {
-            let first = life.requested_by.is_none() && !life.phase.is_leaving();
+            let first = life.requested_by.is_none() && !life.phase.is_draining();
             if first {
                 life.requested_by = Some(requested_by.to_owned());
             }
@@ -154,8 +154,8 @@ impl Lifecycle {
     }
 
     /// Whether the shutdown has begun.
-    pub fn is_leaving(&self) -> bool {
-        self.0.leaving.load(Ordering::Acquire)
+    pub fn is_draining(&self) -> bool {
+        self.0.draining.load(Ordering::Acquire)
     }
 
     /// When the phase began.
@@ -178,10 +178,10 @@ mod tests {
         let lifecycle = Lifecycle::default();
         assert_eq!(lifecycle.phase(), Phase::Starting);
         lifecycle.started();
-        assert!(!lifecycle.is_leaving());
+        assert!(!lifecycle.is_draining());
         lifecycle.announce("SIGTERM");
         lifecycle.started();
-        assert!(lifecycle.is_leaving());
+        assert!(lifecycle.is_draining());
         lifecycle.drain("other");
         lifecycle.started();
         assert_eq!(

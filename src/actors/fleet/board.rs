@@ -24,7 +24,7 @@ pub struct Listeners {
 pub(super) struct FleetState {
     pub(super) view: watch::Sender<Arc<FleetView>>,
     pub(super) listeners: ArcSwapOption<Listeners>,
-    pub(super) leaving: AtomicBool,
+    pub(super) draining: AtomicBool,
     /// Stays true in a gateway without a monitoring port, where nothing judges its readiness.
     pub(super) ready: AtomicBool,
     /// Whether the actor is idle and must be woken by the next client.
@@ -39,7 +39,7 @@ impl FleetState {
         Self {
             view: watch::Sender::new(Arc::new(view)),
             listeners: ArcSwapOption::empty(),
-            leaving: AtomicBool::new(false),
+            draining: AtomicBool::new(false),
             ready: AtomicBool::new(true),
             idle: AtomicBool::new(false),
             announced: AtomicU64::new(0),

@@ -107,13 +107,13 @@ impl FleetHandle {
 
     /// Announces that this gateway is shutting down.
     pub fn leave(&self) {
-        self.board.leaving.store(true, Relaxed);
+        self.board.draining.store(true, Relaxed);
         (self.refresh)();
     }
 
     /// Whether this gateway has announced that it is shutting down.
-    pub(crate) fn is_leaving(&self) -> bool {
-        self.board.leaving.load(Relaxed)
+    pub(crate) fn is_draining(&self) -> bool {
+        self.board.draining.load(Relaxed)
     }
 
     /// A broker's rack according to `fleet.broker_racks`.

@@ -228,7 +228,7 @@ impl FleetParts {
             version: beegate_runtime::build_id::get().to_owned(),
             started: (self.started + wall_offset).0,
             sequence: 0,
-            draining: self.board.leaving.load(Relaxed) || !self.board.ready.load(Relaxed),
+            draining: self.board.draining.load(Relaxed) || !self.board.ready.load(Relaxed),
             load: Load {
                 connections: usage.connections(Frontend::Grpc).staying(),
                 streams: total(usage.streams.load(Relaxed)),

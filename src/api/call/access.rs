@@ -1,5 +1,5 @@
 //! Gathers the facts of a call for the access rules, and records what they decide. Every frontend
-//! asks through [`Asker::check`].
+//! asks through [`Requester::check`].
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::kind::CallKind;
 use super::large::offload_if_large;
 use super::lookups::{Charge, Lookup, NO_GROUPS, NO_RESPONSE, Need};
 use beegate_access::{
-    Decision, Definition, Doubt, Names, Refusal, Request, RuleSet, SessionUser, deployed_ids,
+    Decision, Definition, Names, Refusal, Request, RuleSet, SessionUser, UnknownFact, deployed_ids,
 };
 use beegate_actors::gateway::{Cause, Gateway, SessionHandle};
 use beegate_error::GatewayError;
@@ -27,51 +27,51 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{DeploymentRecord, JobRecord, Record as _};
 
-pub(crate) const NO_PROCESS_ID: Doubt = Doubt(
+pub(crate) const NO_PROCESS_ID: UnknownFact = UnknownFact(
     "The rules need the process id, which this call does not have. Create the instance with \
      processDefinitionId, or bpmnProcessId in gRPC, and no key.",
 );
-pub(crate) const NO_RESOURCE_ID: Doubt = Doubt(
+pub(crate) const NO_RESOURCE_ID: UnknownFact = UnknownFact(
     "The rules need the resource's id, which is known only for a process that the cluster's REST \
      API shows this caller. Send the deletion as a caller that a rule without `names` allows.",
 );
-const NO_CALLER: Doubt = Doubt(
+const NO_CALLER: UnknownFact = UnknownFact(
     "The rules need to know who calls, but the gateway has no name for this caller. Send \
      credentials with a name in an Authorization header.",
 );
-const NO_TENANTS: Doubt = Doubt(
+const NO_TENANTS: UnknownFact = UnknownFact(
     "The rules need the call's tenants, which are not known. Send a call that names its tenant, \
      with credentials in an Authorization header.",
 );
 
 /// What a call asks for.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked<'a> {
+pub(crate) struct AccessRequest<'a> {
     pub(crate) operation: AccessOperation,
     pub(crate) names: Names<'a>,
     /// The tenants that it names, without their physical tenant. If none, the caller's count.
     pub(crate) tenants: Names<'a>,
-    pub(crate) bytes: Result<u64, Doubt>,
+    pub(crate) bytes: Result<u64, UnknownFact>,
     /// The key that it has in place of a name, if that may be a process definition's.
     pub(crate) definition: Option<i64>,
 }
 
-impl Asked<'_> {
+impl AccessRequest<'_> {
     /// A call that names nothing.
-    pub(crate) fn plain(operation: AccessOperation, bytes: Result<u64, Doubt>) -> Self {
+    pub(crate) fn plain(operation: AccessOperation, bytes: Result<u64, UnknownFact>) -> Self {
         Self { operation, names: Ok(Vec::new()), tenants: Ok(Vec::new()), bytes, definition: None }
     }
 }
 
 /// Who asks, and in which physical tenant.
 #[derive(Clone, Copy)]
-pub(crate) struct Asker<'a> {
+pub(crate) struct Requester<'a> {
     /// The gateway of the physical tenant for which the caller was authenticated.
     pub(crate) gateway: &'a Gateway,
     /// `None` if only the cluster knows it.
     pub(crate) caller: Option<&'a Caller>,
     /// The user of a browser's session, in place of `caller`, or why it is not known.
-    pub(crate) session: Option<Result<&'a SessionUser, Doubt>>,
+    pub(crate) session: Option<Result<&'a SessionUser, UnknownFact>>,
     /// The physical tenant that the call goes to.
     pub(crate) physical_tenant: &'a str,
 }
@@ -84,7 +84,7 @@ pub(crate) struct Denial {
     call: String,
 }
 
-impl<'a> Asker<'a> {
+impl<'a> Requester<'a> {
     pub(crate) fn new(gateway: &'a Gateway, caller: &'a Caller) -> Self {
         let physical_tenant = gateway.physical_tenant();
         Self { gateway, caller: Some(caller), session: None, physical_tenant }
@@ -94,14 +94,14 @@ impl<'a> Asker<'a> {
     ///
     /// # Errors
     /// [`GatewayError::AccessDenied`].
-    pub(crate) fn check(self, asked: Asked<'_>) -> Result<(), GatewayError> {
-        self.denial(asked).map_or(Ok(()), |denial| Err(denial.record(self.gateway)))
+    pub(crate) fn check(self, requested: AccessRequest<'_>) -> Result<(), GatewayError> {
+        self.denial(requested).map_or(Ok(()), |denial| Err(denial.record(self.gateway)))
     }
 
     /// Applies the rules, and records only their reports.
-    pub(crate) fn denial(self, asked: Asked<'_>) -> Option<Denial> {
+    pub(crate) fn denial(self, requested: AccessRequest<'_>) -> Option<Denial> {
         let rules = self.gateway.access().rules();
-        let request = self.request(asked, &rules);
+        let request = self.request(requested, &rules);
         let Decision { reported_by, refusal, .. } = rules.decide(&request, wall());
         for rule in reported_by {
             report(self.gateway, &rules, rule, &request);
@@ -111,9 +111,9 @@ impl<'a> Asker<'a> {
     }
 
     /// What the rules say about a call, as far as it is known. It records nothing.
-    pub(crate) fn preview(self, asked: &Asked<'_>) -> Decision {
+    pub(crate) fn preview(self, requested: &AccessRequest<'_>) -> Decision {
         let rules = self.gateway.access().rules();
-        rules.decide(&self.request(asked.clone(), &rules), wall())
+        rules.decide(&self.request(requested.clone(), &rules), wall())
     }
 
     /// Replaces a definition's key by its process id, if that may spare the call a refusal or a
@@ -123,32 +123,32 @@ impl<'a> Asker<'a> {
     /// [`GatewayError::QuotaExceeded`].
     pub(crate) async fn name_definition(
         self,
-        asked: &mut Asked<'_>,
+        requested: &mut AccessRequest<'_>,
         lookup: Lookup<'_>,
         charge: &mut Charge<'_>,
     ) -> Result<(), GatewayError> {
-        let Some(key) = asked.definition else { return Ok(()) };
-        let Decision { reported_by, refusal, lacks_names, .. } = self.preview(asked);
+        let Some(key) = requested.definition else { return Ok(()) };
+        let Decision { reported_by, refusal, lacks_names, .. } = self.preview(requested);
         if !lacks_names || (refusal.is_none() && reported_by.is_empty()) {
             return Ok(());
         }
         // An API without authentication would show the definitions of every tenant.
-        let tenants = asked.tenants.clone().and_then(|named| self.tenants(named));
+        let tenants = requested.tenants.clone().and_then(|named| self.tenants(named));
         let is_in_reach = |it: &Definition| {
             let tenant = self.written(it.tenant.as_str().into());
             tenants.as_ref().ok().is_none_or(|tenants| tenants.contains(&tenant))
         };
-        let is_deletion = asked.operation == AccessOperation::Deploy;
+        let is_deletion = requested.operation == AccessOperation::Deploy;
         let need = match refusal {
             None => Need::Report,
             Some(_) if is_deletion => Need::Deletion,
             Some(_) => Need::Creation,
         };
-        asked.names = match lookup.definition(key, is_in_reach, need, charge).await? {
+        requested.names = match lookup.definition(key, is_in_reach, need, charge).await? {
             Ok(found) => Ok(vec![found.process_id.clone().into()]),
             // The key need not be a process's.
-            Err(doubt) if is_deletion && doubt != NO_RESPONSE => Err(NO_RESOURCE_ID),
-            Err(doubt) => Err(doubt),
+            Err(unknown) if is_deletion && unknown != NO_RESPONSE => Err(NO_RESOURCE_ID),
+            Err(unknown) => Err(unknown),
         };
         Ok(())
     }
@@ -170,31 +170,31 @@ impl<'a> Asker<'a> {
         if is_exempt(command).map_err(unreadable)? {
             return Ok(None);
         }
-        let mut asked = of_command(command, bytes).map_err(unreadable)?;
+        let mut requested = of_command(command, bytes).map_err(unreadable)?;
         if command.kind == CommandKind::Deploy && self.gateway.access().rules().needs_deployed_ids()
         {
             let record = command.value.clone();
             let read = move || ids_in_deployment(&record).map_err(unreadable);
-            asked.names = offload_if_large(command.value.len(), read).await?;
+            requested.names = offload_if_large(command.value.len(), read).await?;
         }
         let mut charge = Charge::new(session);
-        self.name_definition(&mut asked, lookup, &mut charge).await?;
-        let denial = self.denial(asked);
+        self.name_definition(&mut requested, lookup, &mut charge).await?;
+        let denial = self.denial(requested);
         if denial.is_none() || has_key {
             charge.refund();
         }
         Ok(denial)
     }
 
-    fn request(self, asked: Asked<'a>, rules: &RuleSet) -> Request<'a> {
-        let Asked { operation, names, tenants, bytes, definition } = asked;
+    fn request(self, requested: AccessRequest<'a>, rules: &RuleSet) -> Request<'a> {
+        let AccessRequest { operation, names, tenants, bytes, definition } = requested;
         let (name, groups) = match (self.caller, self.session) {
             (Some(caller), _) => {
                 let groups = rules.has_groups().then(|| caller.groups()).flatten();
                 (caller.name().ok_or(NO_CALLER), groups.ok_or(NO_GROUPS))
             }
             (None, Some(Ok(user))) => (Ok(&user.name), user.groups.as_deref().map_err(|it| *it)),
-            (None, Some(Err(doubt))) => (Err(doubt), Err(doubt)),
+            (None, Some(Err(unknown))) => (Err(unknown), Err(unknown)),
             (None, None) => (Err(NO_CALLER), Err(NO_GROUPS)),
         };
         Request {
@@ -232,12 +232,12 @@ impl<'a> Asker<'a> {
 
 /// Whether the rules let a caller take jobs of this type and tenant now. It records nothing.
 pub(crate) fn may_work(gateway: &Gateway, caller: &Caller, job_type: &str, tenant: &str) -> bool {
-    let asked = Asked {
+    let requested = AccessRequest {
         names: Ok(vec![job_type.into()]),
         tenants: Ok(vec![tenant.into()]),
-        ..Asked::plain(AccessOperation::Work, Ok(0))
+        ..AccessRequest::plain(AccessOperation::Work, Ok(0))
     };
-    Asker::new(gateway, caller).preview(&asked).refusal.is_none()
+    Requester::new(gateway, caller).preview(&requested).refusal.is_none()
 }
 
 /// Over REST, one command changes a job's timeout, its retries and its priority.
@@ -248,11 +248,11 @@ fn is_exempt(command: &Command) -> Result<bool, DecodeError> {
     Ok(JobRecord::from_bytes(&command.value)?.changed_attributes == ["timeout"])
 }
 
-fn of_command(command: &Command, bytes: usize) -> Result<Asked<'_>, DecodeError> {
+fn of_command(command: &Command, bytes: usize) -> Result<AccessRequest<'_>, DecodeError> {
     let text = |name| account::text(Reader::new(&command.value), name);
-    let mut asked = Asked::plain(AccessOperation::of(command.kind), Ok(bytes as u64));
+    let mut requested = AccessRequest::plain(AccessOperation::of(command.kind), Ok(bytes as u64));
     let value_type = command.kind.value_type();
-    asked.names = match value_type {
+    requested.names = match value_type {
         // With an id, brokers ignore the key.
         ValueType::ProcessInstanceCreation => match text("bpmnProcessId")? {
             "" => Err(NO_PROCESS_ID),
@@ -266,23 +266,25 @@ fn of_command(command: &Command, bytes: usize) -> Result<Asked<'_>, DecodeError>
         _ => Ok(Vec::new()),
     };
     let key = match value_type {
-        ValueType::ProcessInstanceCreation if asked.names.is_err() => Some("processDefinitionKey"),
+        ValueType::ProcessInstanceCreation if requested.names.is_err() => {
+            Some("processDefinitionKey")
+        }
         ValueType::ResourceDeletion => Some("resourceKey"),
         _ => None,
     };
     if let Some(name) = key
         && let Some(mut key) = Reader::new(&command.value).property(name)?
     {
-        asked.definition = Some(key.int()?).filter(|key| *key >= 0);
+        requested.definition = Some(key.int()?).filter(|key| *key >= 0);
     }
     if command.kind.names_tenant() || value_type == ValueType::Tenant {
         let tenant = text("tenantId")?;
         // A global cluster variable has no tenant.
         if !tenant.is_empty() || value_type != ValueType::ClusterVariable {
-            asked.tenants = Ok(vec![tenant.into()]);
+            requested.tenants = Ok(vec![tenant.into()]);
         }
     }
-    Ok(asked)
+    Ok(requested)
 }
 
 fn ids_in_deployment(record: &Bytes) -> Result<Names<'static>, DecodeError> {
@@ -290,7 +292,7 @@ fn ids_in_deployment(record: &Bytes) -> Result<Names<'static>, DecodeError> {
     for file in DeploymentRecord::from_bytes(record)?.resources {
         match deployed_ids(&file.resource_name, &file.resource.0) {
             Ok(ids) => names.extend(ids.into_iter().map(Cow::Owned)),
-            Err(doubt) => return Ok(Err(doubt)),
+            Err(unknown) => return Ok(Err(unknown)),
         }
     }
     Ok(Ok(names))
@@ -298,8 +300,8 @@ fn ids_in_deployment(record: &Bytes) -> Result<Names<'static>, DecodeError> {
 
 impl Denial {
     /// Whether a call whose facts are all known might pass.
-    pub(crate) fn has_doubt(&self) -> bool {
-        self.refusal.has_doubt
+    pub(crate) fn lacks_fact(&self) -> bool {
+        self.refusal.lacks_fact
     }
 
     /// Counts, logs and audits it, and returns the caller's error.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::access::{Asker, Denial};
+use super::access::{Denial, Requester};
 use super::account;
 use super::caller::Caller;
 use super::idempotency;
@@ -122,8 +122,8 @@ async fn check_access(
     key: Option<&[u8]>,
     call: &Context<'_>,
 ) -> Result<Option<Reply>, GatewayError> {
-    let asker = Asker::new(call.gateway, call.caller);
-    match asker
+    let requester = Requester::new(call.gateway, call.caller);
+    match requester
         .denial_of_command(command, call.size, key.is_some(), call.lookup(), call.session)
         .await?
     {

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::{interval, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::access::{Asked, Asker, Denial};
+use super::access::{AccessRequest, Denial, Requester};
 use super::caller::Caller;
 use super::fields::TENANT_FILTER;
 use beegate_actors::gateway::{Gateway, JobDeliveries, JobDelivery, SessionHandle};
@@ -207,10 +207,10 @@ impl JobAccess {
         if rules.rules().is_empty() {
             return;
         }
-        let denial = Asker::new(&self.gateway, &self.caller).denial(Asked {
+        let denial = Requester::new(&self.gateway, &self.caller).denial(AccessRequest {
             names: Ok(vec![Cow::from(&self.job_type)]),
             tenants: Ok(self.tenants.iter().map(Cow::from).collect()),
-            ..Asked::plain(AccessOperation::Work, Ok(self.bytes))
+            ..AccessRequest::plain(AccessOperation::Work, Ok(self.bytes))
         });
         if let Some(denial) = denial.as_ref().filter(|_| !was_refused) {
             // A stream counts again for each period in which it is withheld.

@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::account::text;
 use super::caller::Caller;
-use beegate_access::{Definition, Doubt, Scope, SessionUser};
+use beegate_access::{Definition, Scope, SessionUser, UnknownFact};
 use beegate_actors::gateway::{Gateway, OpenCall, SessionHandle};
 use beegate_auth::{ClusterReader, Refusal, caller_header};
 use beegate_config::{AuthenticationMode, Config};
@@ -45,45 +45,46 @@ const QUEUES: usize = 16;
 /// Concurrent requests of each queue.
 const RUNNING_MAX: usize = 4;
 
-const NO_API: Doubt = Doubt(
+const NO_API: UnknownFact = UnknownFact(
     "The rules need the process id of this key. The gateway can read it only from Camunda 8.8 or \
      later, with `rest.reads_from`. Create an instance by its process id instead.",
 );
-const NOT_SHOWN: Doubt = Doubt(
+const NOT_SHOWN: UnknownFact = UnknownFact(
     "The rules need the process id of this key, but the cluster's REST API shows this caller no \
      such process. Check the key, its tenant, and the permission READ_PROCESS_DEFINITION.",
 );
-pub(super) const NO_RESPONSE: Doubt = Doubt(
+pub(super) const NO_RESPONSE: UnknownFact = UnknownFact(
     "The rules need the process id of this key, but the cluster's REST API does not respond. Try \
      again later.",
 );
-const OTHER_AUTHORITY: Doubt = Doubt(
+const OTHER_AUTHORITY: UnknownFact = UnknownFact(
     "The rules need to know who calls. The gateway identifies a browser's session only if \
      `authentication.mode` is `cluster`, because the cluster may name its user differently from \
      the gateway. Send credentials in an Authorization header.",
 );
-pub(super) const NO_GROUPS: Doubt = Doubt(
+pub(super) const NO_GROUPS: UnknownFact = UnknownFact(
     "The rules need the caller's groups, which are not known. Send a token or password whose \
      groups the identity provider or the cluster lists.",
 );
-const GROUPS_OF_CLAIM: Doubt = Doubt(
+const GROUPS_OF_CLAIM: UnknownFact = UnknownFact(
     "The rules need the caller's groups, which `authentication.groups_claim` takes from a token, \
      and a browser's session has none. Send a token in an Authorization header.",
 );
-pub(crate) const SESSION_REJECTED: Doubt =
-    Doubt("The rules need to know who calls, but the cluster rejects this session. Log in again.");
-const NO_USER: Doubt = Doubt(
+pub(crate) const SESSION_REJECTED: UnknownFact = UnknownFact(
+    "The rules need to know who calls, but the cluster rejects this session. Log in again.",
+);
+const NO_USER: UnknownFact = UnknownFact(
     "The rules need to know who calls, but the cluster's /v2/authentication/me names no user for \
      this session. That needs a secured cluster of Camunda 8.8 or later. Send credentials in an \
      Authorization header.",
 );
-const NO_VERDICT: Doubt = Doubt(
+const NO_VERDICT: UnknownFact = UnknownFact(
     "The rules need to know who calls, but the cluster's /v2/authentication/me does not respond. \
      Try again later.",
 );
 
 /// What a lookup has found, or why the rules must do without it.
-pub(crate) type Answer<T> = Result<Arc<T>, Doubt>;
+pub(crate) type Answer<T> = Result<Arc<T>, UnknownFact>;
 
 /// The quota that one call pays for all its lookups.
 pub(crate) struct Charge<'a> {
@@ -226,7 +227,7 @@ async fn read_user(
     reader: &ClusterReader,
     cookie: Cookie<'_>,
     config: &Config,
-) -> Result<SessionUser, Doubt> {
+) -> Result<SessionUser, UnknownFact> {
     let shown = match reader.session(cookie.header, cookie.physical_tenant).await {
         Ok(shown) => shown,
         Err(Refusal::Rejected) => return Err(SESSION_REJECTED),
@@ -313,7 +314,7 @@ impl Lookup<'_> {
         self,
         reader: &ClusterReader,
         key: i64,
-    ) -> Result<Option<Arc<Definition>>, Doubt> {
+    ) -> Result<Option<Arc<Definition>>, UnknownFact> {
         let Self { lookups, gateway, caller, login } = self;
         let scope = self.scope();
         let definitions = &gateway.access().definitions;

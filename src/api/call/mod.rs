@@ -14,7 +14,7 @@
 //! | The brokers support its fields | [`VersionedFields::apply`] | the cluster's release |
 //! | Its idempotency key is clear, and it is no claim | [`idempotency`] | `idempotency.enabled` |
 //! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
-//! | No access rule refuses it | [`access::Asker`], [`lookups`], [`JobAccess`] | `access.rules` |
+//! | No access rule refuses it | [`access::Requester`], [`lookups`], [`JobAccess`] | `access.rules` |
 //! | If it awaits a result, it leaves memory for other calls | [`execute()`] | `limits.request_bytes` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | With an idempotency key, it has that key's claim | `actors::idempotency` | `idempotency.ttl` |

@@ -7,18 +7,18 @@ use super::endpoint::{Body, Endpoint};
 use super::exchange::Exchange;
 use super::request::body::announced_length;
 use crate::call::CallKind;
-use crate::call::access::{Asked, Asker};
+use crate::call::access::{AccessRequest, Requester};
 use crate::call::lookups::{Login, Lookup};
-use beegate_access::{Doubt, Names};
+use beegate_access::{Names, UnknownFact};
 use beegate_error::GatewayError;
 use beegate_model::AccessOperation::Operate;
 use beegate_model::{AccessOperation, Command};
 
-pub(super) const NO_SIZE: Doubt = Doubt(
+pub(super) const NO_SIZE: UnknownFact = UnknownFact(
     "The rules need the request's size. Send it with a Content-Length, and without compression.",
 );
 
-pub(super) const NOT_READ: Doubt = Doubt(
+pub(super) const NOT_READ: UnknownFact = UnknownFact(
     "The rules need to know what this request does, but it is forwarded, and the gateway cannot \
      read it. Send it to /v2 with an Authorization header, or as plain JSON in UTF-8 with no field \
      twice.",
@@ -38,7 +38,9 @@ pub(super) fn check_endpoint(
     }
     let operation = endpoint.operation();
     match operation.access.filter(|_| !operation.is_exempt) {
-        Some(access) => asker(exchange).check(Asked::plain(access, Ok(body.len() as u64))),
+        Some(access) => {
+            requester(exchange).check(AccessRequest::plain(access, Ok(body.len() as u64)))
+        }
         None => Ok(()),
     }
 }
@@ -51,7 +53,10 @@ pub(super) fn check_documents(exchange: &Exchange<'_>, endpoint: &'static Endpoi
     let length = announced_length(exchange.request.headers());
     let bytes = if endpoint.body == Body::Upload { length.ok_or(NO_SIZE) } else { Ok(0) };
     let operation = endpoint.operation().access.unwrap_or(Operate);
-    asker(exchange).check(Asked { tenants: in_query(exchange), ..Asked::plain(operation, bytes) })
+    requester(exchange).check(AccessRequest {
+        tenants: in_query(exchange),
+        ..AccessRequest::plain(operation, bytes)
+    })
 }
 
 /// Checks a command that is left to the cluster's REST API, and that the gateway may not understand.
@@ -64,25 +69,25 @@ pub(super) async fn check_left_command(
     if !has_rules(exchange) || endpoint.kind().is_exempt() {
         return Ok(());
     }
-    let asker = asker(exchange);
+    let requester = requester(exchange);
     let Some(command) = command else {
         let operation = endpoint.kind().operation("", "").access.unwrap_or(Operate);
-        return asker.check(unread(operation, Ok(body.len() as u64)));
+        return requester.check(unread(operation, Ok(body.len() as u64)));
     };
     let lookup = lookup(exchange, Login::Header(exchange.authorization()));
     let session = exchange.session()?;
-    let denial = asker.denial_of_command(command, body.len(), false, lookup, &session).await?;
-    denial.map_or(Ok(()), |denial| Err(denial.record(asker.gateway)))
+    let denial = requester.denial_of_command(command, body.len(), false, lookup, &session).await?;
+    denial.map_or(Ok(()), |denial| Err(denial.record(requester.gateway)))
 }
 
 pub(super) fn has_rules(exchange: &Exchange<'_>) -> bool {
     exchange.frontend.gateway.access().has_rules()
 }
 
-pub(super) fn asker<'a>(exchange: &'a Exchange<'_>) -> Asker<'a> {
+pub(super) fn requester<'a>(exchange: &'a Exchange<'_>) -> Requester<'a> {
     let gateway = exchange.gateway();
     let physical_tenant = gateway.physical_tenant();
-    Asker { gateway, caller: exchange.known_caller(), session: None, physical_tenant }
+    Requester { gateway, caller: exchange.known_caller(), session: None, physical_tenant }
 }
 
 pub(super) fn lookup<'a>(exchange: &'a Exchange<'_>, login: Login<'a>) -> Lookup<'a> {
@@ -91,8 +96,15 @@ pub(super) fn lookup<'a>(exchange: &'a Exchange<'_>, login: Login<'a>) -> Lookup
 }
 
 /// A request of which only the operation is known.
-pub(super) fn unread(operation: AccessOperation, bytes: Result<u64, Doubt>) -> Asked<'static> {
-    Asked { names: Err(NOT_READ), tenants: Err(NOT_READ), ..Asked::plain(operation, bytes) }
+pub(super) fn unread(
+    operation: AccessOperation,
+    bytes: Result<u64, UnknownFact>,
+) -> AccessRequest<'static> {
+    AccessRequest {
+        names: Err(NOT_READ),
+        tenants: Err(NOT_READ),
+        ..AccessRequest::plain(operation, bytes)
+    }
 }
 
 /// The tenants in the query, as documents and Tasklist take them.

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::access::{Checked, NO_SIZE, NOT_READ, asker, has_rules, in_query, lookup, unread};
+use super::access::{Checked, NO_SIZE, NOT_READ, has_rules, in_query, lookup, requester, unread};
 use super::endpoint::MULTIPART;
 use super::exchange::Exchange;
 use super::forward::operation::{is_of_application, plainest};
@@ -24,11 +24,11 @@ use super::request::body::announced_length;
 use super::request::media;
 use super::response::rejection::Rejection;
 use super::router::Found;
-use crate::call::access::{Asked, Asker, NO_PROCESS_ID, NO_RESOURCE_ID};
+use crate::call::access::{AccessRequest, NO_PROCESS_ID, NO_RESOURCE_ID, Requester};
 use crate::call::lookups::{Charge, Cookie, Login, SESSION_REJECTED};
 use crate::call::{CallKind, offload_if_large};
 use crate::physical_tenant;
-use beegate_access::{Decision, Doubt, Names};
+use beegate_access::{Decision, Names, UnknownFact};
 use beegate_auth::Refusal;
 use beegate_error::GatewayError;
 use beegate_model::AccessOperation::{Operate, Read, Start};
@@ -50,7 +50,7 @@ pub(super) async fn check_own_mcp(exchange: &Exchange<'_>, body: &Bytes) -> Chec
     if offload_if_large(body.len(), read).await? {
         return Ok(());
     }
-    asker(exchange).check(Asked::plain(Read, Ok(body.len() as u64)))
+    requester(exchange).check(AccessRequest::plain(Read, Ok(body.len() as u64)))
 }
 
 /// Whether a forwarded request's body should be read first. Uploads may have any size.
@@ -87,7 +87,7 @@ async fn check_each(
     let all = asked_of_cluster(exchange, target, body).await?;
     let physical_tenant =
         physical_tenant::named_in(&target.path).unwrap_or(DEFAULT_PHYSICAL_TENANT);
-    let mut asker = Asker { physical_tenant, ..asker(exchange) };
+    let mut requester = Requester { physical_tenant, ..requester(exchange) };
     let header = if exchange.is_session { cookies(exchange.request) } else { Vec::new() };
     let cookie =
         Cookie { header: &header, physical_tenant: physical_tenant::written_in(&target.path) };
@@ -95,38 +95,40 @@ async fn check_each(
     let session = exchange.session()?;
     let mut charge = Charge::new(&session);
     let mut user = None;
-    let needs_user = |asked| {
-        let Decision { reported_by, refusal, lacks_caller, .. } = asker.preview(asked);
+    let needs_user = |requested| {
+        let Decision { reported_by, refusal, lacks_caller, .. } = requester.preview(requested);
         lacks_caller && (refusal.is_some() || !reported_by.is_empty())
     };
-    if exchange.is_session && asker.caller.is_none() && all.iter().any(needs_user) {
+    if exchange.is_session && requester.caller.is_none() && all.iter().any(needs_user) {
         let peer = exchange.client().peer.map(|peer| peer.ip());
         let client = current(|call| call?.forwarded_for).or(peer);
         let lookups = &exchange.frontend.lookups;
-        let answer = lookups.session(asker.gateway, cookie, client, &mut charge).await?;
+        let answer = lookups.session(requester.gateway, cookie, client, &mut charge).await?;
         match &answer {
             Ok(found) => note(|note| note.principal = Some(Arc::clone(&found.name))),
             // After a 401, a web application ends its session. An outage must not cause that.
-            Err(doubt) => needs_login = (*doubt == SESSION_REJECTED).then_some(Refusal::Rejected),
+            Err(unknown) => {
+                needs_login = (*unknown == SESSION_REJECTED).then_some(Refusal::Rejected)
+            }
         }
         user = Some(answer);
     }
-    asker.session = user.as_ref().map(|user| user.as_deref().map_err(|doubt| *doubt));
+    requester.session = user.as_ref().map(|user| user.as_deref().map_err(|unknown| *unknown));
     // For any other physical tenant, the gateway would not notice a restore.
-    let may_look_up = physical_tenant == &**asker.gateway.physical_tenant()
-        && (exchange.is_session || asker.caller.is_some());
+    let may_look_up = physical_tenant == &**requester.gateway.physical_tenant()
+        && (exchange.is_session || requester.caller.is_some());
     let login = match exchange.is_session {
         true => Login::Session(cookie),
         false => Login::Header(exchange.authorization()),
     };
-    for mut asked in all {
+    for mut requested in all {
         if may_look_up {
-            asker.name_definition(&mut asked, lookup(exchange, login), &mut charge).await?;
+            requester.name_definition(&mut requested, lookup(exchange, login), &mut charge).await?;
         }
-        let Some(denial) = asker.denial(asked) else { continue };
-        // Clients log in, or renew their token, only after a 401. That helps only against a doubt.
-        let login = needs_login.filter(|_| denial.has_doubt());
-        let error = denial.record(asker.gateway);
+        let Some(denial) = requester.denial(requested) else { continue };
+        // Clients log in, or renew their token, only after a 401. That can only supply a fact.
+        let login = needs_login.filter(|_| denial.lacks_fact());
+        let error = denial.record(requester.gateway);
         return Err(login.map_or_else(|| error.into(), Rejection::Unauthenticated));
     }
     charge.refund();
@@ -142,7 +144,7 @@ async fn asked_of_cluster(
     exchange: &Exchange<'_>,
     target: &Target,
     body: &RequestBody,
-) -> Result<Vec<Asked<'static>>, GatewayError> {
+) -> Result<Vec<AccessRequest<'static>>, GatewayError> {
     let Exchange { request, frontend, .. } = *exchange;
     let mut encodings = request.headers().get_all(CONTENT_ENCODING);
     let is_compressed = encodings.any(|encoding| encoding != "identity");
@@ -161,19 +163,19 @@ async fn asked_of_cluster(
         return offload_if_large(json.len(), move || Ok(of_mcp(&json, is_cluster, bytes))).await;
     }
     let operation = target.operation.access.unwrap_or(Operate);
-    let plain = Asked::plain(operation, bytes);
+    let plain = AccessRequest::plain(operation, bytes);
     let Some(row) =
         frontend.router.lookup_relative(&target.method, target.path.trim_end_matches('/'))
     else {
         return Ok(of_unknown_route(exchange, target, plain));
     };
     if let Some(tenant) = in_path(&row) {
-        return Ok(vec![Asked { tenants: Ok(vec![tenant]), ..plain }]);
+        return Ok(vec![AccessRequest { tenants: Ok(vec![tenant]), ..plain }]);
     }
     let CallKind::Command(kind) = row.endpoint.kind() else { return Ok(vec![plain]) };
     if kind == CommandKind::DeleteResource {
         let definition = row.variables[0].and_then(|(_, key)| key_of(key));
-        return Ok(vec![Asked { names: Err(NO_RESOURCE_ID), definition, ..plain }]);
+        return Ok(vec![AccessRequest { names: Err(NO_RESOURCE_ID), definition, ..plain }]);
     }
     offload_if_large(json.len(), move || Ok(Vec::from_iter(of_command(kind, &json, plain)))).await
 }
@@ -186,23 +188,25 @@ fn in_path(row: &Found<'_>) -> Option<Cow<'static, str>> {
 fn of_unknown_route(
     exchange: &Exchange<'_>,
     target: &Target,
-    plain: Asked<'static>,
-) -> Vec<Asked<'static>> {
+    plain: AccessRequest<'static>,
+) -> Vec<AccessRequest<'static>> {
     if !target.operation.changes {
         return vec![plain];
     }
     if plain.operation != Operate {
-        let mut asked = vec![match plain.operation {
-            Start => Asked { names: started(&target.path), tenants: in_query(exchange), ..plain },
-            _ => Asked { names: Err(NO_RESOURCE_ID), ..plain },
+        let mut requested = vec![match plain.operation {
+            Start => {
+                AccessRequest { names: started(&target.path), tenants: in_query(exchange), ..plain }
+            }
+            _ => AccessRequest { names: Err(NO_RESOURCE_ID), ..plain },
         }];
         // Any other path only ends like a start or a deletion.
         if !is_of_application(&target.path) {
-            asked.push(Asked::plain(Operate, plain.bytes));
+            requested.push(AccessRequest::plain(Operate, plain.bytes));
         } else {
-            asked[0].definition = process_in(&target.path).and_then(key_of);
+            requested[0].definition = process_in(&target.path).and_then(key_of);
         }
-        return asked;
+        return requested;
     }
     let path = plainest(&target.path);
     let in_v2 = path.find("/v2/").map_or("", |start| &path[start..]);
@@ -249,7 +253,11 @@ struct Fields {
 }
 
 /// Adds what the body of a command names. `None` if it only changes a job's timeout.
-fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<Asked<'static>> {
+fn of_command(
+    kind: CommandKind,
+    json: &[u8],
+    plain: AccessRequest<'static>,
+) -> Option<AccessRequest<'static>> {
     use CommandKind::{BroadcastSignal, CreateProcessInstance, EvaluateConditional, UpdateJob};
     let fields = serde_json::from_slice::<Fields>(json).ok();
     if kind == UpdateJob
@@ -279,7 +287,7 @@ fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<A
         _ => fields.name.ok_or(NOT_READ),
     };
     let tenant = fields.tenant_id.unwrap_or_default();
-    Some(Asked {
+    Some(AccessRequest {
         names: name.map(|name| vec![name.into()]),
         tenants: Ok(vec![tenant.into()]),
         definition,
@@ -288,47 +296,54 @@ fn of_command(kind: CommandKind, json: &[u8], plain: Asked<'static>) -> Option<A
 }
 
 /// The tools of any other server than the cluster's are processes, unless they are known.
-fn of_mcp(json: &[u8], is_cluster: bool, bytes: Result<u64, Doubt>) -> Vec<Asked<'static>> {
+fn of_mcp(
+    json: &[u8],
+    is_cluster: bool,
+    bytes: Result<u64, UnknownFact>,
+) -> Vec<AccessRequest<'static>> {
     let Some(messages) = calls::read(json).filter(|messages| messages.len() <= BATCH_MAX) else {
         return Vec::from([Operate, Start, Read].map(|operation| unread(operation, bytes)));
     };
-    let mut asked = Vec::new();
+    let mut requested = Vec::new();
     let mut tools = Vec::new();
     for message in messages {
         let Some(call) = message else {
-            asked.push(Asked::plain(Read, bytes));
+            requested.push(AccessRequest::plain(Read, bytes));
             continue;
         };
         match call.operation() {
             Some((_, true)) => {}
             Some((Start, _)) if is_cluster => {
                 let arguments = call.arguments.map_or("{}", |arguments| arguments.get());
-                let plain = Asked::plain(Start, bytes);
-                asked.extend(of_command(
+                let plain = AccessRequest::plain(Start, bytes);
+                requested.extend(of_command(
                     CommandKind::CreateProcessInstance,
                     arguments.as_bytes(),
                     plain,
                 ));
             }
-            Some((Read, _)) => asked.push(Asked::plain(Read, bytes)),
-            _ if is_cluster => asked.push(Asked::plain(Operate, bytes)),
+            Some((Read, _)) => requested.push(AccessRequest::plain(Read, bytes)),
+            _ if is_cluster => requested.push(AccessRequest::plain(Operate, bytes)),
             known => {
                 // The server may have this tool too, or a process with its name.
                 if known == Some((Operate, false)) {
-                    asked.push(Asked::plain(Operate, bytes));
+                    requested.push(AccessRequest::plain(Operate, bytes));
                 }
-                asked.push(Asked { names: Err(NO_PROCESS_ID), ..Asked::plain(Start, bytes) });
+                requested.push(AccessRequest {
+                    names: Err(NO_PROCESS_ID),
+                    ..AccessRequest::plain(Start, bytes)
+                });
             }
         }
         tools.push(call.name);
     }
-    let change = asked.iter().map(|it| it.operation).find(|operation| *operation != Read);
+    let change = requested.iter().map(|it| it.operation).find(|operation| *operation != Read);
     note(|note| {
         note.operation.access = Some(change.unwrap_or(Read));
-        note.operation.is_exempt = asked.is_empty();
+        note.operation.is_exempt = requested.is_empty();
         if !tools.is_empty() {
             note.name("tool", &tools.join(","));
         }
     });
-    asked
+    requested
 }

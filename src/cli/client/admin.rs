@@ -13,7 +13,7 @@ use super::options::{AdminOptions, DEFAULT_TIMEOUT, GatewayOptions};
 use super::target::{Endpoint, Sources};
 use crate::error::{CallError, execute};
 use beegate_config::Loader;
-use beegate_rest_model::Whole;
+use beegate_rest_model::WithRaw;
 
 /// A client of one gateway's admin port.
 pub(crate) struct AdminClient {
@@ -88,7 +88,7 @@ impl AdminClient {
         method: Method,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<Whole<T>, CallError> {
+    ) -> Result<WithRaw<T>, CallError> {
         let url = format!("{}{path}", self.endpoint.url());
         match self.http.json(method, &url, self.authorization.clone(), body).await {
             Err(error @ CallError::Status { status: StatusCode::UNAUTHORIZED, .. }) => {

@@ -19,7 +19,7 @@ use beegate_rest_model::explanation::ExpressionResult;
 use beegate_rest_model::items::{Instance, Items, PublishedMessage};
 use beegate_rest_model::job_status::{JobTypeStatus, JobTypes};
 use beegate_rest_model::tree::{Tree, WaitKind};
-use beegate_rest_model::{Key, Whole, object};
+use beegate_rest_model::{Key, WithRaw, object};
 
 /// Maximum number of job types in one request for their status.
 const TYPES_MAX: usize = 200;
@@ -87,7 +87,7 @@ impl Client {
     }
 
     /// Looks up an instance that may just have been started.
-    pub(crate) async fn find_instance(&self, key: Key) -> Result<Whole<Instance>, CallError> {
+    pub(crate) async fn find_instance(&self, key: Key) -> Result<WithRaw<Instance>, CallError> {
         let is_unknown = |found: &Result<_, _>| found.as_ref().is_err_and(CallError::is_not_found);
         let lookup = async || {
             let found = self.get(&format!("process-instances/{key}")).await;

@@ -14,7 +14,7 @@ use beegate_config::Loader;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::{DecisionResult, ExplainedDecision};
 use beegate_rest_model::items::Items;
-use beegate_rest_model::{Whole, object};
+use beegate_rest_model::{WithRaw, object};
 
 /// Arguments of `beegate decisions`.
 pub type DecisionsArguments = Listing<ListArguments, Action>;
@@ -56,13 +56,13 @@ async fn evaluate(arguments: &EvaluateArguments, client: &Client) -> Result<Exit
         "tenantId": tenant.named(),
     };
     let response = client.post("decision-definitions/evaluation", request.without_nulls()).await;
-    let Whole::<DecisionResult> { known: result, mut json } = match response {
+    let WithRaw::<DecisionResult> { known: result, mut json } = match response {
         Ok(response) => response,
         Err(error) => return Err(DECISIONS.unknown_id(client, error, decision, tenant).await),
     };
     let key = cell(&result.decision_evaluation_key.or(result.decision_instance_key));
     let explained = client.get(&format!("decision-evaluations/{key}/explanation")).await;
-    let explained: Option<Whole<Items<ExplainedDecision>>> =
+    let explained: Option<WithRaw<Items<ExplainedDecision>>> =
         optional(explained, "the evaluation is not explained");
     json["explanation"] = serde_json::json!(explained);
     let has_failed = result.failure_message.as_ref().is_some_and(|message| !message.is_empty());

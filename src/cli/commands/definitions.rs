@@ -15,7 +15,7 @@ use crate::output::warn;
 use beegate_config::Loader;
 use beegate_operations::{ITEMS_MAX, Rest as _};
 use beegate_rest_model::items::{Definition, Found};
-use beegate_rest_model::{Whole, object};
+use beegate_rest_model::{WithRaw, object};
 
 /// How many ids are compared with an unknown one.
 const COMPARED_MAX: usize = 1000;
@@ -69,7 +69,7 @@ impl Kind {
     pub(crate) fn list(&self, arguments: &ListArguments, loader: &Loader) -> ExitCode {
         let ListArguments { all, limit, tenant, gateway } = arguments;
         let Self { noun, plural, source, .. } = self;
-        let row = |item: &Whole<Definition>| {
+        let row = |item: &WithRaw<Definition>| {
             let Definition { id, name, version, key, .. } = &item.known;
             let version = if item.is_deleted() {
                 format!("{version} (deleted)")
@@ -139,10 +139,10 @@ impl Kind {
         all_versions: bool,
         tenant: &TenantOption,
         limit: usize,
-    ) -> Result<Found<Whole<Definition>>, CallError> {
+    ) -> Result<Found<WithRaw<Definition>>, CallError> {
         let search = async |mut filter: Value, limit| {
             filter["tenantId"] = json!(tenant.named());
-            client.search_at::<Whole<Definition>>(self.path, filter, self.id, limit).await
+            client.search_at::<WithRaw<Definition>>(self.path, filter, self.id, limit).await
         };
         if all_versions {
             return search(json!({}), limit).await;
@@ -175,12 +175,15 @@ impl Kind {
 }
 
 /// What the versions of a definition have in common.
-fn identity(item: &Whole<Definition>) -> (String, String) {
+fn identity(item: &WithRaw<Definition>) -> (String, String) {
     (item.id.clone(), item.json["tenantId"].to_string())
 }
 
 /// Keeps the newest version of each id in each tenant.
-fn newest_versions(mut items: Vec<Whole<Definition>>, limit: usize) -> Found<Whole<Definition>> {
+fn newest_versions(
+    mut items: Vec<WithRaw<Definition>>,
+    limit: usize,
+) -> Found<WithRaw<Definition>> {
     items.sort_by_cached_key(|item| (identity(item), Reverse(item.version)));
     items.dedup_by_key(|item| identity(item));
     let mut found = Found::complete(items);

@@ -20,7 +20,7 @@ use beegate_rest_model::explanation::Explanation;
 use beegate_rest_model::items::{
     Element, Incident, Instance, Job, Subscription, UserTask, Variable,
 };
-use beegate_rest_model::{Key, Object, Whole, object};
+use beegate_rest_model::{Key, Object, WithRaw, object};
 use beegate_runtime::clock::wall;
 
 /// The maximum number of local variables in the text.
@@ -42,24 +42,24 @@ struct Tool {
 #[serde(rename_all = "camelCase")]
 struct Description {
     #[serde(flatten)]
-    instance: Whole<Instance>,
-    element_instances: Vec<Whole<Element>>,
+    instance: WithRaw<Instance>,
+    element_instances: Vec<WithRaw<Element>>,
     /// Including those of called processes.
-    incidents: Vec<Whole<Incident>>,
-    jobs: Vec<Whole<Job>>,
+    incidents: Vec<WithRaw<Incident>>,
+    jobs: Vec<WithRaw<Job>>,
     /// Only beegate records them.
-    attempts: Option<Whole<Attempts>>,
-    user_tasks: Vec<Whole<UserTask>>,
-    message_subscriptions: Vec<Whole<Subscription>>,
+    attempts: Option<WithRaw<Attempts>>,
+    user_tasks: Vec<WithRaw<UserTask>>,
+    message_subscriptions: Vec<WithRaw<Subscription>>,
     variables: Object,
     local_variables: BTreeMap<Key, Object>,
     /// Only the embedded broker has one.
-    explanation: Option<Whole<Explanation>>,
+    explanation: Option<WithRaw<Explanation>>,
 }
 
 pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError> {
     let instance = client.find_instance(key).await?;
-    let explanation: Option<Whole<Explanation>> =
+    let explanation: Option<WithRaw<Explanation>> =
         if_served(client.get(&format!("process-instances/{key}/explanation")).await)?;
     if !client.json {
         print(text(client, &instance, explanation.map(|whole| whole.known)).await?);
@@ -89,12 +89,12 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
 async fn open_subscriptions(
     client: &Client,
     instance: &Instance,
-) -> Result<Vec<Whole<Subscription>>, CallError> {
+) -> Result<Vec<WithRaw<Subscription>>, CallError> {
     let filter = json!({
         "processInstanceKey": instance.process_instance_key,
         "messageSubscriptionState": {"$in": ["CREATED", "MIGRATED", "CORRELATED"]},
     });
-    let mut all: Vec<Whole<Subscription>> = client.all(filter).await?;
+    let mut all: Vec<WithRaw<Subscription>> = client.all(filter).await?;
     // Only the model says whether a subscription stays open after a message.
     if all.iter().any(|one| !waits::is_open(one, None)) {
         let id = &instance.process_definition_id;

@@ -19,7 +19,7 @@ use beegate_model::UtcTime;
 use beegate_operations::{ITEMS_MAX, Rest as _, incidents};
 use beegate_rest_model::error_message::without_ids;
 use beegate_rest_model::items::{Found, Incident};
-use beegate_rest_model::{Whole, object};
+use beegate_rest_model::{WithRaw, object};
 
 /// The options that select incidents, besides their process and tenant.
 #[derive(Args, Debug)]
@@ -91,7 +91,7 @@ pub(crate) async fn run(
     let search =
         filter.for_search(Among::All, list.process.as_deref(), &list.tenant, client).await?;
     let limit = if reads_all { ITEMS_MAX } else { list.limit() };
-    let mut found: Found<Whole<Incident>> = if *all {
+    let mut found: Found<WithRaw<Incident>> = if *all {
         client.search(search, "-creationTime", limit).await?
     } else {
         incidents::open(client, search, limit).await?
@@ -115,7 +115,7 @@ pub(crate) async fn run(
         return Ok(print_groups(client, found.items, rows));
     }
     found.items.truncate(list.limit());
-    Ok(print_list(client, &found, "incidents", |incident: &Whole<Incident>| {
+    Ok(print_list(client, &found, "incidents", |incident: &WithRaw<Incident>| {
         object! {
             "incident": incident.incident_key,
             "state": incident.state,
@@ -135,7 +135,7 @@ struct Group {
     #[serde(skip)]
     messages: BTreeSet<String>,
     #[serde(flatten)]
-    newest: Whole<Incident>,
+    newest: WithRaw<Incident>,
 }
 
 /// What the incidents of a group have in common.
@@ -148,7 +148,7 @@ fn cause(incident: &Incident) -> Cause {
 }
 
 /// Prints the newest incident of each group with the group's size, the largest first.
-fn print_groups(client: &Client, newest_first: Vec<Whole<Incident>>, limit: usize) -> ExitCode {
+fn print_groups(client: &Client, newest_first: Vec<WithRaw<Incident>>, limit: usize) -> ExitCode {
     let mut groups = BTreeMap::new();
     for newest in newest_first {
         let message = newest.error_message.clone();

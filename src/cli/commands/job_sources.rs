@@ -11,7 +11,7 @@ use crate::error::CallError;
 use beegate_operations::{Failure as _, Rest as _};
 use beegate_proto::gateway::gateway_client::GatewayClient;
 use beegate_proto::gateway::{ActivateJobsRequest, ActivatedJob};
-use beegate_rest_model::Whole;
+use beegate_rest_model::WithRaw;
 use beegate_rest_model::items::{Found, Job};
 
 /// The oldest jobs that match a filter.
@@ -19,7 +19,7 @@ pub(super) async fn oldest(
     filter: Value,
     limit: usize,
     client: &Client,
-) -> Result<Found<Whole<Job>>, CallError> {
+) -> Result<Found<WithRaw<Job>>, CallError> {
     match client.search(filter.clone(), "creationTime", limit).await {
         // Not every cluster sorts by it. Keys have that order only within a partition.
         Err(error) if error.has_status(StatusCode::BAD_REQUEST) => {
@@ -34,7 +34,7 @@ pub(super) async fn oldest_without_incident(
     mut filter: Value,
     limit: usize,
     client: &Client,
-) -> Result<Found<Whole<Job>>, CallError> {
+) -> Result<Found<WithRaw<Job>>, CallError> {
     filter["retries"] = json!({"$gt": 0});
     let found = oldest(filter.clone(), limit, client).await?;
     if found.items.iter().all(|job| job.state != "ERROR_THROWN") {

@@ -31,7 +31,7 @@ use beegate_proto::gateway::{
 use beegate_rest_model::admin::State;
 use beegate_rest_model::items::{Found, Incident, Job};
 use beegate_rest_model::plans::{Answer, ToolCall};
-use beegate_rest_model::{Json, Key, Object, Whole, object};
+use beegate_rest_model::{Json, Key, Object, WithRaw, object};
 use beegate_runtime::clock::{wall, whole_millis};
 
 const ACTIONS: [&str; 6] = ["complete", "fail", "throw", "response", "error", "tool"];
@@ -205,7 +205,7 @@ async fn open(
     job_type: Option<&str>,
     limit: usize,
     client: &Client,
-) -> Result<Found<Whole<Job>>, CallError> {
+) -> Result<Found<WithRaw<Job>>, CallError> {
     oldest(filter_of(arguments, job_type, Among::All, client).await?, limit, client).await
 }
 
@@ -293,7 +293,7 @@ async fn work_on_selected(
     }
     let mut code = ExitCode::SUCCESS;
     // An agent has a job while its tools have theirs, and one answer is not meant for both.
-    let is_meant = |job: &Whole<Job>| job.is_agent() != arguments.tool.is_empty();
+    let is_meant = |job: &WithRaw<Job>| job.is_agent() != arguments.tool.is_empty();
     let is_any_meant = found.items.iter().any(is_meant);
     let mut now = wall();
     if is_by_type && let Some(job) = found.items.iter().find(|job| job.deadline.is_some()) {

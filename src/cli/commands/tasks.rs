@@ -20,7 +20,7 @@ use beegate_config::Loader;
 use beegate_model::UtcTime;
 use beegate_operations::{Rest as _, if_served};
 use beegate_rest_model::items::{Element, Found, Job, USER_TASK_JOB, UserTask};
-use beegate_rest_model::{Key, Whole, object};
+use beegate_rest_model::{Key, WithRaw, object};
 
 /// How many jobs are read to find those of an assignee, by whom jobs cannot be searched.
 const JOBS_MAX: usize = 1000;
@@ -86,7 +86,8 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
         "processInstanceKey": instances,
         "tenantId": list.tenant.named(),
     });
-    let mut found = client.search::<Whole<UserTask>>(filter, "-creationDate", list.limit()).await?;
+    let mut found =
+        client.search::<WithRaw<UserTask>>(filter, "-creationDate", list.limit()).await?;
     let jobs = jobs(arguments, &instances, client).await;
     if let Some(jobs) = optional(jobs, "user tasks that run as jobs are not listed") {
         found.extend(jobs);
@@ -115,7 +116,7 @@ async fn jobs(
     arguments: &ListArguments,
     instances: &Value,
     client: &Client,
-) -> Result<Found<Whole<UserTask>>, CallError> {
+) -> Result<Found<WithRaw<UserTask>>, CallError> {
     let ListArguments { assignee, all, list, .. } = arguments;
     let filter = json!({
         "type": USER_TASK_JOB,
@@ -126,7 +127,7 @@ async fn jobs(
     });
     let limit = if assignee.is_some() { JOBS_MAX.max(list.limit()) } else { list.limit() };
     let Found { mut items, mut total_items, mut is_capped } =
-        client.search::<Whole<Job>>(filter, "-jobKey", limit).await?;
+        client.search::<WithRaw<Job>>(filter, "-jobKey", limit).await?;
     if assignee.is_some() {
         if is_capped || total_items > limit {
             warn(format!("only the newest {limit} tasks that run as jobs are searched"));
@@ -136,7 +137,7 @@ async fn jobs(
     }
     let mut elements = BTreeMap::<_, Element>::new();
     let mut tasks = Vec::new();
-    for Whole { known: job, mut json } in items.into_iter().take(list.limit()) {
+    for WithRaw { known: job, mut json } in items.into_iter().take(list.limit()) {
         let id = (job.process_definition_key, job.element_id.clone());
         if !elements.contains_key(&id) {
             let path = format!("element-instances/{}", job.element_instance_key);

@@ -12,7 +12,7 @@ use beegate_operations::Rest as _;
 use beegate_rest_model::items::Items;
 use beegate_rest_model::job_status::{JobTypeStatus, JobTypes};
 use beegate_rest_model::problems::Severity;
-use beegate_rest_model::{Whole, object};
+use beegate_rest_model::{WithRaw, object};
 
 const NEEDS_ADMIN_PORT: &str = "the REST port shows only the status of one job type: name a TYPE \
     and leave out --local, --report and --disconnect, or pass --admin-address";
@@ -56,7 +56,7 @@ impl Command<'_> {
         let client = self.team.client(self.admin, loader)?;
         let request =
             JobTypes { job_types: vec![job_type.to_owned()], tenant_id: self.team.tenant.named() };
-        let Items::<Whole<JobTypeStatus>> { items } =
+        let Items::<WithRaw<JobTypeStatus>> { items } =
             client.post("job-types/status", request).await?;
         let Some(status) = items.first() else {
             let refusal = format!("the access rules do not let this caller work on {job_type}");

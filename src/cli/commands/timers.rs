@@ -16,7 +16,7 @@ use beegate_config::Loader;
 use beegate_operations::{Rest as _, if_served};
 use beegate_rest_model::items::Timer;
 use beegate_rest_model::tree::ClockStatus;
-use beegate_rest_model::{Key, Whole, object};
+use beegate_rest_model::{Key, WithRaw, object};
 
 /// Arguments of `beegate timers`.
 pub type TimersArguments = Listing<ListArguments, Action>;
@@ -69,7 +69,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
     if let Some(ClockStatus { stopped_clock: Some(notice), .. }) = clock {
         warn(notice);
     }
-    Ok(print_list(client, &found, "timers", |timer: &Whole<Timer>| {
+    Ok(print_list(client, &found, "timers", |timer: &WithRaw<Timer>| {
         object! {
             "timer": timer.timer_key,
             "due": timer.due_date,

@@ -17,7 +17,7 @@ pub type Scope = [u8; 32];
 
 /// Why a fact of a call is not known, and what its caller can send instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Doubt(pub &'static str);
+pub struct UnknownFact(pub &'static str);
 
 /// A process definition.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub struct SessionUser {
     /// The user's name.
     pub name: Arc<str>,
     /// Its groups, or why they are not known.
-    pub groups: Result<Vec<String>, Doubt>,
+    pub groups: Result<Vec<String>, UnknownFact>,
     /// The tenants that it may have; `None` if the cluster does not list them.
     pub tenants: Option<Vec<String>>,
 }

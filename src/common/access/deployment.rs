@@ -4,9 +4,9 @@
 
 use serde::Deserialize;
 
-use crate::answers::Doubt;
+use crate::answers::UnknownFact;
 
-const UNREADABLE: Doubt = Doubt(
+const UNREADABLE: UnknownFact = UnknownFact(
     "The rules need the ids in this deployment, but the gateway cannot read one of its files. Send \
      well-formed XML or JSON in UTF-8.",
 );
@@ -20,7 +20,7 @@ const BPMN_NAMESPACE: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 ///
 /// # Errors
 /// The file cannot be read with certainty.
-pub fn deployed_ids(file_name: &str, content: &[u8]) -> Result<Vec<String>, Doubt> {
+pub fn deployed_ids(file_name: &str, content: &[u8]) -> Result<Vec<String>, UnknownFact> {
     let mut ids = match file_name.rsplit_once('.') {
         Some((_, "bpmn" | "dmn" | "xml")) => model_ids(content).ok_or(UNREADABLE)?,
         Some((_, "form" | "rpa")) => vec![json_id(content).ok_or(UNREADABLE)?],

@@ -11,7 +11,7 @@ mod deployment;
 mod live;
 mod rules;
 
-pub use answers::{Answers, Definition, Doubt, Scope, SessionUser};
+pub use answers::{Answers, Definition, Scope, SessionUser, UnknownFact};
 pub use deployment::deployed_ids;
 pub use live::LiveRules;
 pub use rules::{Decision, Names, Refusal, Request, RuleSet};

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use sha2::{Digest as _, Sha256};
 
-use crate::answers::{Answers, Doubt};
+use crate::answers::{Answers, UnknownFact};
 use beegate_config::{AccessEffect, AccessRule};
 use beegate_model::text::shortened;
 use beegate_model::{AccessOperation, Millis, NamePattern, RuleIndex, UtcTime};
@@ -15,7 +15,7 @@ use beegate_model::{AccessOperation, Millis, NamePattern, RuleIndex, UtcTime};
 const QUIET: Millis = Millis(60_000);
 
 /// What a call has for one of a rule's lists.
-pub type Names<'a> = Result<Vec<Cow<'a, str>>, Doubt>;
+pub type Names<'a> = Result<Vec<Cow<'a, str>>, UnknownFact>;
 
 /// The facts of a call, one for each condition of a rule.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Request<'a> {
     pub groups: Names<'a>,
     pub names: Names<'a>,
     pub tenants: Names<'a>,
-    pub bytes: Result<u64, Doubt>,
+    pub bytes: Result<u64, UnknownFact>,
     /// Whether `names` were looked up, so that no error may quote them.
     pub has_secret_names: bool,
 }
@@ -52,7 +52,7 @@ pub struct Refusal {
     /// The error message for the caller.
     pub message: String,
     /// Whether a call whose facts are all known might pass.
-    pub has_doubt: bool,
+    pub lacks_fact: bool,
 }
 
 /// A list of rules, prepared for deciding.
@@ -106,7 +106,7 @@ impl RuleSet {
         let values = [caller, groups, names, tenants].map(|names| names.as_deref().ok());
         let mut decision = Decision::default();
         // What has kept an `allow` from matching.
-        let mut earlier_doubt = None;
+        let mut earlier_unknown = None;
         for index in self.index.candidates(values) {
             let rule = &self.rules[index];
             if !self.applies(index, request.operation, now) {
@@ -122,11 +122,13 @@ impl RuleSet {
             match (rule.effect, held) {
                 (_, Ok(false)) => {}
                 (AccessEffect::Allow, Ok(true)) => break,
-                (AccessEffect::Allow, Err(doubt)) => earlier_doubt = earlier_doubt.or(Some(doubt)),
+                (AccessEffect::Allow, Err(unknown)) => {
+                    earlier_unknown = earlier_unknown.or(Some(unknown))
+                }
                 (AccessEffect::Report, _) => decision.reported_by.push(index + 1),
                 (AccessEffect::Deny, held) => {
-                    let doubt = held.err().or(earlier_doubt);
-                    decision.refusal = Some(self.refusal(index, request, doubt, now));
+                    let unknown = held.err().or(earlier_unknown);
+                    decision.refusal = Some(self.refusal(index, request, unknown, now));
                     break;
                 }
             }
@@ -143,7 +145,7 @@ impl RuleSet {
         &self,
         index: usize,
         request: &Request<'_>,
-        doubt: Option<Doubt>,
+        unknown: Option<UnknownFact>,
         now: Millis,
     ) -> Refusal {
         let rule = index + 1;
@@ -156,11 +158,11 @@ impl RuleSet {
         if !reason.is_empty() {
             message += &format!(": {reason}");
         }
-        if let Some(Doubt(advice)) = doubt {
+        if let Some(UnknownFact(advice)) = unknown {
             message += if message.ends_with('.') { " " } else { ". " };
             message += advice;
         }
-        Refusal { rule, message, has_doubt: doubt.is_some() }
+        Refusal { rule, message, lacks_fact: unknown.is_some() }
     }
 
     /// The id for which a deployment is refused: one that the `deny` lists, or else one that is in
@@ -178,7 +180,7 @@ impl RuleSet {
         if let Some(denied) = &self.rules[deny].names {
             return ids.find(|id| denied.iter().any(|pattern| pattern.matches(id)));
         }
-        let with_any_ids = Request { names: Err(Doubt("")), ..request.clone() };
+        let with_any_ids = Request { names: Err(UnknownFact("")), ..request.clone() };
         let mut allowed = Vec::new();
         for (index, rule) in self.rules[..deny].iter().enumerate() {
             if rule.effect == AccessEffect::Allow
@@ -252,12 +254,12 @@ impl RuleSet {
     }
 }
 
-/// Whether the rule's lists and size hold. One that fails outweighs the doubt about another.
-fn holds(rule: &AccessRule, request: &Request<'_>) -> Result<bool, Doubt> {
+/// Whether the rule's lists and size hold. One that fails outweighs another that is unknown.
+fn holds(rule: &AccessRule, request: &Request<'_>) -> Result<bool, UnknownFact> {
     let needs_all = rule.effect == AccessEffect::Allow;
-    let mut doubt = None;
-    let mut may_hold = |condition: Result<bool, Doubt>| {
-        doubt = doubt.or(condition.err());
+    let mut unknown = None;
+    let mut may_hold = |condition: Result<bool, UnknownFact>| {
+        unknown = unknown.or(condition.err());
         condition != Ok(false)
     };
     let is_larger = |limit: usize| request.bytes.map(|bytes| bytes > limit as u64);
@@ -266,8 +268,8 @@ fn holds(rule: &AccessRule, request: &Request<'_>) -> Result<bool, Doubt> {
         && may_hold(lists(&rule.groups, &request.groups, false))
         && may_hold(lists(&rule.names, &request.names, needs_all))
         && may_hold(lists(&rule.tenants, &request.tenants, needs_all));
-    match doubt {
-        Some(doubt) if may_match => Err(doubt),
+    match unknown {
+        Some(unknown) if may_match => Err(unknown),
         _ => Ok(may_match),
     }
 }
@@ -277,9 +279,9 @@ fn lists(
     patterns: &Option<Vec<NamePattern>>,
     names: &Names<'_>,
     needs_all: bool,
-) -> Result<bool, Doubt> {
+) -> Result<bool, UnknownFact> {
     let Some(patterns) = patterns else { return Ok(true) };
-    let names = names.as_deref().map_err(|doubt| *doubt)?;
+    let names = names.as_deref().map_err(|unknown| *unknown)?;
     let is_listed = |name: &Cow<'_, str>| patterns.iter().any(|pattern| pattern.matches(name));
     if needs_all {
         return Ok(!names.is_empty() && names.iter().all(is_listed));

@@ -15,7 +15,7 @@ use beegate_rest_model::items::{
     Element, Incident, Instance, Job, Subscription, UserTask, Variable,
 };
 use beegate_rest_model::tree::{Iteration, Node, Tree};
-use beegate_rest_model::{Key, Whole};
+use beegate_rest_model::{Key, WithRaw};
 
 /// Maximum number of nodes whose children are searched. The API lists those of one at a time.
 const SCOPES_MAX: usize = 40;
@@ -46,9 +46,9 @@ pub fn arrange(mut nodes: Vec<Node>) -> Tree {
 /// The items of the searches that belong to nodes.
 #[allow(missing_docs, reason = "the types say it")]
 pub struct Work {
-    pub jobs: Vec<Whole<Job>>,
-    pub tasks: Vec<Whole<UserTask>>,
-    pub incidents: Vec<Whole<Incident>>,
+    pub jobs: Vec<WithRaw<Job>>,
+    pub tasks: Vec<WithRaw<UserTask>>,
+    pub incidents: Vec<WithRaw<Incident>>,
     pub subscriptions: Vec<Subscription>,
 }
 
@@ -182,7 +182,7 @@ impl<'a, R: Rest> Searcher<'a, R> {
             tasks.extend(rest.all(json!({"processInstanceKey": key, "state": "CREATED"})).await?);
         }
         let open = json!({"elementInstanceKey": keys, "endTime": {"$exists": false}});
-        let mut jobs: Vec<Whole<Job>> = rest.all(open).await?;
+        let mut jobs: Vec<WithRaw<Job>> = rest.all(open).await?;
         jobs.retain(|job| job.state != "ERROR_THROWN");
         let subscriptions = rest.all(json!({"elementInstanceKey": keys})).await?;
         Ok(Work { jobs, tasks, incidents: open_incidents(rest, root).await?, subscriptions })
@@ -202,10 +202,13 @@ impl<'a, R: Rest> Searcher<'a, R> {
 }
 
 /// The open incidents of an instance and of those that it has called.
-pub async fn open_incidents<R: Rest>(rest: &R, key: Key) -> Result<Vec<Whole<Incident>>, R::Error> {
+pub async fn open_incidents<R: Rest>(
+    rest: &R,
+    key: Key,
+) -> Result<Vec<WithRaw<Incident>>, R::Error> {
     let path = format!("process-instances/{key}/incidents/search");
     let search =
-        |filter| rest.search_at::<Whole<Incident>>(&path, filter, "creationTime", ITEMS_MAX);
+        |filter| rest.search_at::<WithRaw<Incident>>(&path, filter, "creationTime", ITEMS_MAX);
     let found = match search(json!({"state": {"$neq": "RESOLVED"}})).await {
         // In 8.8, this search has no filter.
         Err(error) if error.has_status(StatusCode::BAD_REQUEST) => search(json!({})).await?,

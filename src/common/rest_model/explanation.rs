@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::items::{Found, PublishedMessage, Timer, VariableChange};
 use crate::tree::Tree;
 pub use crate::tree::{NullResult, Read, Reads};
-use crate::{Json, Key, Whole};
+use crate::{Json, Key, WithRaw};
 
 /// The tree of a process instance, with its facts and those of the instances that it called.
 #[derive(Debug, Deserialize, Serialize, JsonSchema)]
@@ -24,11 +24,11 @@ pub struct Explanation {
 #[serde(rename_all = "camelCase")]
 pub struct Facts {
     pub process_instance_key: Key,
-    pub gateways: Found<Whole<GatewayChoice>>,
+    pub gateways: Found<WithRaw<GatewayChoice>>,
     pub decisions: Found<ExplainedDecision>,
-    pub missed_messages: Found<Whole<PublishedMessage>>,
-    pub timers: Found<Whole<Timer>>,
-    pub variable_changes: Found<Whole<VariableChange>>,
+    pub missed_messages: Found<WithRaw<PublishedMessage>>,
+    pub timers: Found<WithRaw<Timer>>,
+    pub variable_changes: Found<WithRaw<VariableChange>>,
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -97,7 +97,7 @@ pub struct ExplainedDecision {
     #[serde(flatten)]
     pub reads: Reads,
     #[serde(flatten)]
-    pub decision: Whole<Decision>,
+    pub decision: WithRaw<Decision>,
 }
 
 /// An input entry that did not match. The indices start at 1.

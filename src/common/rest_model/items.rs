@@ -1,4 +1,4 @@
-//! The items of searches, with the fields that beegate reads. A [`Whole`] keeps the others too.
+//! The items of searches, with the fields that beegate reads. A [`WithRaw`] keeps the others too.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{Json, Key, Whole};
+use crate::{Json, Key, WithRaw};
 
 /// The type of the jobs that stand for user tasks.
 pub const USER_TASK_JOB: &str = "io.camunda.zeebe:userTask";
@@ -47,7 +47,7 @@ pub trait Item: DeserializeOwned + Send + 'static {
     const PAGE: usize = 1_000;
 }
 
-impl<T: Item> Item for Whole<T> {
+impl<T: Item> Item for WithRaw<T> {
     const PATH: &str = T::PATH;
     const ORDER: &str = T::ORDER;
     const PAGE: usize = T::PAGE;

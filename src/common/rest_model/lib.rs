@@ -20,13 +20,13 @@ pub mod problems;
 pub mod recent_jobs;
 pub mod timeouts;
 pub mod tree;
-mod whole;
+mod with_raw;
 pub mod worker_shares;
 pub mod workers;
 
 pub use json::{Json, Object};
 pub use key::Key;
-pub use whole::Whole;
+pub use with_raw::WithRaw;
 
 /// Builds an [`Object`] from names and values that serialize.
 #[macro_export]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::attempts::TaskTimes;
 use crate::items::{Element, Incident, Instance, Job, State, UserTask};
-use crate::{Key, Whole};
+use crate::{Key, WithRaw};
 
 /// An instance with its elements and the instances that they called.
 #[derive(Debug, Deserialize, Serialize, JsonSchema)]
@@ -51,9 +51,9 @@ pub struct Node {
     pub has_incident: bool,
     pub omitted_children: usize,
     pub iteration: Option<Iteration>,
-    pub jobs: Vec<Whole<Job>>,
-    pub user_task: Option<Whole<UserTask>>,
-    pub incidents: Vec<Whole<Incident>>,
+    pub jobs: Vec<WithRaw<Job>>,
+    pub user_task: Option<WithRaw<UserTask>>,
+    pub incidents: Vec<WithRaw<Incident>>,
     pub waits: Vec<Wait>,
     /// Only the embedded broker records them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

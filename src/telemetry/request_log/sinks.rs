@@ -17,7 +17,7 @@ use super::sample::Sample;
 use super::slow::SlowCalls;
 use super::tap::Taps;
 use super::trace::{Trace, TraceId};
-use super::usage::Places;
+use super::usage::CallerIndex;
 use beegate_config::{Config, LogFormat, Tracing};
 use beegate_model::{Millis, event};
 use beegate_runtime::clock::{Clock, wall};
@@ -32,7 +32,7 @@ type Sink = Box<dyn Fn(&Entry) + Send + Sync>;
 pub(super) struct Sinks {
     pub clock: Clock,
     pub taps: Arc<Taps>,
-    pub places: Places,
+    pub places: CallerIndex,
     /// The slow log's threshold; `Duration::MAX` if it is disabled.
     slow_threshold: Duration,
     slow_is_logged: bool,
@@ -78,7 +78,7 @@ impl Sinks {
             keeps_messages: config.admin.tap_payloads,
             clock,
             taps: Arc::default(),
-            places: Places::default(),
+            places: CallerIndex::default(),
             slow_threshold: if slow.enabled { slow.threshold } else { Duration::MAX },
             slow_is_logged: slow.log,
             slow: Mutex::new(SlowCalls::new(slow.threshold, slow.keep)),

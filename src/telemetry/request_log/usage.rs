@@ -1,7 +1,7 @@
 //! Counts requests and bytes by caller, tenant and operation.
 //!
 //! Each thread counts in a [`Table`] of its own (ADR 0014). The names that have a row are in the
-//! shared [`Places`]. A thread locks those only to add a name, or to copy those that it lacks.
+//! shared [`CallerIndex`]. A thread locks it only to add a name, or to copy those that it lacks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,7 +89,7 @@ impl Tenant {
 /// The callers and their tenants, in the order of their first calls. Only [`drop_idle`] removes
 /// any.
 #[derive(Debug, Default)]
-pub(super) struct Places {
+pub(super) struct CallerIndex {
     list: Mutex<Vec<Place>>,
     length: AtomicUsize,
 }
@@ -137,7 +137,7 @@ impl Table {
         &mut self,
         entry: &Entry,
         is_served: bool,
-        places: &Places,
+        places: &CallerIndex,
     ) -> Option<&mut Counts> {
         let operation = entry.note.operation.access? as usize;
         let certificate = || entry.client.certificate.as_ref().map(|it| &*it.name);
@@ -166,7 +166,7 @@ impl Table {
     }
 
     #[cold]
-    fn add(&mut self, name: &str, places: &Places) -> Option<usize> {
+    fn add(&mut self, name: &str, places: &CallerIndex) -> Option<usize> {
         if self.callers.len() == CALLERS_MAX {
             return None;
         }
@@ -187,7 +187,7 @@ impl Table {
         caller: usize,
         entry: &Entry,
         is_real: bool,
-        places: &Places,
+        places: &CallerIndex,
     ) -> Option<usize> {
         let is_current = places.length.load(Relaxed) == self.callers.len() + self.pairs;
         if self.pairs == PAIRS_MAX || (is_current && !is_real) {
@@ -250,7 +250,7 @@ impl Table {
 
 /// If all places are taken, frees those of the callers for which nothing was counted since the last
 /// call of this. Their counts are dropped, because adding them to `other` would look like new usage.
-pub(super) fn drop_idle<'a, T>(tables: impl Fn() -> T, places: &Places)
+pub(super) fn drop_idle<'a, T>(tables: impl Fn() -> T, places: &CallerIndex)
 where
     T: Iterator<Item = &'a Mutex<Table>>,
 {

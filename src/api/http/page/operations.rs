@@ -9,7 +9,7 @@ use super::super::endpoint::PageAction;
 use super::super::internal::{Api, Outcome};
 use super::super::problem::Problem;
 use super::super::request::media::PROBLEM;
-use super::patient::Patient;
+use super::retrying::Retrying;
 use beegate_operations::incidents::Check;
 use beegate_operations::tree::Searcher;
 use beegate_operations::{Rest as _, attempts, incidents, is_outage, plans, stand_in};
@@ -63,7 +63,7 @@ async fn run(
         PageAction::Resolve => {
             let incident = api.get(&format!("incidents/{key}")).await.map_err(before_commands)?;
             // The first call has used up quota, which starting again would waste.
-            let api = &Patient::new(api);
+            let api = &Retrying::new(api);
             let retries =
                 incidents::new_retries(api, &incident, None).await.map_err(before_commands)?;
             incidents::send_commands(api, &incident, retries).await?;

@@ -21,7 +21,7 @@ pub(in crate::http) fn announce(
 ) {
     // The client's next request will use a new connection, possibly to another gateway.
     let moves = connection.is_some_and(|connection| connection.close_signal.is_cancelled())
-        || lifecycle.is_leaving();
+        || lifecycle.is_draining();
     // actix-http closes the connection after an upgrade offer that `scanner` could not blank out.
     if request.version() < Version::HTTP_2 && (moves || request.head().upgrade()) {
         close_after(response);

@@ -41,5 +41,5 @@ fn is_healthy(frontend: &Frontend, gateway: &Gateway) -> bool {
         && !gateway.lacks_authentication_mode()
         && (view.doubted_leaders.is_empty() || gateway.command_path().is_open)
         // Balancers use the status as the health check of the REST port.
-        && !frontend.lifecycle.is_leaving()
+        && !frontend.lifecycle.is_draining()
 }

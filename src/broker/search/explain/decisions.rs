@@ -17,7 +17,7 @@ use crate::search::{lookups, paging};
 use beegate_engine::DecisionTrace;
 use beegate_model::Key;
 use beegate_operations::outline::{self, Outline};
-use beegate_rest_model::Whole;
+use beegate_rest_model::WithRaw;
 use beegate_rest_model::explanation::{Decision, ExplainedDecision, FailedCell, Reads};
 
 /// Maximum number of characters of an input's value, which every failed cell repeats.
@@ -86,7 +86,7 @@ pub fn explained(
         let Some(row) = paging::one(database, &DECISION_INSTANCES, Value::Text(id))? else {
             continue;
         };
-        let decision: Whole<Decision> = items::typed(row)?;
+        let decision: WithRaw<Decision> = items::typed(row)?;
         let key = decision.decision_definition_key.map(|key| key.0);
         let logic =
             models.logic(database, key, &decision.decision_definition_id)?.unwrap_or(&unknown);

@@ -15,7 +15,7 @@ use crate::output::shortened;
 use beegate_operations::{Failure as _, Rest as _, spellings};
 use beegate_rest_model::items::{Element, Instance, Item as _};
 use beegate_rest_model::tree::label;
-use beegate_rest_model::{Key, Whole, object};
+use beegate_rest_model::{Key, WithRaw, object};
 
 /// The maximum number of characters of an instance's active elements.
 const POSITION_CHARS: usize = 60;
@@ -114,7 +114,7 @@ pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<Ex
         let elements = active_elements(&found.items, client).await;
         active = optional(elements, "cannot determine where the instances are").unwrap_or_default();
     }
-    Ok(print_list(client, &found, "process instances", |instance: &Whole<Instance>| {
+    Ok(print_list(client, &found, "process instances", |instance: &WithRaw<Instance>| {
         let names = active.get(&instance.process_instance_key).into_iter().flatten();
         object! {
             "instance": instance.process_instance_key,
@@ -133,7 +133,7 @@ pub(super) async fn run(arguments: &ListArguments, client: &Client) -> Result<Ex
 /// The names of each instance's active elements, without those that contain others. An
 /// ellipsis marks the instances that may have more.
 async fn active_elements(
-    instances: &[Whole<Instance>],
+    instances: &[WithRaw<Instance>],
     client: &Client,
 ) -> Result<BTreeMap<Key, BTreeSet<String>>, CallError> {
     let running = instances.iter().filter(|instance| instance.end_date.is_none());

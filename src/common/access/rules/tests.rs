@@ -1,9 +1,9 @@
-//! The order of rules, each condition, and what a doubt does.
+//! The order of rules, each condition, and what an unknown fact does.
 
 use super::*;
 use beegate_config::Access;
 
-const DOUBT: Doubt = Doubt("Send more.");
+const UNKNOWN: UnknownFact = UnknownFact("Send more.");
 
 fn rules(rules: &str) -> Vec<AccessRule> {
     toml::from_str::<Access>(&format!("rules = [{rules}]")).unwrap().rules
@@ -13,9 +13,9 @@ fn set(text: &str) -> RuleSet {
     RuleSet::default().replaced_by(&rules(text))
 }
 
-/// Names between spaces, or `?` for a doubt.
+/// Names between spaces, or `?` if they are unknown.
 fn names(text: &'static str) -> Names<'static> {
-    if text == "?" { Err(DOUBT) } else { Ok(text.split_whitespace().map(Cow::from).collect()) }
+    if text == "?" { Err(UNKNOWN) } else { Ok(text.split_whitespace().map(Cow::from).collect()) }
 }
 
 fn request() -> Request<'static> {
@@ -42,7 +42,7 @@ fn the_first_allow_or_deny_decides_and_a_report_does_not() {
     assert_eq!(rules.decide(&request(), Millis(0)), allowed);
     let bob = Request { caller: names("bob"), ..request() };
     let message = "Access rule 4 denies the operation 'deploy'".to_owned();
-    let refusal = Some(Refusal { rule: 4, message, has_doubt: false });
+    let refusal = Some(Refusal { rule: 4, message, lacks_fact: false });
     let denied = Decision { reported_by: vec![1, 3], refusal, ..Decision::default() };
     assert_eq!(rules.decide(&bob, Millis(0)), denied);
     assert_eq!(refused_by(&rules, &Request { operation: AccessOperation::Read, ..bob }), None);
@@ -99,7 +99,7 @@ fn one_group_is_enough_for_either_effect() {
 #[test]
 fn a_size_must_be_exceeded() {
     let rules = set("{effect = 'deny', larger_than = '1KB'}");
-    for (bytes, expected) in [(Ok(1024), None), (Ok(1025), Some(1)), (Err(DOUBT), Some(1))] {
+    for (bytes, expected) in [(Ok(1024), None), (Ok(1025), Some(1)), (Err(UNKNOWN), Some(1))] {
         assert_eq!(refused_by(&rules, &Request { bytes, ..request() }), expected, "{bytes:?}");
     }
 }
@@ -120,7 +120,7 @@ fn a_period_includes_its_start_but_not_its_end() {
 }
 
 #[test]
-fn a_doubt_concerns_only_the_callers_of_its_rule_and_is_explained() {
+fn an_unknown_fact_concerns_only_the_callers_of_its_rule_and_is_explained() {
     let rules = set("{effect = 'allow', callers = ['ann'], names = ['a-*']}, \
                      {effect = 'deny', callers = ['ann'], reason = 'Only a-*'}");
     let unknown = Request { names: names("?"), ..request() };

@@ -10,14 +10,14 @@ use serde_json::Value;
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(bound = "T: JsonSchema")]
-pub struct Whole<T> {
+pub struct WithRaw<T> {
     #[serde(skip)]
     pub known: T,
     #[schemars(with = "T")]
     pub json: Value,
 }
 
-impl<T> std::ops::Deref for Whole<T> {
+impl<T> std::ops::Deref for WithRaw<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -25,13 +25,13 @@ impl<T> std::ops::Deref for Whole<T> {
     }
 }
 
-impl<T> std::borrow::Borrow<T> for Whole<T> {
+impl<T> std::borrow::Borrow<T> for WithRaw<T> {
     fn borrow(&self) -> &T {
         &self.known
     }
 }
 
-impl<'de, T: DeserializeOwned> Deserialize<'de> for Whole<T> {
+impl<'de, T: DeserializeOwned> Deserialize<'de> for WithRaw<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let json = Value::deserialize(deserializer)?;
         Ok(Self { known: T::deserialize(&json).map_err(D::Error::custom)?, json })

@@ -14,18 +14,18 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A client that repeats a call which gets 429, and so was not executed.
-pub(super) struct Patient<'a, R> {
+pub(super) struct Retrying<'a, R> {
     rest: &'a R,
     deadline: Instant,
 }
 
-impl<'a, R> Patient<'a, R> {
+impl<'a, R> Retrying<'a, R> {
     pub(super) fn new(rest: &'a R) -> Self {
         Self { rest, deadline: Instant::now() + WAIT_MAX }
     }
 }
 
-impl<R: Rest> Rest for Patient<'_, R> {
+impl<R: Rest> Rest for Retrying<'_, R> {
     type Error = R::Error;
 
     async fn fetch(&self, method: Method, path: &str, body: String) -> Result<Bytes, R::Error> {
@@ -76,7 +76,7 @@ mod tests {
             [(vec![429, 429, 200], 200), (vec![503, 200], 503), (vec![], 429)]
         {
             let script = Script(RefCell::new(statuses.into_iter()));
-            let result = Patient::new(&script).fetch(Method::POST, "jobs", String::new()).await;
+            let result = Retrying::new(&script).fetch(Method::POST, "jobs", String::new()).await;
             assert_eq!(result.map_or_else(|error| error.status.as_u16(), |_| 200), expected);
         }
     }
