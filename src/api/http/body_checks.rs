@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 
+use super::audit;
+use super::embedded::{release_searches, value_types};
 use super::endpoint::Endpoint;
 use super::exchange::Exchange;
 use super::forward::Target;
 use super::json::items::{self, VariablesOf};
 use super::problem::Problem;
 use super::request::charset;
-use super::{audit, release_searches, value_types};
 use beegate_operations::TOOL_HEADER;
 
 /// Who parses a body.

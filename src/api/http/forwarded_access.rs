@@ -15,11 +15,11 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::access::{Checked, NO_SIZE, NOT_READ, has_rules, in_query, lookup, requester, unread};
+use super::embedded::mcp::calls;
 use super::endpoint::MULTIPART;
 use super::exchange::Exchange;
 use super::forward::operation::{is_of_application, plainest};
 use super::forward::{MCP, RequestBody, Target, cookies};
-use super::mcp::calls;
 use super::request::body::announced_length;
 use super::request::media;
 use super::response::rejection::Rejection;

@@ -3,10 +3,10 @@
 use actix_web::http::Method;
 use bytes::Bytes;
 
+use super::embedded::mcp::calls;
 use super::exchange::Exchange;
 use super::forward::{MCP, Target};
 use super::json::for_each_field;
-use super::mcp::calls;
 use super::problem::Problem;
 use super::request::charset;
 use crate::call::{CallKind, idempotency, offload_if_large};

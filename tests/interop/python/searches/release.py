@@ -9,7 +9,7 @@ from typing import Any
 
 Json = dict[str, Any]
 
-TABLES = Path(__file__).resolve().parents[4] / "src" / "api" / "http" / "release_searches"
+TABLES = Path(__file__).resolve().parents[4] / "src" / "api" / "http" / "embedded" / "release_searches"
 BASIC = {"$eq", "$neq", "$exists", "$in"}
 # By the letters of filters.tsv.
 OPERATORS = {"b": set(), "n": {"$notIn"}, "l": {"$like"}, "r": {"$gt", "$gte", "$lt", "$lte"}}

@@ -4,7 +4,7 @@
 //! turns a tool call into calls of the REST API, and `schema` derives the tools' parameters from the
 //! OpenAPI document.
 
-pub(super) mod calls;
+pub(in crate::http) mod calls;
 mod metadata;
 mod protocol;
 mod schema;
@@ -15,9 +15,9 @@ use actix_web::http::header::ALLOW;
 use actix_web::http::{Method, StatusCode};
 use serde_json::{Value as Json, json};
 
-use super::internal::Api;
-use super::openapi::searches;
-use super::request::media;
+use crate::http::internal::Api;
+use crate::http::openapi::searches;
+use crate::http::request::media;
 use beegate_rest_model::{Object, object};
 use protocol::{
     Error, INTERNAL_ERROR, INVALID_PARAMS, INVALID_REQUEST, METHOD_NOT_FOUND, PARSE_ERROR,
@@ -26,7 +26,7 @@ use protocol::{
 use tools::TOOLS;
 
 /// Responds to an authenticated request.
-pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
+pub(in crate::http) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
     // There are no streams to open with GET, and no sessions to end with DELETE.
     if api.exchange.request.method() != Method::POST {
         return HttpResponse::MethodNotAllowed().insert_header((ALLOW, "POST")).finish();

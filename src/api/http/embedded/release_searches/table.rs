@@ -90,8 +90,8 @@ fn release(cell: &str) -> Option<Release> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::forward::ENDPOINTS;
     use super::*;
+    use crate::http::forward::ENDPOINTS;
 
     #[test]
     fn every_search_of_the_table_is_found_by_its_route() {

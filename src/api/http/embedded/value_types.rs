@@ -11,16 +11,16 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::endpoint::{Action, Endpoint, Handler};
-use super::frontend::Frontend;
-use super::problem::Problem;
-use super::request::{media, user_agent};
 use crate::call::offload_if_large;
+use crate::http::endpoint::{Action, Endpoint, Handler};
+use crate::http::frontend::Frontend;
+use crate::http::problem::Problem;
+use crate::http::request::{media, user_agent};
 use beegate_config::KeyForm;
 use beegate_operations::TOOL_HEADER;
 
 /// Whether a request is checked. A client that gets keys as numbers may send them back as such.
-pub(super) fn applies(request: &HttpRequest, frontend: &Frontend) -> bool {
+pub(in crate::http) fn applies(request: &HttpRequest, frontend: &Frontend) -> bool {
     if !frontend.unknown_fields.rejects_wrong_types()
         || request.headers().contains_key(TOOL_HEADER)
         || user_agent::sends_numeric_keys(request.headers())
@@ -32,7 +32,10 @@ pub(super) fn applies(request: &HttpRequest, frontend: &Frontend) -> bool {
 }
 
 /// Compares the body of a command with the schema of its endpoint.
-pub(super) async fn check_command(endpoint: &Endpoint, body: Bytes) -> Result<(), Problem> {
+pub(in crate::http) async fn check_command(
+    endpoint: &Endpoint,
+    body: Bytes,
+) -> Result<(), Problem> {
     let schema = match endpoint.handler {
         Handler::Action(Action::Plain(plain)) => Some(plain.schema(plain.fields)),
         _ => endpoint.description.as_ref().and_then(|it| it.request_schema).map(|schema| schema()),
@@ -46,7 +49,7 @@ pub(super) async fn check_command(endpoint: &Endpoint, body: Bytes) -> Result<()
 }
 
 /// Checks the keys in a search or a batch operation. The broker checks their other values itself.
-pub(super) async fn check_search(body: Bytes) -> Result<(), Problem> {
+pub(in crate::http) async fn check_search(body: Bytes) -> Result<(), Problem> {
     offload_if_large(body.len(), move || check_keys("", &parsed(&body))).await
 }
 

@@ -9,8 +9,8 @@ use actix_web::http::StatusCode;
 use bytes::Bytes;
 use serde_json::{Map, Value};
 
-use super::problem::Problem;
 use crate::call::offload_if_large;
+use crate::http::problem::Problem;
 use beegate_model::Release;
 use table::Read;
 
@@ -30,7 +30,7 @@ const INSTANCES: &str = "/v2/process-instances/search";
 const REMEDY: &str = "`rest.reject_unknown_fields = false` allows it";
 
 /// Checks a request for a route of `forward::ENDPOINTS`. What is malformed is left to the broker.
-pub(super) async fn check(
+pub(in crate::http) async fn check(
     release: Release,
     is_strict: bool,
     route: &str,

@@ -3,8 +3,8 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use super::super::internal::{Api, Outcome};
-use super::super::problem::Problem;
+use crate::http::internal::{Api, Outcome};
+use crate::http::problem::Problem;
 use beegate_operations::{Rest as _, incidents};
 use beegate_request_log::note;
 use beegate_rest_model::{Json, Key, Object, object};
