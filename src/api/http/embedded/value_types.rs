@@ -3,8 +3,6 @@
 //! The parsers coerce such values, as 8.6 does. This check runs before them, and only if the
 //! embedded broker follows a later release.
 
-use std::collections::BTreeMap;
-
 use actix_web::HttpRequest;
 use bytes::Bytes;
 use serde::Deserialize;
@@ -14,6 +12,7 @@ use serde_json::value::RawValue;
 use crate::call::offload_if_large;
 use crate::http::endpoint::{Action, Endpoint, Handler};
 use crate::http::frontend::Frontend;
+use crate::http::json::types::{TypeCheck, member_path};
 use crate::http::problem::Problem;
 use crate::http::request::{media, user_agent};
 use beegate_config::KeyForm;
@@ -41,9 +40,10 @@ pub(in crate::http) async fn check_command(
         _ => endpoint.description.as_ref().and_then(|it| it.request_schema).map(|schema| schema()),
     };
     let Some(schema) = schema else { return Ok(()) };
-    offload_if_large(body.len(), move || match parsed(&body) {
-        Some(body) => check_value("", body, &schema),
-        None => Ok(()),
+    offload_if_large(body.len(), move || {
+        let check = TypeCheck { absent: &[], error_of: wrong_type };
+        let body: Option<&RawValue> = parsed(&body);
+        body.and_then(|body| check.first_error("", body.get(), &schema)).map_or(Ok(()), Err)
     })
     .await
 }
@@ -58,33 +58,18 @@ fn parsed<'a, T: Deserialize<'a> + Default>(json: &'a [u8]) -> T {
     serde_json::from_slice(json).unwrap_or_default()
 }
 
-/// Parses only what the schema describes, because variables take far more memory as a tree.
-fn check_value(path: &str, value: &RawValue, schema: &Value) -> Result<(), Problem> {
+fn wrong_type(path: &str, json: &str, schema: &Value) -> Option<Problem> {
     // The schema of a key allows both of its forms.
-    let expected = if path.ends_with("Key") { Some("string") } else { schema["type"].as_str() };
-    let json = value.get();
-    if json == "null" {
-        return Ok(());
-    }
-    match expected {
-        Some("string") if !json.starts_with('"') => return Err(refusal(path, "a string")),
-        Some("integer") if json.parse::<i64>().is_err() => return Err(refusal(path, "an integer")),
-        Some("boolean") if json.parse::<bool>().is_err() => return Err(refusal(path, "a boolean")),
-        Some("array") => {
-            for item in parsed::<Vec<&RawValue>>(json.as_bytes()) {
-                check_value(path, item, &schema["items"])?;
-            }
-        }
-        Some("object") if schema["properties"].is_object() => {
-            for (name, member) in parsed::<BTreeMap<String, &RawValue>>(json.as_bytes()) {
-                if let Some(schema) = schema["properties"].get(&name) {
-                    check_value(&joined(path, &name), member, schema)?;
-                }
-            }
-        }
-        _ => {}
-    }
-    Ok(())
+    let kind = if path.ends_with("Key") { "string" } else { schema["type"].as_str()? };
+    let expected = match kind {
+        _ if json == "null" => return None,
+        "string" if !json.starts_with('"') => "a string",
+        "integer" if json.parse::<i64>().is_err() => "an integer",
+        "boolean" if json.parse::<bool>().is_err() => "a boolean",
+        _ => return None,
+    };
+    // Camunda's paths have no indexes.
+    Some(refusal(&String::from_iter(path.split(['[', ']']).step_by(2)), expected))
 }
 
 /// Paths leave out operators such as `$in` and `$or`.
@@ -101,7 +86,7 @@ fn check_keys(path: &str, value: &Value) -> Result<(), Problem> {
                 if name.starts_with('$') {
                     check_keys(path, member)?;
                 } else if leads_to_key(path, name) {
-                    check_keys(&joined(path, name), member)?;
+                    check_keys(&member_path(path, name), member)?;
                 }
             }
         }
@@ -117,10 +102,6 @@ fn leads_to_key(path: &str, name: &str) -> bool {
         "filter" | "migrationPlan" => name.ends_with("Key"),
         _ => false,
     }
-}
-
-fn joined(path: &str, name: &str) -> String {
-    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }
 
 /// Begins with Camunda's message, which clients may compare.

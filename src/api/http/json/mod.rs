@@ -4,6 +4,7 @@ pub(super) mod cursor;
 pub(super) mod items;
 pub(super) mod read;
 pub(super) mod schema;
+pub(super) mod types;
 pub(super) mod unknown;
 pub(super) mod unreadable;
 mod write;

@@ -4,17 +4,14 @@
 use serde::Deserializer as _;
 use serde::de::IgnoredAny;
 use serde_json::Value as Json;
-use serde_json::value::RawValue;
 
 use super::super::problem::Problem;
 use super::cursor::Unreadable;
-use super::read::{FromJson, for_each_field};
+use super::read::FromJson;
+use super::types::{Absent, TypeCheck};
 
 const VARIABLES_AS_STRING: &str = "a JSON object, not a string. Only gRPC takes variables as a \
     string; here, write {\"variables\": {\"name\": 1}}";
-
-/// Which values of a field its parser treats as absent.
-pub(in crate::http) type Absent = &'static [&'static str];
 
 /// As in the JVM gateway's JSON mapper.
 pub(in crate::http) const NULL_OR_EMPTY: Absent = &["null", "\"\""];
@@ -33,14 +30,15 @@ pub(in crate::http) fn problem(body: &[u8], schema: &Json, absent: Absent) -> Pr
     if let Err(error) = serde_json::Deserializer::from_str(text).deserialize_any(IgnoredAny) {
         return problem.explained(&format!("invalid JSON: {error}"));
     }
-    match wrong_type("", text.trim(), schema, absent) {
+    let check = TypeCheck { absent, error_of: wrong_type };
+    match check.first_error("", text.trim(), schema) {
         Some(explanation) => problem.explained(&explanation),
         None => problem,
     }
 }
 
-/// Names the first value that its parser refuses. The schema bounds the depth of the recursion.
-fn wrong_type(path: &str, json: &str, schema: &Json, absent: Absent) -> Option<String> {
+/// Explains a value that its parser refuses.
+fn wrong_type(path: &str, json: &str, schema: &Json) -> Option<String> {
     // The schema of a key only refers to another.
     let is_key = schema["allOf"].is_array();
     let expected = match schema["type"].as_str() {
@@ -51,18 +49,11 @@ fn wrong_type(path: &str, json: &str, schema: &Json, absent: Absent) -> Option<S
             "an integer of at most 32 bits"
         }
         Some("integer") if i64::from_json(json).is_err() => "an integer of at most 64 bits",
-        Some("array") if json.starts_with('[') => {
-            let items: Vec<&RawValue> = serde_json::from_str(json).ok()?;
-            return items.iter().enumerate().find_map(|(index, item)| {
-                wrong_type(&format!("{path}[{index}]"), item.get(), &schema["items"], absent)
-            });
-        }
-        Some("array") => "a list",
-        Some("object") if json.starts_with('{') => return wrong_member(path, json, schema, absent),
+        Some("array") if !json.starts_with('[') => "a list",
         Some("object") if path.ends_with("variables") && json.starts_with('"') => {
             VARIABLES_AS_STRING
         }
-        Some("object") => "a JSON object",
+        Some("object") if !json.starts_with('{') => "a JSON object",
         _ => return None,
     };
     let subject = if path.is_empty() { "the body".to_owned() } else { format!("'{path}'") };
@@ -71,21 +62,4 @@ fn wrong_type(path: &str, json: &str, schema: &Json, absent: Absent) -> Option<S
         Some(description) => format!("{subject} must be {expected}. {description}"),
         None => format!("{subject} must be {expected}"),
     })
-}
-
-fn wrong_member(path: &str, object: &str, schema: &Json, absent: Absent) -> Option<String> {
-    let members = schema["properties"].as_object()?;
-    let mut explanation = None;
-    for_each_field(object.as_bytes(), |name, json| {
-        if let Some(schema) = members.get(name)
-            && explanation.is_none()
-            && !absent.contains(&json)
-        {
-            let path = if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-            explanation = wrong_type(&path, json, schema, absent);
-        }
-        Ok(())
-    })
-    .ok()?;
-    explanation
 }
