@@ -51,14 +51,14 @@ pub(super) async fn all(request: &HttpRequest, gateway: &Gateway) -> HttpRespons
 }
 
 pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
-    const REFUSALS: &str = "beegate_access_refusals_total";
-    out.family(REFUSALS, Kind::Counter, "Calls that an access rule has refused or reported.");
+    let help = "Calls that an access rule has refused or reported.";
+    out.family("beegate_access_refusals_total", Kind::Counter, help);
     for (number, rule, count) in gateway.access().rules().counted() {
         let effect = match rule.effect {
             AccessEffect::Allow => continue,
             AccessEffect::Deny => "deny",
             AccessEffect::Report => "report",
         };
-        out.sample(REFUSALS, &[("rule", &number.to_string()), ("effect", effect)], count);
+        out.sample(&[("rule", &number.to_string()), ("effect", effect)], count);
     }
 }

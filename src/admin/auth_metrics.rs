@@ -23,14 +23,13 @@ impl AuthMetrics {
 
 impl Source for AuthMetrics {
     fn expose(&self, out: &mut Exposition) {
-        const DECISIONS: &str = "beegate_auth_decisions_total";
         let help = "Authenticated calls, and refused calls by reason.";
-        out.family(DECISIONS, Kind::Counter, help);
+        out.family("beegate_auth_decisions_total", Kind::Counter, help);
         let Some(authenticator) = &self.0 else { return };
         let (accepted, refused) = authenticator.decisions();
-        out.sample(DECISIONS, &[("result", "accepted"), ("reason", "")], accepted);
+        out.sample(&[("result", "accepted"), ("reason", "")], accepted);
         for (reason, count) in refused {
-            out.sample(DECISIONS, &[("result", "refused"), ("reason", reason)], count);
+            out.sample(&[("result", "refused"), ("reason", reason)], count);
         }
     }
 }

@@ -11,8 +11,6 @@ use beegate_actors::gateway::Gateway;
 use beegate_metrics::{Exposition, Kind, text};
 use beegate_rest_model::callers::{Callers, Usage};
 
-const REQUESTS: &str = "beegate_caller_requests_total";
-const BYTES: &str = "beegate_caller_bytes_total";
 /// A caller keeps its place for at least this long after its last call.
 const IDLE: Duration = Duration::from_secs(3_600);
 
@@ -48,7 +46,7 @@ pub(super) fn metrics(gateway: &Gateway) -> HttpResponse {
 
 pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     let rows = gateway.request_log().usage();
-    out.family(REQUESTS, Kind::Counter, "Finished requests, by caller.");
+    out.family("beegate_caller_requests_total", Kind::Counter, "Finished requests, by caller.");
     for row in &rows {
         let outcomes = [
             ("ok", row.ok),
@@ -58,13 +56,14 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
             ("cancelled", row.cancelled),
         ];
         for (outcome, count) in outcomes.into_iter().filter(|(_, count)| *count > 0) {
-            out.sample(REQUESTS, &labels(row, ("outcome", outcome)), count);
+            out.sample(&labels(row, ("outcome", outcome)), count);
         }
     }
-    out.family(BYTES, Kind::Counter, "Bytes of requests and responses, by caller.");
+    let help = "Bytes of requests and responses, by caller.";
+    out.family("beegate_caller_bytes_total", Kind::Counter, help);
     for row in &rows {
-        out.sample(BYTES, &labels(row, ("direction", "request")), row.request_bytes);
-        out.sample(BYTES, &labels(row, ("direction", "response")), row.response_bytes);
+        out.sample(&labels(row, ("direction", "request")), row.request_bytes);
+        out.sample(&labels(row, ("direction", "response")), row.response_bytes);
     }
 }
 

@@ -9,7 +9,7 @@ use beegate_actors::gateway::Gateway;
 use beegate_api::lifecycle::Lifecycle;
 use beegate_config::Drain;
 use beegate_error::Limit;
-use beegate_metrics::{Exposition, Kind};
+use beegate_metrics::Exposition;
 use beegate_model::event;
 
 /// The response of `/drain`.
@@ -59,7 +59,6 @@ pub(super) fn start(
 
 /// Writes the shutdown gauge.
 pub(super) fn expose(lifecycle: &Lifecycle, out: &mut Exposition) {
-    const DRAINING: &str = "beegate_draining";
-    out.family(DRAINING, Kind::Gauge, "Whether the gateway is shutting down.");
-    out.sample(DRAINING, &[], u8::from(lifecycle.is_draining()));
+    let help = "Whether the gateway is shutting down.";
+    out.gauge("beegate_draining", help, u8::from(lifecycle.is_draining()));
 }

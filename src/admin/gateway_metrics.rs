@@ -23,18 +23,18 @@ fn fleet(handle: &FleetHandle, out: &mut Exposition) {
         ("draining", count(|m| m.announcement.draining)),
         ("suspect", count(|m| m.suspect && !m.announcement.draining)),
     ];
-    const MEMBERS: &str = "beegate_fleet_members";
-    out.family(MEMBERS, Kind::Gauge, "Gateways of the fleet, this one included, by state.");
+    let help = "Gateways of the fleet, this one included, by state.";
+    out.family("beegate_fleet_members", Kind::Gauge, help);
     for (state, number) in states {
-        out.sample(MEMBERS, &[("state", state)], number);
+        out.sample(&[("state", state)], number);
     }
-    const MEAN: &str = "beegate_fleet_connections_mean";
-    out.family(MEAN, Kind::Gauge, "Mean gRPC connections of the fleet's usable gateways.");
+    let help = "Mean gRPC connections of the fleet's usable gateways.";
+    out.family("beegate_fleet_connections_mean", Kind::Gauge, help);
     let usable: Vec<_> = view.members.iter().filter(|m| m.is_usable()).collect();
     let sum: f64 = usable.iter().map(|m| f64::from(m.announcement.load.connections)).sum();
-    out.sample(MEAN, &[], if usable.is_empty() { 0.0 } else { sum / usable.len() as f64 });
-    const IGNORED: &str = "beegate_fleet_ignored";
-    out.family(IGNORED, Kind::Gauge, "Members whose announcement is ignored, by reason.");
+    out.sample(&[], if usable.is_empty() { 0.0 } else { sum / usable.len() as f64 });
+    let help = "Members whose announcement is ignored, by reason.";
+    out.family("beegate_fleet_ignored", Kind::Gauge, help);
     let ignored = view.ignored;
     for (reason, number) in [
         ("duplicate", ignored.duplicate),
@@ -44,14 +44,13 @@ fn fleet(handle: &FleetHandle, out: &mut Exposition) {
         ("unreadable", ignored.unreadable),
         ("version", ignored.version),
     ] {
-        out.sample(IGNORED, &[("reason", reason)], number);
+        out.sample(&[("reason", reason)], number);
     }
     for (name, help, value) in [
         ("beegate_fleet_announced_total", "Announcements sent to the fleet.", handle.announced()),
         ("beegate_fleet_refused_total", "Invalid announcements received.", handle.refused()),
     ] {
-        out.family(name, Kind::Counter, help);
-        out.sample(name, &[], value);
+        out.counter(name, help, value);
     }
 }
 
@@ -78,9 +77,8 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
         }
     }
     limits(&gateway.limits(), out);
-    const SLOW: &str = "beegate_slow_bodies_total";
-    out.family(SLOW, Kind::Counter, "Requests whose body exceeded abuse.body_timeout.");
-    out.sample(SLOW, &[], gateway.slow_bodies());
+    let help = "Requests whose body exceeded abuse.body_timeout.";
+    out.counter("beegate_slow_bodies_total", help, gateway.slow_bodies());
     cluster(&gateway.view(), out);
     configuration(&gateway.view(), out);
     let topology = gateway.statuses::<TopologyStatus>().pop();
@@ -93,7 +91,7 @@ fn limits(limits: &[LimitUsage], out: &mut Exposition) {
     let mut family = |name, kind, help, value: fn(&LimitUsage) -> Option<u64>| {
         out.family(name, kind, help);
         for (key, value) in limits.iter().filter_map(|one| Some((one.key, value(one)?))) {
-            out.sample(name, &[("limit", key)], value);
+            out.sample(&[("limit", key)], value);
         }
     };
     let help = "Configured value of a limit.";
@@ -137,25 +135,24 @@ fn actor_counts(actors: &[ActorSnapshot], out: &mut Exposition) {
     out.family("beegate_actors", Kind::Gauge, "Actors by kind and state.");
     for (kind, counts) in &kinds {
         for ((_, state), count) in STATES.iter().zip(counts.by_state) {
-            out.sample("beegate_actors", &[("kind", kind), ("state", state)], count);
+            out.sample(&[("kind", kind), ("state", state)], count);
         }
     }
     out.family("beegate_actor_depth", Kind::Gauge, "Messages waiting for actors of a kind.");
     for (kind, counts) in &kinds {
-        out.sample("beegate_actor_depth", &[("kind", kind)], counts.depth);
+        out.sample(&[("kind", kind)], counts.depth);
     }
-    const STALLED: &str = "beegate_actors_stalled";
-    out.family(STALLED, Kind::Gauge, "Actors that have work but have not run for 5 s.");
+    let help = "Actors that have work but have not run for 5 s.";
+    out.family("beegate_actors_stalled", Kind::Gauge, help);
     for (kind, counts) in &kinds {
-        out.sample(STALLED, &[("kind", kind)], counts.stalled);
+        out.sample(&[("kind", kind)], counts.stalled);
     }
 }
 
 /// Every series starts at 0, or `increase` would miss the first restart. Actors beyond the limit are
 /// summed as `other`.
 fn restarts(actors: &[ActorSnapshot], out: &mut Exposition) {
-    const RESTARTS: &str = "beegate_actor_restarts_total";
-    out.family(RESTARTS, Kind::Counter, "Restarts of an actor by cause.");
+    out.family("beegate_actor_restarts_total", Kind::Counter, "Restarts of an actor by cause.");
     let mut counts =
         BTreeMap::from(["error", "panic"].map(|cause| (("session", cause, "session"), 0)));
     for actor in actors {
@@ -170,7 +167,7 @@ fn restarts(actors: &[ActorSnapshot], out: &mut Exposition) {
         }
     }
     for ((actor, cause, kind), count) in counts {
-        out.sample(RESTARTS, &[("actor", actor), ("cause", cause), ("kind", kind)], count);
+        out.sample(&[("actor", actor), ("cause", cause), ("kind", kind)], count);
     }
 }
 
@@ -179,7 +176,7 @@ fn partitions(connections: &BTreeMap<u16, LeaderStatus>, limit: usize, out: &mut
     let mut family = |name, kind, help, value: &dyn Fn(&LeaderStatus) -> f64| {
         out.family(name, kind, help);
         for (partition, status) in connections {
-            out.sample(name, &[("partition", &partition.to_string())], value(status));
+            out.sample(&[("partition", &partition.to_string())], value(status));
         }
     };
     let gauge = Kind::Gauge;
@@ -251,7 +248,7 @@ fn polls(status: &PollStatus, out: &mut Exposition) {
         ),
     ] {
         out.family(name, kind, help);
-        out.sample(name, &[], value);
+        out.sample(&[], value);
     }
 }
 
@@ -261,24 +258,23 @@ fn streams(status: &StreamsStatus, out: &mut Exposition) {
         ("zeebe_gateway_job_stream_clients", "Open job streams of clients.", status.clients),
         ("zeebe_gateway_job_stream_streams", "Job streams registered at brokers.", status.streams),
     ] {
-        out.family(name, Kind::Gauge, help);
-        out.sample(name, &[], value);
+        out.gauge(name, help, value);
     }
-    const PUSHES: &str = "zeebe_gateway_job_stream_push_total";
-    out.family(PUSHES, Kind::Counter, "Jobs pushed by brokers, by result.");
-    out.sample(PUSHES, &[("status", "success")], status.accepted);
-    out.sample(PUSHES, &[("status", "failure")], status.refused);
-    const REFUSED: &str = "zeebe_gateway_job_stream_push_fail_try_total";
-    out.family(REFUSED, Kind::Counter, "Pushed jobs that were refused, by reason.");
+    let help = "Jobs pushed by brokers, by result.";
+    out.family("zeebe_gateway_job_stream_push_total", Kind::Counter, help);
+    out.sample(&[("status", "success")], status.accepted);
+    out.sample(&[("status", "failure")], status.refused);
+    let help = "Pushed jobs that were refused, by reason.";
+    out.family("zeebe_gateway_job_stream_push_fail_try_total", Kind::Counter, help);
     let blocked = status.refused.saturating_sub(status.refused_unknown);
-    out.sample(REFUSED, &[("code", "BLOCKED")], blocked);
-    out.sample(REFUSED, &[("code", "NOT_FOUND")], status.refused_unknown);
+    out.sample(&[("code", "BLOCKED")], blocked);
+    out.sample(&[("code", "NOT_FOUND")], status.refused_unknown);
 }
 
 /// Cluster size, members, and each broker's role in each partition (monitoring §4).
 fn cluster(view: &ClusterView, out: &mut Exposition) {
-    const ROLES: &str = "zeebe_gateway_topology_partition_roles";
-    out.family(ROLES, Kind::Gauge, "The partition role of the broker. 0 = Follower, 3 = Leader.");
+    let help = "The partition role of the broker. 0 = Follower, 3 = Leader.";
+    out.family("zeebe_gateway_topology_partition_roles", Kind::Gauge, help);
     for broker in &view.brokers {
         for replica in &broker.replicas {
             let role = match replica.role {
@@ -288,44 +284,35 @@ fn cluster(view: &ClusterView, out: &mut Exposition) {
             };
             let partition = replica.partition.to_string();
             let broker = broker.id.to_string();
-            out.sample(ROLES, &[("partition", &partition), ("broker", &broker)], role);
+            out.sample(&[("partition", &partition), ("broker", &broker)], role);
         }
     }
-    const INCARNATION: &str = "zeebe_smp_members_incarnation_number";
-    out.family(INCARNATION, Kind::Gauge, "Incarnation number of each member of the cluster.");
+    let help = "Incarnation number of each member of the cluster.";
+    out.family("zeebe_smp_members_incarnation_number", Kind::Gauge, help);
     for member in &view.members {
-        out.sample(INCARNATION, &[("memberId", &member.id.to_string())], member.incarnation);
+        out.sample(&[("memberId", &member.id.to_string())], member.incarnation);
     }
-    out.family("beegate_cluster_size", Kind::Gauge, "Brokers in the cluster; -1 until known.");
-    out.sample("beegate_cluster_size", &[], view.cluster_size);
-    out.family("beegate_brokers", Kind::Gauge, "Known brokers.");
-    out.sample("beegate_brokers", &[], view.brokers.len());
-    out.family("beegate_partitions", Kind::Gauge, "Known partitions.");
-    out.sample("beegate_partitions", &[], view.partitions.len());
-    const WITH_LEADER: &str = "beegate_partitions_with_leader";
-    out.family(WITH_LEADER, Kind::Gauge, "Partitions whose leader is known.");
-    out.sample(WITH_LEADER, &[], view.partitions.iter().filter(|p| p.leader.is_some()).count());
+    out.gauge("beegate_cluster_size", "Brokers in the cluster; -1 until known.", view.cluster_size);
+    out.gauge("beegate_brokers", "Known brokers.", view.brokers.len());
+    out.gauge("beegate_partitions", "Known partitions.", view.partitions.len());
+    let with_leader = view.partitions.iter().filter(|p| p.leader.is_some()).count();
+    out.gauge("beegate_partitions_with_leader", "Partitions whose leader is known.", with_leader);
 }
 
 /// The cluster configuration and its pending change (monitoring §4). Like the JVM gateway, exports
 /// nothing until a configuration has arrived.
 fn configuration(view: &ClusterView, out: &mut Exposition) {
     let Some(configuration) = view.configuration else { return };
-    let mut one = |name, help, value: i64| {
-        out.family(name, Kind::Gauge, help);
-        out.sample(name, &[], value);
-    };
-    let count = |steps| i64::try_from(steps).unwrap_or(i64::MAX);
     let help = "Version of the cluster configuration.";
-    one("zeebe_cluster_topology_version", help, configuration.version);
+    out.gauge("zeebe_cluster_topology_version", help, configuration.version);
     let help = "Id of the pending cluster change; 0 if there is none.";
-    one("zeebe_cluster_changes_id", help, configuration.change);
+    out.gauge("zeebe_cluster_changes_id", help, configuration.change);
     let help = "Version of the pending cluster change; 0 if there is none.";
-    one("zeebe_cluster_changes_version", help, configuration.change_version.into());
+    out.gauge("zeebe_cluster_changes_version", help, configuration.change_version.into());
     let help = "Remaining operations of the pending cluster change.";
-    one("zeebe_cluster_changes_operations_pending", help, count(configuration.pending));
+    out.gauge("zeebe_cluster_changes_operations_pending", help, configuration.pending);
     let help = "Completed operations of the pending cluster change.";
-    one("zeebe_cluster_changes_operations_completed", help, count(configuration.completed));
+    out.gauge("zeebe_cluster_changes_operations_completed", help, configuration.completed);
     const STATUS: &str = "zeebe_cluster_changes_status";
     out.family(STATUS, Kind::Gauge, "1 for the current status of the cluster change.");
     for (status, name) in [
@@ -334,7 +321,7 @@ fn configuration(view: &ClusterView, out: &mut Exposition) {
         (ChangeStatus::Failed, "FAILED"),
         (ChangeStatus::Cancelled, "CANCELLED"),
     ] {
-        out.sample(STATUS, &[(STATUS, name)], u8::from(configuration.status == status));
+        out.sample(&[(STATUS, name)], u8::from(configuration.status == status));
     }
 }
 
@@ -363,8 +350,7 @@ fn gossip(counts: GossipCounts, out: &mut Exposition) {
             counts.members_refused,
         ),
     ] {
-        out.family(name, Kind::Counter, help);
-        out.sample(name, &[], count);
+        out.counter(name, help, count);
     }
 }
 

@@ -136,8 +136,8 @@ pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], count: Count) -
 
 /// Exposes which types have the state `no_worker`, judging by this gateway's own `report`.
 pub(super) fn expose_unserved(report: Report, backlog: &Backlog, out: &mut Exposition) {
-    const UNSERVED: &str = "beegate_job_type_without_worker";
-    out.family(UNSERVED, Kind::Gauge, "Whether jobs wait that no worker of this gateway asks for.");
+    let help = "Whether jobs wait that no worker of this gateway asks for.";
+    out.family("beegate_job_type_without_worker", Kind::Gauge, help);
     let listing = Listing { report, gateways: Vec::new() }.with(backlog.types());
     for report in &listing.report.job_types {
         let JobTypeName { job_type, physical_tenant } = &report.name;
@@ -147,7 +147,7 @@ pub(super) fn expose_unserved(report: Report, backlog: &Backlog, out: &mut Expos
                 .then_some((PHYSICAL_TENANT, &**physical_tenant)),
         );
         let state = state_of(report, &backlog.count(&report.name), false);
-        out.sample(UNSERVED, &labels, u8::from(state == State::NoWorker));
+        out.sample(&labels, u8::from(state == State::NoWorker));
     }
 }
 

@@ -23,11 +23,11 @@ struct Change {
 
 /// Writes the count of log lines, under the JVM gateway's metric name.
 pub(super) fn expose(out: &mut Exposition) {
-    const LINES: &str = "log4j2_events_total";
-    out.family(LINES, Kind::Counter, "Log lines by level, including suppressed ones.");
+    let help = "Log lines by level, including suppressed ones.";
+    out.family("log4j2_events_total", Kind::Counter, help);
     for (level, count) in logger().lines() {
         let level = level.as_str().to_ascii_lowercase();
-        out.sample(LINES, &[("level", level.as_str())], count);
+        out.sample(&[("level", level.as_str())], count);
     }
 }
 

@@ -126,7 +126,7 @@ fn threads() -> Option<u64> {
 pub(super) fn expose(out: &mut Exposition, started: f64, uptime_seconds: f64, usage: &mut Usage) {
     let mut one = |name, kind, help, value: f64| {
         out.family(name, kind, help);
-        out.sample(name, &[], value);
+        out.sample(&[], value);
     };
     let gauge = Kind::Gauge;
     let counter = Kind::Counter;
@@ -170,8 +170,7 @@ fn memory(out: &mut Exposition) {
     let used = resident_bytes();
     let limit = memory_limit_bytes();
     if let Some(bytes) = used {
-        out.family("process_resident_memory_bytes", Kind::Gauge, "Resident memory.");
-        out.sample("process_resident_memory_bytes", &[], bytes);
+        out.gauge("process_resident_memory_bytes", "Resident memory.", bytes);
     }
     let labels = [("area", "heap"), ("id", "process")];
     for (name, help, value) in [
@@ -181,7 +180,7 @@ fn memory(out: &mut Exposition) {
     ] {
         if let Some(bytes) = value {
             out.family(name, Kind::Gauge, help);
-            out.sample(name, &labels, bytes);
+            out.sample(&labels, bytes);
         }
     }
 }

@@ -149,7 +149,7 @@ impl Source for Pauses {
         let mut family = |name, kind, help, value: fn(&Totals) -> f64| {
             out.family(name, kind, help);
             for (awaited, partition) in &*partitions {
-                out.sample(name, &[("partition", &awaited.to_string())], value(&partition.totals));
+                out.sample(&[("partition", &awaited.to_string())], value(&partition.totals));
             }
         };
         let help = "Commands that are waiting for a leader.";

@@ -65,26 +65,21 @@ impl Observe for Totals {
 
 impl Source for Totals {
     fn expose(&self, out: &mut Exposition) {
-        const CREATIONS: &str = "beegate_idempotent_creations_total";
-        const KEYS: &str = "beegate_idempotency_keys";
-        const BYTES: &str = "beegate_idempotency_bytes";
-        const EVICTED: &str = "beegate_idempotency_evicted_total";
         let help = "Creations, messages and signals with an idempotency key, by outcome.";
-        out.family(CREATIONS, Kind::Counter, help);
+        out.family("beegate_idempotent_creations_total", Kind::Counter, help);
         for (outcome, count) in [
             ("ran", self.sum(|gauges| &gauges.ran)),
             ("waited", self.sum(|gauges| &gauges.waited)),
             ("answered-again", self.sum(|gauges| &gauges.repeated)),
             ("refused", self.sum(|gauges| &gauges.refused)),
         ] {
-            out.sample(CREATIONS, &[("outcome", outcome)], count);
+            out.sample(&[("outcome", outcome)], count);
         }
-        out.family(KEYS, Kind::Gauge, "Cached idempotency keys.");
-        out.sample(KEYS, &[], self.sum(|gauges| &gauges.keys));
-        out.family(BYTES, Kind::Gauge, "Bytes of responses cached for idempotency keys.");
-        out.sample(BYTES, &[], self.sum(|gauges| &gauges.bytes));
+        let help = "Cached idempotency keys.";
+        out.gauge("beegate_idempotency_keys", help, self.sum(|gauges| &gauges.keys));
+        let help = "Bytes of responses cached for idempotency keys.";
+        out.gauge("beegate_idempotency_bytes", help, self.sum(|gauges| &gauges.bytes));
         let help = "Idempotency keys evicted before their TTL because the cache was full.";
-        out.family(EVICTED, Kind::Counter, help);
-        out.sample(EVICTED, &[], self.sum(|gauges| &gauges.evicted));
+        out.counter("beegate_idempotency_evicted_total", help, self.sum(|gauges| &gauges.evicted));
     }
 }

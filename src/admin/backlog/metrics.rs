@@ -9,7 +9,6 @@ use beegate_metrics::{Exposition, Kind};
 use beegate_model::{DEFAULT_PHYSICAL_TENANT, PHYSICAL_TENANT};
 use beegate_rest_model::admin::Count;
 
-const CURRENT: &str = "beegate_backlog_current";
 const OPEN: &str = "beegate_job_type_open_jobs";
 const CAPPED: &str = "beegate_job_type_open_jobs_capped";
 const OLDEST: &str = "beegate_job_type_oldest_job_age_seconds";
@@ -21,9 +20,10 @@ fn group_label(name: &str) -> Option<(&str, &str)> {
 /// Exposes the current counts. Some of the `known` types are included without open jobs, so
 /// that a drained backlog ends with 0 and not with a gap.
 pub(crate) fn expose(backlog: &Backlog, known: Report, out: &mut Exposition) {
-    out.family(CURRENT, Kind::Gauge, "Whether the last count of open jobs succeeded.");
+    let help = "Whether the last count of open jobs succeeded.";
+    out.family("beegate_backlog_current", Kind::Gauge, help);
     for (name, is_current) in backlog.outcomes() {
-        out.sample(CURRENT, group_label(&name).as_slice(), u8::from(is_current));
+        out.sample(group_label(&name).as_slice(), u8::from(is_current));
     }
     let mut names = BTreeSet::from_iter(backlog.types());
     let known = known.job_types.into_iter().map(|report| report.name);
@@ -35,7 +35,7 @@ pub(crate) fn expose(backlog: &Backlog, known: Report, out: &mut Exposition) {
             if let Some(value) = count.current().and(value(count)) {
                 let mut labels = vec![("type", name.job_type.as_str())];
                 labels.extend(group_label(&name.physical_tenant));
-                out.sample(family, &labels, value);
+                out.sample(&labels, value);
             }
         }
     };

@@ -9,7 +9,6 @@ use beegate_model::{DEFAULT_PHYSICAL_TENANT, PHYSICAL_TENANT};
 use beegate_rest_model::problems::Severity;
 use beegate_rest_model::workers::JobTypeName;
 
-const PROBLEMS: &str = "beegate_problems";
 /// Maximum number of series that name a job type.
 const OWNED_MAX: usize = 200;
 /// The type and tenant of all further ones.
@@ -50,7 +49,7 @@ impl Series {
 
     /// Each kind has a series at its own severity and at each lower one, even without a problem.
     pub(super) fn expose(&self, out: &mut Exposition) {
-        out.family(PROBLEMS, beegate_metrics::Kind::Gauge, "Current problems, by kind.");
+        out.family("beegate_problems", beegate_metrics::Kind::Gauge, "Current problems, by kind.");
         let mut counts = self.0.clone();
         for kind in Kind::ALL {
             let Definition { severity: highest, .. } = kind.definition();
@@ -66,7 +65,7 @@ impl Series {
                     labels.push((PHYSICAL_TENANT, &name.physical_tenant));
                 }
             }
-            out.sample(PROBLEMS, &labels, count);
+            out.sample(&labels, count);
         }
     }
 }

@@ -16,14 +16,10 @@ pub struct QueueRefusals([AtomicU64; 3]);
 
 impl Source for QueueRefusals {
     fn expose(&self, out: &mut Exposition) {
-        const REFUSED: &str = "beegate_queue_time_refused_total";
-        out.family(
-            REFUSED,
-            Kind::Counter,
-            "Commands refused because they waited too long to be sent.",
-        );
+        let help = "Commands refused because they waited too long to be sent.";
+        out.family("beegate_queue_time_refused_total", Kind::Counter, help);
         for (class, count) in ["poll", "creation", "progress"].into_iter().zip(&self.0) {
-            out.sample(REFUSED, &[("class", class)], count.load(Relaxed));
+            out.sample(&[("class", class)], count.load(Relaxed));
         }
     }
 }

@@ -385,21 +385,20 @@ fn limits_json(limits: &QuotaLimits) -> Value {
 
 impl MetricsSource for Quotas {
     fn expose(&self, out: &mut Exposition) {
-        const OVER: &str = "beegate_quota_exceeded_total";
         let sides = Scope::ALL.into_iter().zip([&self.clients, &self.tenants]);
-        out.family(OVER, Kind::Counter, "Calls and job streams over a quota, by outcome.");
+        let help = "Calls and job streams over a quota, by outcome.";
+        out.family("beegate_quota_exceeded_total", Kind::Counter, help);
         for (of, side) in sides.clone() {
             for (measure, counts) in Measure::ALL.into_iter().zip(&side.over) {
                 for (result, count) in ["refused", "dry_run"].into_iter().zip(counts) {
                     let labels = [("of", of.name()), ("quota", measure.name()), ("result", result)];
-                    out.sample(OVER, &labels, count.load(Relaxed));
+                    out.sample(&labels, count.load(Relaxed));
                 }
             }
         }
-        const NAMES: &str = "beegate_quota_names";
-        out.family(NAMES, Kind::Gauge, "Clients and tenants whose use is counted.");
+        out.family("beegate_quota_names", Kind::Gauge, "Clients and tenants whose use is counted.");
         for (of, side) in sides {
-            out.sample(NAMES, &[("of", of.name())], side.accounts.lock().count());
+            out.sample(&[("of", of.name())], side.accounts.lock().count());
         }
     }
 }

@@ -207,7 +207,7 @@ impl Source for Connections {
         let name = format!("beegate_{}_connections_ended_total", self.frontend);
         out.family(&name, Kind::Counter, "Client connections refused or closed, by reason.");
         for reason in Reason::ALL {
-            out.sample(&name, &[("reason", reason.label())], self.count(reason));
+            out.sample(&[("reason", reason.label())], self.count(reason));
         }
     }
 }

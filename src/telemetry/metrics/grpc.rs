@@ -8,10 +8,6 @@ use super::histogram::{Distribution, Histogram};
 use super::per_thread::{Local, PerThread};
 use super::text::{Exposition, Kind, Source};
 
-const RECEIVED: &str = "grpc_server_requests_received_messages_total";
-const SENT: &str = "grpc_server_responses_sent_messages_total";
-const DURATION: &str = "grpc_server_processing_duration_seconds";
-
 /// Status code names, indexed by code.
 pub const CODES: [&str; 17] = [
     "OK",
@@ -162,28 +158,30 @@ impl GrpcMetrics {
 
 impl Source for GrpcMetrics {
     fn expose(&self, out: &mut Exposition) {
-        out.family(RECEIVED, Kind::Counter, "gRPC calls that have begun.");
+        let help = "gRPC calls that have begun.";
+        out.family("grpc_server_requests_received_messages_total", Kind::Counter, help);
         self.each(out, |row, labels, out| {
-            out.sample(RECEIVED, labels, row.counts.sum(|counts| &counts.started));
+            out.sample(labels, row.counts.sum(|counts| &counts.started));
         });
-        out.family(SENT, Kind::Counter, "Messages that were sent in response to gRPC calls.");
+        let help = "Messages that were sent in response to gRPC calls.";
+        out.family("grpc_server_responses_sent_messages_total", Kind::Counter, help);
         self.each(out, |row, labels, out| {
-            out.sample(SENT, labels, row.counts.sum(|counts| &counts.sent));
+            out.sample(labels, row.counts.sum(|counts| &counts.sent));
         });
-        out.family(DURATION, Kind::Histogram, "Duration of gRPC calls that have ended.");
+        let help = "Duration of gRPC calls that have ended.";
+        out.family("grpc_server_processing_duration_seconds", Kind::Histogram, help);
         self.each(out, |row, labels, out| {
             for (index, code) in CODES.iter().enumerate() {
                 let durations = row.counts.iter().map(|counts| &counts.durations[index]);
                 if let Some(all) = Distribution::of(durations)
                     && (all.count() > 0 || WATCHED.contains(code))
                 {
-                    all.expose(out, DURATION, &[labels, &[("statusCode", *code)]].concat());
+                    all.expose(out, &[labels, &[("statusCode", *code)]].concat());
                 }
             }
         });
-        const UNKNOWN_CALLS: &str = "beegate_grpc_unknown_calls_total";
-        out.family(UNKNOWN_CALLS, Kind::Counter, "gRPC calls of an unknown method.");
-        out.sample(UNKNOWN_CALLS, &[], self.unknown.load(Relaxed));
+        let help = "gRPC calls of an unknown method.";
+        out.counter("beegate_grpc_unknown_calls_total", help, self.unknown.load(Relaxed));
     }
 }
 

@@ -101,19 +101,18 @@ impl Distribution {
         })
     }
 
-    /// Appends the samples of a series of the family `name`.
-    pub fn expose(&self, out: &mut Exposition, name: &str, labels: &[(&str, &str)]) {
-        let bucket_name = format!("{name}_bucket");
+    /// Appends the samples of a series of the current family.
+    pub fn expose(&self, out: &mut Exposition, labels: &[(&str, &str)]) {
         let mut labelled = [labels, &[("le", "")]].concat();
         let bounds = self.bounds.iter().map(|(text, _)| *text).chain(["+Inf"]);
         let mut count = 0;
         for (bound, within) in bounds.zip(&self.counts) {
             count += within;
             labelled[labels.len()].1 = bound;
-            out.sample(&bucket_name, &labelled, count);
+            out.part("_bucket", &labelled, count);
         }
-        out.sample(&format!("{name}_count"), labels, count);
-        out.sample(&format!("{name}_sum"), labels, Duration::from_nanos(self.sum_ns).as_secs_f64());
+        out.part("_count", labels, count);
+        out.part("_sum", labels, Duration::from_nanos(self.sum_ns).as_secs_f64());
     }
 
     /// Adds a snapshot with the same bounds.
@@ -222,7 +221,8 @@ mod tests {
             histogram.observe(Duration::from_millis(millis));
         }
         let mut out = Exposition::default();
-        histogram.distribution().expose(&mut out, "h", &[("a", "b")]);
+        out.family("h", crate::Kind::Histogram, "Times.");
+        histogram.distribution().expose(&mut out, &[("a", "b")]);
         let text = out.finish();
         let lines = [
             r#"h_bucket{a="b",le="0.005"} 1"#,

@@ -152,8 +152,7 @@ impl HttpMetrics {
 
 impl Source for HttpMetrics {
     fn expose(&self, out: &mut Exposition) {
-        const REQUESTS: &str = "http_server_requests_seconds";
-        out.family(REQUESTS, Kind::Histogram, "Duration of REST requests.");
+        out.family("http_server_requests_seconds", Kind::Histogram, "Duration of REST requests.");
         for row in &self.rows {
             let Some(counts) = row.counts.get() else { continue };
             for (index, status) in STATUSES.iter().enumerate() {
@@ -165,32 +164,30 @@ impl Source for HttpMetrics {
                     ("status", &status_label(*status)),
                     ("uri", row.uri),
                 ];
-                times.expose(out, REQUESTS, &labels);
+                times.expose(out, &labels);
             }
         }
-        const ACTIVE: &str = "http_server_requests_active";
-        out.family(ACTIVE, Kind::Gauge, "REST requests in progress.");
+        out.family("http_server_requests_active", Kind::Gauge, "REST requests in progress.");
         for row in &self.rows {
             let active = match row.counts.get() {
                 Some(counts) => counts.sum(|one| &one.active),
                 None if row.rare => continue,
                 None => 0,
             };
-            out.sample(ACTIVE, &[("method", row.method), ("uri", row.uri)], active);
+            out.sample(&[("method", row.method), ("uri", row.uri)], active);
         }
-        const UNROUTED_TOTAL: &str = "beegate_rest_unrouted_requests_total";
-        out.family(UNROUTED_TOTAL, Kind::Counter, "REST requests that matched no endpoint.");
+        let help = "REST requests that matched no endpoint.";
+        out.family("beegate_rest_unrouted_requests_total", Kind::Counter, help);
         for (status, count) in UNROUTED.iter().zip(&self.unrouted) {
             let labels = [("status", status_label(*status))];
             let labels = labels.each_ref().map(|(name, text)| (*name, text.as_str()));
-            out.sample(UNROUTED_TOTAL, &labels, count.load(Ordering::Relaxed));
+            out.sample(&labels, count.load(Ordering::Relaxed));
         }
-        const UNKNOWN: &str = "beegate_rest_unknown_fields_total";
-        out.family(UNKNOWN, Kind::Counter, "Fields of REST commands that beegate does not know.");
-        out.sample(UNKNOWN, &[], self.unknown_fields.load(Ordering::Relaxed));
-        const PANICS: &str = "beegate_rest_handler_panics_total";
-        out.family(PANICS, Kind::Counter, "REST requests whose handler panicked.");
-        out.sample(PANICS, &[], self.panics.load(Ordering::Relaxed));
+        let help = "Fields of REST commands that beegate does not know.";
+        let count = self.unknown_fields.load(Ordering::Relaxed);
+        out.counter("beegate_rest_unknown_fields_total", help, count);
+        let help = "REST requests whose handler panicked.";
+        out.counter("beegate_rest_handler_panics_total", help, self.panics.load(Ordering::Relaxed));
     }
 }
 

@@ -237,7 +237,7 @@ impl Source for Traffic {
             let messages = series.counts.sum(|one| &one.messages);
             for (kind, count) in [("REQ_RESP", requests), ("MESSAGE", messages)] {
                 if count > 0 {
-                    out.sample(REQUESTS, &[("type", kind), address, topic], count);
+                    out.sample(&[("type", kind), address, topic], count);
                 }
             }
         }
@@ -246,27 +246,27 @@ impl Source for Traffic {
             for (index, (_, outcome)) in OUTCOMES.iter().enumerate() {
                 let count = series.counts.sum(|one| &one.outcomes[index]);
                 if count > 0 {
-                    out.sample(RESPONSES, &[address, topic, ("outcome", outcome)], count);
+                    out.sample(&[address, topic, ("outcome", outcome)], count);
                 }
             }
         }
         out.family(IN_FLIGHT, Kind::Gauge, "Requests that have no response yet.");
         for (labels, series) in rows.clone() {
             if series.counts.sum(|one| &one.requests) > 0 {
-                out.sample(IN_FLIGHT, &labels, series.counts.sum(|one| &one.in_flight));
+                out.sample(&labels, series.counts.sum(|one| &one.in_flight));
             }
         }
         out.family(SIZES, Kind::Histogram, "Size of the requests sent, in thousands of bytes.");
         for (labels, series) in rows.clone() {
             let sizes = Distribution::of(series.counts.iter().map(|one| &one.sizes));
             if let Some(sizes) = sizes.filter(|sizes| sizes.count() > 0) {
-                sizes.expose(out, SIZES, &labels);
+                sizes.expose(out, &labels);
             }
         }
         rows.for_each(|(_, series)| series.add_latencies_to(&mut topics));
         out.family(LATENCY, Kind::Histogram, "Time from request to response.");
         for (topic, latency) in topics.iter().filter(|(_, latency)| latency.count() > 0) {
-            latency.expose(out, LATENCY, &[("topic", topic)]);
+            latency.expose(out, &[("topic", topic)]);
         }
         let lookups = &self.lookups;
         for (name, help, count) in [
@@ -274,8 +274,7 @@ impl Source for Traffic {
             ("zeebe_dns_success_total", "Successful DNS lookups.", &lookups.succeeded),
             ("zeebe_dns_error_total", "Failed DNS lookups.", &lookups.failed),
         ] {
-            out.family(name, Kind::Counter, help);
-            out.sample(name, &[], count.load(Relaxed));
+            out.counter(name, help, count.load(Relaxed));
         }
     }
 }

@@ -11,7 +11,6 @@ use parking_lot::{Mutex, MutexGuard};
 use super::per_thread::{Local, PerThread};
 use super::text::{Exposition, Kind, Source};
 
-const QUEUED: &str = "zeebe_long_polling_queued_current";
 /// Maximum number of job types with their own series.
 const SERIES_MAX: usize = 100;
 /// Number of types that are retained without waiting polls, so that their series have no gaps.
@@ -73,7 +72,8 @@ impl Source for WaitingPolls {
         // flicker.
         sorted.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
         let rest = sorted.split_off(sorted.len().min(SERIES_MAX));
-        out.family(QUEUED, Kind::Gauge, "Number of polls that wait for jobs, by job type.");
+        let help = "Number of polls that wait for jobs, by job type.";
+        out.family("zeebe_long_polling_queued_current", Kind::Gauge, help);
         let mut other: u64 = rest.iter().map(|(_, count)| **count).sum();
         let mut exported = BTreeMap::new();
         for (job_type, count) in sorted {
@@ -85,9 +85,9 @@ impl Source for WaitingPolls {
             }
         }
         for (label, count) in exported {
-            out.sample(QUEUED, &[("type", &label)], count);
+            out.sample(&[("type", &label)], count);
         }
-        out.sample(QUEUED, &[("type", OTHER)], other);
+        out.sample(&[("type", OTHER)], other);
     }
 }
 

@@ -13,10 +13,6 @@ use super::text::{Exposition, Kind, Source};
 use beegate_error::GatewayError;
 use beegate_model::{CommandKind, ErrorCode, PartitionId};
 
-const LATENCY: &str = "zeebe_gateway_request_latency_seconds";
-const REQUESTS: &str = "zeebe_gateway_total_requests_total";
-const FAILURES: &str = "zeebe_gateway_failed_requests_total";
-
 /// Requests of all partitions, in the families of the JVM gateway (monitoring §4).
 #[derive(Debug, Default)]
 pub struct RequestMetrics {
@@ -149,14 +145,16 @@ impl Source for RequestMetrics {
                 }
             }
         };
-        out.family(LATENCY, Kind::Histogram, "Latency of round-trip from gateway to broker");
-        each(&mut |labels, row| row.latency.expose(out, LATENCY, labels));
-        out.family(REQUESTS, Kind::Counter, "Number of requests");
-        each(&mut |labels, row| out.sample(REQUESTS, labels, row.requests));
-        out.family(FAILURES, Kind::Counter, "Number of failed requests");
+        let help = "Latency of round-trip from gateway to broker";
+        out.family("zeebe_gateway_request_latency_seconds", Kind::Histogram, help);
+        each(&mut |labels, row| row.latency.expose(out, labels));
+        out.family("zeebe_gateway_total_requests_total", Kind::Counter, "Number of requests");
+        each(&mut |labels, row| out.sample(labels, row.requests));
+        let help = "Number of failed requests";
+        out.family("zeebe_gateway_failed_requests_total", Kind::Counter, help);
         each(&mut |labels, row| {
             for (error, count) in &row.failures {
-                out.sample(FAILURES, &[labels, &[("error", *error)]].concat(), count);
+                out.sample(&[labels, &[("error", *error)]].concat(), count);
             }
         });
     }

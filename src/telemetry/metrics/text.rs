@@ -94,6 +94,8 @@ pub struct Exposition {
     indices: BTreeMap<String, usize>,
     /// Index of the current family.
     current: usize,
+    /// Its name.
+    name: String,
     /// An extra label for all samples, while [`Exposition::labelled`] runs.
     label: Option<(&'static str, String)>,
     gauges: Option<Gauges>,
@@ -118,6 +120,7 @@ impl Exposition {
         if let Some(gauges) = &mut self.gauges {
             gauges.begin(name, kind, help);
         }
+        name.clone_into(&mut self.name);
         let kind = match kind {
             Kind::Counter => "counter",
             Kind::Gauge => "gauge",
@@ -132,13 +135,29 @@ impl Exposition {
         self.families.push(format!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
     }
 
-    /// Adds a sample. `name` is the family's, with a suffix for histograms.
-    pub fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
-        if self.families.is_empty() {
-            self.families.push(String::new());
-        }
+    /// Writes a gauge without labels.
+    pub fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
+        self.family(name, Kind::Gauge, help);
+        self.sample(&[], value);
+    }
+
+    /// Writes a counter without labels.
+    pub fn counter(&mut self, name: &str, help: &str, value: impl Display) {
+        self.family(name, Kind::Counter, help);
+        self.sample(&[], value);
+    }
+
+    /// Adds a sample to the current family.
+    pub fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) {
+        self.part("", labels, value);
+    }
+
+    /// Adds a sample whose name has a suffix, such as a histogram's `_sum`.
+    pub(crate) fn part(&mut self, suffix: &str, labels: &[(&str, &str)], value: impl Display) {
         let Some(out) = self.families.get_mut(self.current) else { return };
-        out.push_str(name);
+        let start = out.len();
+        out.push_str(&self.name);
+        out.push_str(suffix);
         let before = out.len();
         let last = self.label.as_ref().map(|(label, text)| (*label, text.as_str()));
         for (index, (label, text)) in labels.iter().copied().chain(last).enumerate() {
@@ -152,7 +171,7 @@ impl Exposition {
             out.push('}');
         }
         if let Some(gauges) = &mut self.gauges {
-            gauges.sample(name, out.get(before..).unwrap_or_default());
+            gauges.sample(&out[start..before], &out[before..]);
         }
         // Writing to a string cannot fail.
         let _ = writeln!(out, " {value}");
@@ -196,15 +215,13 @@ mod tests {
             let mut out = Exposition::with_created(Arc::clone(&created), now);
             out.family("zeebe_x_total", Kind::Counter, "Things.");
             for partition in partitions {
-                out.sample("zeebe_x_total", &[("partition", partition)], 5);
+                out.sample(&[("partition", partition)], 5);
             }
-            out.family("zeebe_y", Kind::Gauge, "Level.");
-            out.sample("zeebe_y", &[], 1);
+            out.gauge("zeebe_y", "Level.", 1);
             out.family("grpc_h", Kind::Histogram, "Times.");
-            out.sample("grpc_h_count", &[], 1);
-            out.sample("grpc_h_sum", &[], 1);
-            out.family("beegate_z_total", Kind::Counter, "Ours.");
-            out.sample("beegate_z_total", &[], 1);
+            out.part("_count", &[], 1);
+            out.part("_sum", &[], 1);
+            out.counter("beegate_z_total", "Ours.", 1);
             let text = out.finish();
             let (_, gauges) = text.split_once("beegate_z_total 1\n").expect("the last family");
             gauges.to_owned()
@@ -225,9 +242,8 @@ mod tests {
     fn families_samples_and_escapes() {
         let mut out = Exposition::default();
         out.family("a_total", Kind::Counter, "Things.");
-        out.sample("a_total", &[("x", "1"), ("y", "a\"b\\c\nd")], 5);
-        out.family("b", Kind::Gauge, "Level.");
-        out.sample("b", &[], 0.5);
+        out.sample(&[("x", "1"), ("y", "a\"b\\c\nd")], 5);
+        out.gauge("b", "Level.", 0.5);
         let expected = "# HELP a_total Things.\n# TYPE a_total counter\n\
                         a_total{x=\"1\",y=\"a\\\"b\\\\c\\nd\"} 5\n\
                         # HELP b Level.\n# TYPE b gauge\nb 0.5\n";
@@ -239,9 +255,8 @@ mod tests {
         let mut out = Exposition::default();
         let write = |out: &mut Exposition, value: u64| {
             out.family("a_total", Kind::Counter, "Things.");
-            out.sample("a_total", &[("x", "1")], value);
-            out.family("b", Kind::Gauge, "Level.");
-            out.sample("b", &[], value);
+            out.sample(&[("x", "1")], value);
+            out.gauge("b", "Level.", value);
         };
         write(&mut out, 5);
         out.labelled("of", "y", |out| write(out, 6));

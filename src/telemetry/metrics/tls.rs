@@ -130,20 +130,18 @@ impl Surfaces {
     /// Appends the families of all surfaces.
     pub fn expose(&self, out: &mut Exposition) {
         let surfaces = self.0.lock().clone();
-        const EXPIRY: &str = "beegate_tls_certificate_expiry_timestamp_seconds";
         let help = "Expiry of the current certificate in seconds since the epoch, by surface.";
-        out.family(EXPIRY, Kind::Gauge, help);
+        out.family("beegate_tls_certificate_expiry_timestamp_seconds", Kind::Gauge, help);
         for surface in &surfaces {
-            out.sample(EXPIRY, &[("surface", surface.name)], (surface.validity)().end);
+            out.sample(&[("surface", surface.name)], (surface.validity)().end);
         }
-        const REFUSED: &str = "beegate_tls_handshakes_refused_total";
         let help = "Failed TLS handshakes of clients, by surface and reason.";
-        out.family(REFUSED, Kind::Counter, help);
+        out.family("beegate_tls_handshakes_refused_total", Kind::Counter, help);
         // Failures on cluster connections are counted elsewhere.
         for surface in surfaces.iter().filter(|surface| surface.name != "cluster") {
             for (refusal, count) in Refusal::ALL.iter().zip(&surface.refused) {
                 let labels = [("surface", surface.name), ("reason", refusal.label())];
-                out.sample(REFUSED, &labels, count.load(Relaxed));
+                out.sample(&labels, count.load(Relaxed));
             }
         }
     }

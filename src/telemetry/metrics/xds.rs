@@ -59,13 +59,12 @@ fn count(counts: &[AtomicU64; TYPES], index: usize) {
 
 impl Source for XdsMetrics {
     fn expose(&self, out: &mut Exposition) {
-        const STREAMS: &str = "beegate_xds_streams";
-        out.family(STREAMS, Kind::Gauge, "Open xDS streams of gRPC clients.");
-        out.sample(STREAMS, &[], self.streams.load(Relaxed));
+        let help = "Open xDS streams of gRPC clients.";
+        out.gauge("beegate_xds_streams", help, self.streams.load(Relaxed));
         let mut each = |name, help, counts: &[AtomicU64; TYPES]| {
             out.family(name, Kind::Counter, help);
             for (kind, count) in self.types.iter().zip(counts) {
-                out.sample(name, &[("type", kind)], count.load(Relaxed));
+                out.sample(&[("type", kind)], count.load(Relaxed));
             }
         };
         each("beegate_xds_responses_total", "Responses to xDS clients.", &self.responses);

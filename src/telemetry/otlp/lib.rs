@@ -26,7 +26,7 @@ use response::{Verdict, backoff, verdict};
 use spans::Traced;
 
 use beegate_config as config;
-use beegate_metrics::{Exposition, Kind, Source};
+use beegate_metrics::{Exposition, Source};
 use beegate_model::{Significance, event};
 use beegate_request_log::RequestLog;
 use beegate_runtime::subsystem::Subsystem;
@@ -70,12 +70,10 @@ struct Counts {
 
 impl Source for Counts {
     fn expose(&self, out: &mut Exposition) {
-        const SENT: &str = "beegate_traced_requests_sent_total";
-        out.family(SENT, Kind::Counter, "Requests whose spans the collector accepted.");
-        out.sample(SENT, &[], self.sent.load(Relaxed));
-        const LOST: &str = "beegate_traced_requests_lost_total";
-        out.family(LOST, Kind::Counter, "Requests whose spans were dropped or rejected.");
-        out.sample(LOST, &[], self.lost.load(Relaxed));
+        let help = "Requests whose spans the collector accepted.";
+        out.counter("beegate_traced_requests_sent_total", help, self.sent.load(Relaxed));
+        let help = "Requests whose spans were dropped or rejected.";
+        out.counter("beegate_traced_requests_lost_total", help, self.lost.load(Relaxed));
     }
 }
 

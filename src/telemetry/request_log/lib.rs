@@ -164,17 +164,15 @@ impl RequestLog {
 
 impl Source for RequestLog {
     fn expose(&self, out: &mut Exposition) {
-        const SLOW: &str = "beegate_slow_requests_total";
-        out.family(SLOW, Kind::Counter, "Requests that took slow_log.threshold or longer.");
-        out.sample(SLOW, &[], self.slow().count());
-        const CALLS: &str = "beegate_requests_total";
-        out.family(CALLS, Kind::Counter, "Finished client requests, over gRPC and REST.");
-        out.sample(CALLS, &[], self.writers.sum(|writer| &writer.calls));
-        const LOST: &str = "beegate_log_lines_lost_total";
-        out.family(LOST, Kind::Counter, "Log lines dropped because the queue was full.");
+        let help = "Requests that took slow_log.threshold or longer.";
+        out.counter("beegate_slow_requests_total", help, self.slow().count());
+        let help = "Finished client requests, over gRPC and REST.";
+        out.counter("beegate_requests_total", help, self.writers.sum(|writer| &writer.calls));
+        let help = "Log lines dropped because the queue was full.";
+        out.family("beegate_log_lines_lost_total", Kind::Counter, help);
         let process = lines::STANDARD_ERROR.get().and_then(Option::as_ref);
         for (name, lines) in self.sinks.logs().chain(process.map(|log| (lines::PROCESS, log))) {
-            out.sample(LOST, &[("log", name)], lines.lost());
+            out.sample(&[("log", name)], lines.lost());
         }
     }
 }
