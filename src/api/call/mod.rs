@@ -1,5 +1,6 @@
-//! The rules that apply to every call, over gRPC and REST alike. `api/grpc` and `api/http` only
-//! translate requests and responses.
+//! The rules that apply to every call, over gRPC and REST alike. `api/grpc` and `api/http` parse
+//! requests and write responses. `api/http` also has what only REST offers: forwarding to the
+//! cluster's API, documents, MCP and the processes page.
 //!
 //! Once its connection is open, a call passes these checks, in this order:
 //!

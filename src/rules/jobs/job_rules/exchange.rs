@@ -1,7 +1,6 @@
 //! The message in which gateways exchange their rules.
 //!
-//! A gateway of `9a76bb87` takes a sender that omits `evidence`, `activity` or `sent_at` for one that
-//! lacks some kinds of rules, so they are sent even if they are empty.
+//! A gateway of 0.2.0 cannot read a message that lacks a field, so empty fields are sent too.
 
 use std::collections::BTreeSet;
 

@@ -381,7 +381,7 @@ fn a_limit_on_jobs_in_progress_spreads_beside_a_rate_and_the_lowest_configured_o
     assert_eq!((limit(&a), limit(&b)), (Some(2), Some(2)));
 }
 
-/// A gateway of `9a76bb87` needs each of these fields, and infers its peer's features from them.
+/// A gateway of 0.2.0 needs each of these fields.
 #[test]
 fn a_message_has_every_field_even_if_it_is_empty() {
     let expected = serde_json::json!({

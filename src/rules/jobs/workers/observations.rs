@@ -172,7 +172,7 @@ impl TenantId {
 pub struct JobResult {
     /// The job.
     pub key: Key,
-    /// Its physical tenant, because each has its own keys. A gateway of `9a76bb87` sends none.
+    /// Its physical tenant, because each has its own keys.
     pub physical_tenant: Option<TenantId>,
     /// What happened to it.
     pub outcome: Outcome,
