@@ -308,7 +308,7 @@ fn configuration(view: &ClusterView, out: &mut Exposition) {
     let help = "Id of the pending cluster change; 0 if there is none.";
     out.gauge("zeebe_cluster_changes_id", help, configuration.change);
     let help = "Version of the pending cluster change; 0 if there is none.";
-    out.gauge("zeebe_cluster_changes_version", help, configuration.change_version.into());
+    out.gauge("zeebe_cluster_changes_version", help, configuration.change_version);
     let help = "Remaining operations of the pending cluster change.";
     out.gauge("zeebe_cluster_changes_operations_pending", help, configuration.pending);
     let help = "Completed operations of the pending cluster change.";
