@@ -308,9 +308,11 @@ impl Ledger {
     fn activation_of(&self, result: &JobResult) -> Option<&Activation> {
         let first = (result.key, result.at, TenantId::FIRST);
         let last = (result.key, Millis(i64::MAX), TenantId::LAST);
-        let unexpired = self.jobs.range(first..=last).map(|(_, job)| job).filter(|job| {
-            result.physical_tenant.is_none_or(|tenant| tenant == job.worker.physical_tenant)
-        });
+        let unexpired = self
+            .jobs
+            .range(first..=last)
+            .map(|(_, job)| job)
+            .filter(|job| result.physical_tenant == job.worker.physical_tenant);
         if let Some(job) = unexpired.clone().find(|job| job.has_deadline_of(result)) {
             return Some(job);
         }

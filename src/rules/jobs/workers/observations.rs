@@ -173,7 +173,7 @@ pub struct JobResult {
     /// The job.
     pub key: Key,
     /// Its physical tenant, because each has its own keys.
-    pub physical_tenant: Option<TenantId>,
+    pub physical_tenant: TenantId,
     /// What happened to it.
     pub outcome: Outcome,
     /// When the command was received.
@@ -192,14 +192,7 @@ impl JobResult {
         outcome: Outcome,
         at: Millis,
     ) -> Self {
-        Self {
-            key,
-            physical_tenant: Some(physical_tenant),
-            outcome,
-            at,
-            micros: 0,
-            broker_deadline: None,
-        }
+        Self { key, physical_tenant, outcome, at, micros: 0, broker_deadline: None }
     }
 }
 

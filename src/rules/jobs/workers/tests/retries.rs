@@ -29,7 +29,7 @@ impl Gateway {
         if let Some(outcome) = call.outcome {
             let result = JobResult {
                 key: JOB,
-                physical_tenant: None,
+                physical_tenant: TenantId::of("default"),
                 outcome,
                 at,
                 micros: 0,
