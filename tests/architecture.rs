@@ -8,6 +8,8 @@ mod cycles;
 mod layers;
 #[path = "architecture/manual.rs"]
 mod manual;
+#[path = "architecture/variables.rs"]
+mod variables;
 #[path = "architecture/version.rs"]
 mod version;
 

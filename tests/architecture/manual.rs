@@ -14,7 +14,7 @@ fn is_page(file: &Path) -> bool {
 }
 
 /// The files in and below a folder.
-fn files(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn files(folder: &Path) -> Vec<PathBuf> {
     let below = |path: PathBuf| if path.is_dir() { files(&path) } else { vec![path] };
     entries(folder).flat_map(below).collect()
 }

@@ -1,7 +1,9 @@
-//! What packages take from the binary: its version and its man pages.
+//! What packages take from the binary: its version and its man pages. And its first start.
 
 use std::path::Path;
 use std::process::{Command, Output};
+
+use crate::process::{Running, on_free_ports, signal};
 
 fn beegate(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_beegate")).args(arguments).output().unwrap()
@@ -24,6 +26,23 @@ fn the_version_names_the_commit() {
     for flag in ["--version", "-V"] {
         assert_eq!(String::from_utf8(beegate(&[flag]).stdout).unwrap(), expected);
     }
+}
+
+/// Cargo gives a test the variables of the build script, as it does with `cargo run`.
+#[tokio::test]
+async fn the_first_command_of_the_readme_prints_no_warning() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let readme = std::fs::read_to_string(root.join("README.md")).unwrap();
+    let (_, rest) = readme.split_once("`cargo run -- ").unwrap();
+    let (arguments, _) = rest.split_once('`').unwrap();
+    let mut command = on_free_ports();
+    command.envs(std::env::vars_os()).current_dir(root).args(arguments.split(' '));
+    let mut dev = Running::start(&mut command);
+    let banner = dev.out.until("Press Ctrl-C to stop");
+    signal(dev.child.id(), "INT");
+    assert_eq!(dev.ended().await, Some(0));
+    let printed = banner + &dev.err.rest();
+    assert!(!printed.to_lowercase().contains("warn"), "{printed}");
 }
 
 #[test]
