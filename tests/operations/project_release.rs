@@ -9,7 +9,7 @@ use crate::process::{beegate, run};
 const V8_8: &str = "[broker]\ncamunda_version = '8.8'";
 const V8_9: &str = "[broker]\ncamunda_version = '8.9'";
 const V8_10: &str = "[broker]\ncamunda_version = '8.10'";
-const FOREIGN: &str = "title = 'Site'\nbroker = 'amqp'\n[rest]\nreject_unknown_fields = 3";
+const ORDERED: &str = "broker.output_mappings = 'ordered'";
 const SITE: &str = "title = 'Site'\n[params]\ncamunda_version = '7.20'";
 const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data', new_key = 1 }
     cluster.initial_contact_points = '127.0.0.1:1'\nauthentication.mode = 'basic'";
@@ -30,24 +30,22 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", V8_8)], ".", ".", Ok(("8.8", "in a/config.toml:2"))),
     (&[("a", V8_8), (".", V8_9)], ".", "a/models/p.bpmn a/models", Ok(("8.8", "in a/config.toml"))),
     (&[("a", V8_8), ("b", "camunda_version = 1")], "b", "../a", Ok(("8.8", "repo/a/config.toml"))),
-    (&[("b", V8_8)], "b", "../a", Ok(("8.8", "in config.toml:2"))),
-    (&[("a", FOREIGN), (".", V8_8)], "a/models", ".", Ok(("8.8", "repo/config.toml:2"))),
-    (&[("a", "{{ template }} # camunda_version"), ("..", V8_8)], "a", ".", Ok(("8.10", ""))),
+    (&[("b", V8_8)], "b", "../a", Ok(("8.10", ""))),
+    (&[("a", "[grpc]\nport = 1"), (".", V8_8)], "a/models", ".", Ok(("8.8", "repo/config.toml:2"))),
+    (&[("..", V8_8)], "a", ".", Ok(("8.10", ""))),
+    (&[("a", V8_8), (".", SITE)], "a", ".", Ok(("8.8", "in config.toml:2"))),
+    (&[("a", SITE)], "a", ". --config /dev/null", Ok(("8.10", ""))),
     (&[("a", V8_8), (".", V8_9)], ".", ".", Ok(("8.8", "in a/config.toml"))),
     (&[("a", V8_8)], ".", "a --set broker.camunda_version=8.7", Ok(("8.7", ""))),
-    (&[("a", "broker.output_mappings = 'ordered'"), (".", V8_8)], ".", "a", Ok(("8.8", "in config.toml:2"))),
-    (&[("a", "broker.output_mappings = 'ordered'"), ("b", V8_8)], "b", "../a", Ok(("8.8", "in config.toml:2"))),
-    // What it takes for another program's.
-    (&[("a", "[params]\ncamunda_version = '7.20'"), (".", V8_8)], "a", ".", Ok(("8.8", "repo/config.toml"))),
-    (&[("a", "camunda_version = '7.20'\ntitle = 'Site'\n[log]")], "a", ".", Ok(("8.10", ""))),
-    (&[("a", "camunda_version = {{ version }}")], "a", ".", Ok(("8.10", ""))),
-    (&[("a", "[broker]\nurl = 'amqp://queue'"), (".", SITE)], "a", ".", Ok(("8.10", ""))),
+    (&[("a", ORDERED)], ".", "a", Ok(("8.10", ""))),
     // What it reads.
     (&[("a", PRODUCTION)], "a", ".", Ok(("8.8", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = 8.8")], "a", ".", Ok(("8.8", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = 8.10")], "a", ".", Ok(("8.10", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = '8.8.3'")], "a", ".", Ok(("8.8", "in config.toml:1"))),
     // What it refuses.
+    (&[("a", ORDERED), (".", V8_8)], ".", "a", Err("needs its own `camunda_version`")),
+    (&[(".", SITE)], "a", ".", Err("--config /dev/null")),
     (&[("a", "[broker]\ncamunda_version = 8.1")], "a", ".", Err("config.toml:2")),
     (&[("a", "[broker]\ncamunda_version = 8")], "a", ".", Err("config.toml:2")),
     (&[("a", "[broker]\ncamunda_version = '8.88'")], "a", ".", Err("config.toml:2")),
@@ -161,77 +159,52 @@ fn test_runs_no_folder_on_the_release_of_another() {
     expect(&folder, "test --camunda 8.7", 0, "for Camunda 8.7");
 
     expect(&services(&[("a", V8_10)]), "test", 0, "2 passed");
-    // Cases follow their models.
-    expect(&services(&[("a/models", V8_8)]), "test a", 0, "for Camunda 8.8");
-}
-
-#[test]
-fn models_follow_a_release_that_only_their_cases_name() {
-    let folder = services(&[("a/tests", V8_8)]);
-    expect(&folder, "test a", 0, "for Camunda 8.8");
-    expect(&folder, "test", 2, "a/tests/config.toml:2 differs from the default release");
-}
-
-#[test]
-fn files_without_a_release_join_a_test_run() {
-    let folder =
-        services(&[("a", "broker.camunda_version = 8.8\nrest.reject_unknown_fields = false")]);
-    folder.write("more/f.form", r#"{"id": "f", "components": []}"#);
-    folder.write("more/stub.bpmn", &script("stub", "1"));
-    expect(&folder, "test a more b/models", 0, "for Camunda 8.8");
-    expect(&folder, "test --camunda 8.9", 0, "for Camunda 8.9");
-    folder.write("b/config.toml", V8_8);
+    folder
+        .write("b/config.toml", "broker.camunda_version = 8.8\nrest.reject_unknown_fields = false");
     expect(&folder, "test", 2, "choose for all with --config");
-    // Cases also follow models outside the paths.
-    expect(&services(&[("a/models", V8_8)]), "test a/tests", 0, "for Camunda 8.8");
 }
 
 #[test]
-fn a_path_without_models_gives_its_release_only_to_files_without_one() {
+fn a_path_without_models_or_cases_chooses_no_release() {
     let folder = services(&[("deploy", V8_8), ("b", V8_9)]);
-    expect(&folder, "check deploy a", 0, "for Camunda 8.8");
-    expect(&folder, "test deploy a", 0, "for Camunda 8.8");
-    expect(&folder, "test deploy b", 0, "for Camunda 8.9");
-    folder.write("deploy/docs/notes.md", "");
-    expect(&folder, "test deploy/docs b", 0, "for Camunda 8.9");
+    for command in ["check", "test"] {
+        expect(&folder, &format!("{command} deploy a"), 0, "for Camunda 8.10");
+        expect(&folder, &format!("{command} deploy b"), 0, "for Camunda 8.9");
+    }
 }
 
 #[test]
 fn a_submodule_follows_the_folder_around_it() {
     let folder = services(&[("a", V8_8)]);
     folder.write("a/models/.git", "gitdir: ../../.git/modules/models");
-    folder.write("a/models/p.json", &CASES.replace("\"p\"", "\"a\""));
-    folder.write("e2e/p.json", &CASES.replace("\"p\"", "\"a\""));
-    expect(&folder, "test e2e", 0, "for Camunda 8.8");
-    for line in ["check a", "check .", "check a/models/p.bpmn", "check b/../a", "test a/models"] {
+    for line in ["check a", "check .", "check a/models/p.bpmn", "check b/../a", "test a/tests"] {
         expect(&folder, line, 0, "for Camunda 8.8");
     }
 }
 
 #[cfg(unix)]
 #[test]
-fn a_linked_model_follows_each_folder_that_links_to_it() {
+fn a_linked_model_belongs_to_the_project_that_has_the_link() {
     let folder = services(&[("x", V8_9), ("y", V8_8)]);
     folder.write("a/newer.bpmn", &script("newer", "from json(x)"));
     for link in ["x/shared", "y/shared"] {
         std::os::unix::fs::symlink("../a", Path::new(folder.path()).join(link)).unwrap();
     }
     expect(&folder, "check --strict x", 0, "for Camunda 8.9");
-    for paths in ["y", "y/shared", "x y", "."] {
+    for paths in ["y", "y/shared"] {
         expect(&folder, &format!("check --strict {paths}"), 1, "for Camunda 8.8");
     }
     expect(&folder, "test y", 0, "for Camunda 8.8");
-    expect(&folder, "test x y", 2, "need different brokers");
-    folder.write("config.toml", V8_9);
-    expect(&folder, "check --strict y", 1, "for Camunda 8.8");
 }
 
 #[test]
 fn an_example_follows_the_project_around_it() {
     let folder = services(&[(".", "broker.camunda_version = 8.6")]);
-    expect(&folder, "example demo", 0, "wrote order.bpmn and order.test.json;");
+    expect(&folder, "example demo", 0, "and config.toml;");
     expect(&folder, "check .", 0, "checked for Camunda 8.6\n");
     expect(&folder, "test", 0, "5 passed, 0 failed");
+    folder.write("a/order.bpmn", &script("order", "1"));
+    expect(&folder, "test demo", 0, "3 passed, 0 failed");
 
     let folder = services(&[]);
     expect(&folder, "example demo", 0, "and config.toml;");
@@ -240,7 +213,7 @@ fn an_example_follows_the_project_around_it() {
 
 #[cfg(unix)]
 #[test]
-fn an_unreadable_file_above_the_project_causes_only_a_warning() {
+fn an_unreadable_file_above_the_project_is_an_error() {
     let folder = Folder::new();
     folder.write("a/p.bpmn", &script("p", "1"));
     folder.write("a/p.test.json", CASES);
@@ -248,7 +221,7 @@ fn an_unreadable_file_above_the_project_causes_only_a_warning() {
     std::os::unix::fs::symlink("unmounted", root.join("config.toml")).unwrap();
     for arguments in [["check", "."], ["test", "."], ["--print-config", "dev"]] {
         let (code, _, err) = run(beegate().current_dir(root.join("a")).args(arguments));
-        assert!(code == 0 && err.matches("config.toml").count() == 1, "{arguments:?}: {err}");
+        assert!(code != 0 && err.contains("--config /dev/null"), "{arguments:?}: {err}");
     }
 }
 
@@ -260,13 +233,15 @@ fn dev_follows_the_project_that_it_watches() {
         ("b", "--watch ../a/models/p.bpmn", "camunda_version = \"8.8\""),
         (".", "--watch a --camunda 8.7", "camunda_version = \"8.7\""),
         (".", "--watch a --config b/config.toml", "camunda_version = \"8.9\""),
-        (".", "--watch a --watch b", "differs from a/config.toml"),
     ] {
         let line = format!("--print-config dev {arguments}");
         let (_, output) =
             run_in(&[("a", V8_8), ("b", V8_9)], directory, &Vec::from_iter(line.split(' ')));
         assert!(output.contains(expected), "`{line}` in {directory}: {output}");
     }
+    let folder = services(&[("a", V8_8), ("b", V8_9)]);
+    let line = "--print-config dev --watch a --watch b";
+    expect(&folder, line, 78, "b/config.toml:2 differs from a/config.toml:2");
 }
 
 #[test]
@@ -279,8 +254,8 @@ fn the_release_comes_with_its_exceptions_and_nothing_else() {
         ("rest.reject_unknown_fields", "false"),
     ];
     let folder = Folder::new();
-    folder.write("config.toml", CONFIG);
-    let release = beegate::config::Loader::default().project_release(&[folder.path().into()]);
+    let file = Some(folder.write("config.toml", CONFIG).into());
+    let release = beegate::config::Loader { file, ..Default::default() }.project_release(&[]);
     assert_eq!(release.unwrap().settings, settings.map(|(key, value)| (key.into(), value.into())));
 
     for (directory, option) in [("a", "--ephemeral"), ("a/models", "--json")] {

@@ -6,7 +6,9 @@ use std::process::ExitCode;
 
 use crate::error::CallError;
 use crate::output::{print, printable};
-use beegate_config::ProjectRelease;
+use crate::project::CONFIG_FILE;
+use crate::project::releases::Releases;
+use beegate_config::Loader;
 use beegate_model::Release;
 
 const MODEL: &str = include_str!("order.bpmn");
@@ -31,15 +33,21 @@ fn write_project(folder: &Path) -> Result<String, CallError> {
         fs::write(path, content).map_err(|error| CallError::file(path, error))?;
     }
     let mut written = "order.bpmn and order.test.json";
-    let config = folder.join("config.toml");
-    // With a release of its own, it could not be tested together with the project around it.
-    if config.symlink_metadata().is_err() && !ProjectRelease::is_named_for(folder) {
-        let text = format!(
-            "[broker]\n\
-             # Your cluster's release. `beegate dev`, `check` and `test` follow it in this folder.\n\
-             camunda_version = \"{}\"\n",
-            Release::SUPPORTED
-        );
+    let config = folder.join(CONFIG_FILE);
+    if config.symlink_metadata().is_err() {
+        // With a release of its own, it could not be tested together with the project around it.
+        let outer = Releases::new(&Loader::default()).of(folder);
+        let text = if outer.is_ok_and(|release| release.file.is_some()) {
+            "# This folder is a project. It follows the release of the project around it.\n"
+                .to_owned()
+        } else {
+            format!(
+                "[broker]\n\
+                 # Your cluster's release. `beegate dev`, `check` and `test` follow it in this folder.\n\
+                 camunda_version = \"{}\"\n",
+                Release::SUPPORTED
+            )
+        };
         fs::write(&config, text).map_err(|error| CallError::file(&config, error))?;
         written = "order.bpmn, order.test.json and config.toml";
     }

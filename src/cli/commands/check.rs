@@ -194,29 +194,19 @@ fn by_version(
     if let Ok(named) = serde_json::from_value(json!(arguments.camunda)) {
         return Ok(vec![(named, (0..models.len()).collect())]);
     }
-    let files = Vec::from_iter(models.iter().map(|model| model.path.as_path()));
-    let mut releases = Releases::new(loader, &arguments.files, &files);
+    let mut releases = Releases::new(loader);
     let mut groups = BTreeMap::new();
     let mut sources = Vec::new();
     let mut by_default = Vec::new();
-    for (at, file) in files.into_iter().enumerate() {
-        let mut own = releases.of(file)?;
-        if own.is_empty() {
-            own.push(releases.fallback()?);
+    for (at, model) in models.iter().enumerate() {
+        let found = releases.of(&model.path)?;
+        groups.entry(found.version.release()).or_insert((found.version, Vec::new())).1.push(at);
+        if found.source == Source::Default {
+            by_default.push(&model.path);
         }
-        for found in own {
-            let (_, members) =
-                groups.entry(found.version.release()).or_insert((found.version, Vec::new()));
-            if members.last() != Some(&at) {
-                members.push(at);
-            }
-            if found.source == Source::Default {
-                by_default.push(file);
-            }
-            if !sources.contains(&found.source) {
-                print_source(&found, arguments.json);
-                sources.push(found.source);
-            }
+        if !sources.contains(&found.source) {
+            print_source(&found, arguments.json);
+            sources.push(found.source);
         }
     }
     if let Some(file) = by_default.first()

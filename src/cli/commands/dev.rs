@@ -8,7 +8,8 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use crate::output::{json_line, printable, warn};
-use crate::project::{models, releases};
+use crate::project::models;
+use crate::project::releases::Releases;
 use crate::setting::key_and_value;
 use beegate_config::{Config, ConfigError, Loaded, Loader, Preset, Source};
 use beegate_model::Release;
@@ -186,17 +187,13 @@ impl DevArguments {
         &self,
         loader: &Loader,
     ) -> Result<Vec<(String, String)>, ConfigError> {
-        let mut paths = self.watch.clone();
         // The watcher reports a path that it cannot read.
-        if let Ok(found) = models::find(&self.watch) {
-            paths.extend(found.into_iter().map(|(path, _)| path));
-        }
-        let release = loader.project_release(&paths)?;
+        let found = models::find(&self.watch).unwrap_or_default();
+        let files = found.iter().map(|(path, _)| path.as_path());
+        let otherwise = self.watch.first().map_or(Path::new("."), PathBuf::as_path);
+        let release = Releases::new(loader).common(files, otherwise)?;
         // A test harness may take the first line of both outputs for the JSON.
         let is_quiet = self.is_member() || self.prints_json();
-        if !is_quiet {
-            releases::warn_of_skipped(&release.skipped);
-        }
         let Some(name) = &release.file else { return Ok(Vec::new()) };
         if loader.path() == Path::new(name) {
             return Ok(Vec::new());

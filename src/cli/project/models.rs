@@ -18,11 +18,6 @@ const ENDINGS: [&str; 5] = [".bpmn", ".bpmn20.xml", ".dmn", ".form", ".rpa"];
 const XML: &str = ".xml";
 /// Folders of build tools, which hold copies of the project's models or those of other projects.
 const GENERATED: [&str; 2] = ["node_modules", "target"];
-/// Folders that hold build output if they are beside `src` or in the root of a project.
-const OUTPUT: [&str; 4] = ["bin", "build", "obj", "out"];
-/// What marks the root folder of a project, besides `.git`.
-const BUILD_FILES: [&str; 6] =
-    ["pom.xml", "build.gradle", "build.gradle.kts", "package.json", "pyproject.toml", "go.mod"];
 
 /// Why there are no models.
 #[derive(Debug, thiserror::Error)]
@@ -131,8 +126,8 @@ pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, ModelErr
     find_by(paths, has_model_ending, walker)
 }
 
-/// Like [`find`], for any kind of file, and only for those that people edit: what `.gitignore` lists
-/// and all build output is left out too. A deployment must include generated models.
+/// Like [`find`], for any kind of file, and without what `.gitignore` lists. A deployment, in
+/// contrast, must include generated models.
 #[cfg_attr(not(feature = "broker"), allow(dead_code, reason = "only `beegate test` uses it"))]
 pub(crate) fn find_sources(
     paths: &[PathBuf],
@@ -143,9 +138,6 @@ pub(crate) fn find_sources(
         let is_in_git = resolved(root).ancestors().any(|folder| folder.join(".git").exists());
         let mut sources = walker(root);
         sources.git_ignore(true).require_git(is_in_git).parents(true);
-        sources.filter_entry(|entry| {
-            !is_skipped(entry.path(), entry.depth()) && !is_output(entry.path())
-        });
         // A rule from above must not hide all of a folder that was named.
         let has_files = sources.build().flatten().any(|entry| is_file(&entry));
         sources.parents(has_files).git_ignore(has_files);
@@ -228,28 +220,10 @@ pub(crate) fn walker(root: &Path) -> WalkBuilder {
     walker
 }
 
-pub(crate) fn is_skipped(path: &Path, depth: usize) -> bool {
+fn is_skipped(path: &Path, depth: usize) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let is_gradle_copy = depth > 1 && path.ends_with("build/resources");
     is_gradle_copy || name.starts_with('.') || GENERATED.contains(&&*name)
-}
-
-pub(crate) fn is_output(path: &Path) -> bool {
-    ["dist", "bin/Debug", "bin/Release"].iter().any(|end| path.ends_with(end))
-        || (OUTPUT.iter().any(|name| path.ends_with(name)) && is_at_top(path))
-}
-
-/// Whether it is where build tools put their folders.
-pub(crate) fn is_at_top(path: &Path) -> bool {
-    path.parent().is_some_and(|parent| parent.join("src").is_dir() || is_project_root(parent))
-}
-
-pub(crate) fn is_project_root(folder: &Path) -> bool {
-    folder.join(".git").exists() || has_build_file(folder)
-}
-
-pub(crate) fn has_build_file(folder: &Path) -> bool {
-    BUILD_FILES.iter().any(|name| folder.join(name).exists())
 }
 
 fn is_file(entry: &DirEntry) -> bool {

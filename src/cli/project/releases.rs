@@ -1,125 +1,122 @@
-//! The Camunda release of each of a project's files, for `check` and `test`. The rule is in
-//! `docs/development/engine-rules.md`.
+//! The Camunda release of a project's files, with the settings that change a result.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
-use super::models::{resolved, walker};
+use super::{CONFIG_FILE, absolute, is_declared};
 use crate::output::{print, printable, warn};
 use beegate_config::{ConfigError, Loader, ProjectRelease, Source};
+use beegate_runtime::os::NULL_DEVICE;
 
-/// The folders through which a command has reached a file, the nearest first.
-type Route = Vec<PathBuf>;
-
-/// Finds the releases of the files in the paths of a command line.
+/// Finds the releases of files, and reads each `config.toml` once.
 pub(crate) struct Releases<'a> {
     loader: &'a Loader,
-    /// By the real path of each file. Links can give it several.
-    routes: BTreeMap<PathBuf, Vec<Route>>,
-    /// The paths with none of the files, which can only contribute a release.
-    empty_paths: Vec<PathBuf>,
-    found: BTreeMap<Route, Option<ProjectRelease>>,
-    fallback: Option<ProjectRelease>,
-    /// The errors of the files that were skipped.
-    reported: BTreeSet<String>,
+    read: BTreeMap<PathBuf, ProjectRelease>,
 }
 
 impl<'a> Releases<'a> {
-    pub(crate) fn new(loader: &'a Loader, paths: &[PathBuf], files: &[&Path]) -> Self {
-        let mut routes = BTreeMap::from_iter(files.iter().map(|file| (resolved(file), Vec::new())));
-        let endings = BTreeSet::from_iter(files.iter().map(|file| file.extension()));
-        let mut empty_paths = Vec::new();
-        for path in paths {
-            let mut is_empty = true;
-            // The search for the files has reported what cannot be read.
-            for entry in walker(path).build().flatten() {
-                if endings.contains(&entry.path().extension())
-                    && let Some(routes) = routes.get_mut(&resolved(entry.path()))
-                {
-                    let route = route(entry.path(), path);
-                    routes.extend(linking_project(&route).map(|folder| vec![folder]));
-                    routes.push(route);
-                    is_empty = false;
+    pub(crate) const fn new(loader: &'a Loader) -> Self {
+        Self { loader, read: BTreeMap::new() }
+    }
+
+    /// The release of a file or folder. It comes from one file: that of `--config`, or else the
+    /// nearest that has a setting for it.
+    pub(crate) fn of(&mut self, path: &Path) -> Result<ProjectRelease, ConfigError> {
+        if let Some(file) = &self.loader.file {
+            return self.read(file);
+        }
+        let default = self.read(NULL_DEVICE.as_ref())?;
+        let mut nearest = None::<ProjectRelease>;
+        for file in files_above(path) {
+            let release = self.read(&file).map_err(|error| unknown_release(path, &error))?;
+            match (&nearest, &release.source) {
+                _ if release.file.is_none() => {}
+                (None, Source::Default) => nearest = Some(release),
+                (None, _) => return Ok(release),
+                (Some(_), Source::Default) => {}
+                // The default release would silently replace the one that this file names.
+                (Some(nearest), outer) => {
+                    let cause = format!(
+                        "it replaces the settings of {outer}, so it needs its own \
+                         `camunda_version` below `[broker]`"
+                    );
+                    return Err(ConfigError::Unreadable { name: origin(nearest), cause });
                 }
             }
-            if is_empty {
-                empty_paths.push(path.clone());
-            }
         }
-        let (found, fallback, reported) = Default::default();
-        Self { loader, routes, empty_paths, found, fallback, reported }
+        Ok(nearest.unwrap_or(default))
     }
 
-    /// The releases on the routes to a file or folder, or else that of its real place.
-    pub(crate) fn of(&mut self, path: &Path) -> Result<Vec<ProjectRelease>, ConfigError> {
-        let place = resolved(path);
-        let mut releases = Vec::new();
-        for route in self.routes.get(&place).cloned().unwrap_or_default() {
-            releases.extend(self.first_on(route)?);
+    /// The release of files that share one broker, or else of `otherwise`.
+    pub(crate) fn common<'p>(
+        &mut self,
+        files: impl IntoIterator<Item = &'p Path>,
+        otherwise: &Path,
+    ) -> Result<ProjectRelease, ConfigError> {
+        let mut all = Vec::new();
+        for file in files {
+            all.push((file, self.of(file)?));
         }
-        if releases.is_empty() {
-            let route = if place.is_dir() { vec![place] } else { route(&place, &place) };
-            releases.extend(self.first_on(route)?);
-        }
-        Ok(releases)
+        // The default comes first, because naming the same release would also refuse unknown fields.
+        all.sort_by_key(|(_, release)| release.source != Source::Default);
+        let Some((first, chosen)) = all.first() else { return self.of(otherwise) };
+        let Some((file, other)) = all.iter().find(|(_, other)| !other.agrees_with(chosen)) else {
+            return Ok(chosen.clone());
+        };
+        // `--camunda` does not replace the other settings.
+        let options =
+            if other.version == chosen.version { "--config" } else { "--camunda or --config" };
+        let cause = format!(
+            "it needs another broker than {}: {} differs from {}; name one project at a time, or \
+             choose for all with {options}",
+            first.display(),
+            origin(other),
+            origin(chosen),
+        );
+        Err(ConfigError::Unreadable { name: file.display().to_string(), cause })
     }
 
-    /// For a file without a release: that of an empty path or the working directory, or the default.
-    pub(crate) fn fallback(&mut self) -> Result<ProjectRelease, ConfigError> {
-        if let Some(release) = &self.fallback {
+    fn read(&mut self, file: &Path) -> Result<ProjectRelease, ConfigError> {
+        if let Some(release) = self.read.get(file) {
             return Ok(release.clone());
         }
-        let release = self.loader.project_release(&self.empty_paths)?;
-        self.report(release.skipped.clone());
-        self.fallback = Some(release.clone());
+        let loader = Loader { file: Some(file.to_owned()), ..self.loader.clone() };
+        let release = loader.project_release(&[])?;
+        self.read.insert(file.to_owned(), release.clone());
         Ok(release)
     }
+}
 
-    fn first_on(&mut self, route: Route) -> Result<Option<ProjectRelease>, ConfigError> {
-        if let Some(release) = self.found.get(&route) {
-            return Ok(release.clone());
+/// The `config.toml` files from a path up to its repository's root, the nearest first.
+fn files_above(path: &Path) -> Vec<PathBuf> {
+    let here = absolute(".".as_ref());
+    let mut files = Vec::new();
+    for folder in absolute(path).ancestors() {
+        if is_declared(folder) {
+            files.push(folder.strip_prefix(&here).unwrap_or(folder).join(CONFIG_FILE));
         }
-        let mut skipped = BTreeSet::new();
-        let release = self.loader.first_release(&route, &self.empty_paths, &mut skipped)?;
-        self.report(skipped);
-        self.found.insert(route, release.clone());
-        Ok(release)
+        // In a submodule, `.git` is a file.
+        if folder.join(".git").is_dir() {
+            break;
+        }
     }
-
-    fn report(&mut self, skipped: BTreeSet<String>) {
-        warn_of_skipped(skipped.difference(&self.reported));
-        self.reported.extend(skipped);
-    }
+    files
 }
 
-/// The file's folder, and those above it within the named path or the working directory. A search
-/// from the first alone would end at the root of a submodule, or continue above a link's target.
-fn route(file: &Path, named: &Path) -> Route {
-    let here = std::env::current_dir().unwrap_or_default();
-    let leads_up = named.components().any(|part| part == Component::ParentDir);
-    let file = here.join(file);
-    let named = here.join(named);
-    let top = if named.starts_with(&here) && !leads_up { here } else { named };
-    let above = file.ancestors().skip(2).take_while(|folder| folder.starts_with(&top));
-    file.parent().into_iter().chain(above).map(Path::to_owned).collect()
+fn unknown_release(path: &Path, error: &ConfigError) -> ConfigError {
+    let cause = format!(
+        "cannot find its release: {error}\nIf that file is another program's, name the release in \
+         a nearer {CONFIG_FILE}, or pass `--config {NULL_DEVICE}`."
+    );
+    ConfigError::Unreadable { name: path.display().to_string(), cause }
 }
 
-/// The nearest folder with a configuration, if the route leaves it through a link. A release above
-/// the link's target would otherwise hide it.
-fn linking_project(route: &Route) -> Option<PathBuf> {
-    let project = route.iter().find(|folder| has_configuration(folder))?;
-    let is_inside = resolved(route.first()?).starts_with(resolved(project));
-    (!is_inside).then(|| project.clone())
-}
-
-fn has_configuration(folder: &Path) -> bool {
-    folder.join("config.toml").exists()
-}
-
-/// Names the files that the search for releases could not use.
-pub(crate) fn warn_of_skipped<'a>(errors: impl IntoIterator<Item = &'a String>) {
-    for error in errors {
-        warn(format!("warning: ignoring a file that may be another program's: {error}"));
+fn origin(release: &ProjectRelease) -> String {
+    match (&release.source, &release.file) {
+        (Source::File { .. }, _) => release.source.to_string(),
+        (_, Some(file)) => file.clone(),
+        (Source::Default, None) => "the default release".to_owned(),
+        (source, None) => source.to_string(),
     }
 }
 

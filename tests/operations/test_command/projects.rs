@@ -6,14 +6,14 @@ use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
 use super::workers::PRELUDE;
-use super::{assert_has, assertion, case, create, has_result, report, test_in};
+use super::{EXAMPLE, assert_has, assertion, case, create, has_result, report, test_in};
 use crate::dev_process::{Folder, model, script};
 use crate::process::{beegate, run};
 
 /// A project whose case expects the result 10.
 fn project(expression: &str) -> Folder {
     let folder = Folder::new();
-    folder.write("pom.xml", "");
+    folder.write("config.toml", "");
     folder.write("src/p.bpmn", &script("p", expression));
     folder.write("test/p.json", &case("fee", &[create("p"), has_result(10)]));
     folder
@@ -31,7 +31,7 @@ fn a_failing_project_never_turns_green() {
         let folder = Folder::new();
         let mut random = StdRng::seed_from_u64(seed);
         let mut pick = |options: &[&str]| (*options.choose(&mut random).expect("some")).to_owned();
-        folder.write("pom.xml", "");
+        folder.write("config.toml", "");
         folder.write(".gitignore", "generated/");
         folder.write("other/q.bpmn", &script("q", "1"));
         folder.write("test/q.json", &case("passes", &[create("q")]));
@@ -56,7 +56,8 @@ fn a_failing_project_never_turns_green() {
         let path =
             pick(&[&root, &format!("{}/", folder.path())]) + &pick(&["", "test", "src/../test"]);
         let (code, out, err) = run(&mut test_in(&format!("{}/{here}", folder.path()), &[&path]));
-        assert!(code == 1 && out.contains("1 passed, 1 failed"), "seed {seed}: {out}{err}");
+        let has_failed = code == 1 && out.contains("1 passed, 1 failed");
+        assert!(has_failed || (code == 2 && err.contains("--exclude")), "seed {seed}: {out}{err}");
     }
 }
 
@@ -74,7 +75,7 @@ fn a_stale_copy_passes_in_no_mode() {
         let folder = Folder::new();
         let mut random = StdRng::seed_from_u64(seed);
         let mut pick = |options: &[&str]| (*options.choose(&mut random).expect("some")).to_owned();
-        folder.write(&pick(&["pom.xml", "package.json", ".git/HEAD"]), "");
+        folder.write(&pick(&["config.toml", ".git/HEAD"]), "");
         let cases = folder.write("test/p.json", &case("fee", &[create("p"), has_result(10)]));
         let copy = pick(&["test/p.bpmn", "test/old/a.bpmn", "dist/p.bpmn", "target/p.bpmn"]);
         let copy = folder.write(&copy, &right);
@@ -88,11 +89,11 @@ fn a_stale_copy_passes_in_no_mode() {
         ];
         let here = pick(&[".", "test"]);
         let mode = modes[seed as usize % modes.len()];
-        for (model, expected) in [(&right.replace("><", ">\n<"), 0), (&pick(&edits), 1)] {
+        for (model, passes) in [(&right.replace("><", ">\n<"), true), (&pick(&edits), false)] {
             folder.write("src/p.bpmn", model);
             let mut command = test_in(&format!("{}/{here}", folder.path()), &["--strict"]);
             let (code, out, err) = run(command.args(mode));
-            assert_eq!(code, expected, "seed {seed}: {out}{err}");
+            assert_eq!(code == 0, passes, "seed {seed}: {out}{err}");
         }
     }
 }
@@ -102,7 +103,7 @@ fn a_command_covers_only_the_content_that_it_deployed() {
     let folder = project("10");
     let rewritten = script("p", "10").replace(r#"id="start""#, "isInterrupting='true' id='start'");
     for (deployed, percent) in [(rewritten, "100.0%"), (script("p", "9"), " 0.0%")] {
-        let file = folder.write("dist/p.bpmn", &deployed);
+        let file = folder.write("target/p.bpmn", &deployed);
         let mut command = test_in(folder.path(), &["--"]);
         command.arg(beegate().get_program()).args(["run", &file, "--timeout", "90s"]);
         let (_, out, err) = run(&mut command);
@@ -112,23 +113,15 @@ fn a_command_covers_only_the_content_that_it_deployed() {
 }
 
 #[test]
-fn a_copy_outside_the_paths_adds_no_coverage() {
+fn a_copy_adds_no_coverage() {
     let folder = project("10");
     folder.write("src/untested.bpmn", &script("untested", "1"));
     folder.write("copies/p.bpmn", &script("p", "10"));
     // In the second run, no model is in the paths.
-    for paths in [&["src", "test"][..], &["test"]] {
+    for paths in [&["src", "test"][..], &["test"], &["."]] {
         let (code, all) = report(folder.path(), paths);
         assert_eq!((code, &all["coverage"]["percent"]), (0, &json!(50.0)), "{all:#}");
     }
-}
-
-#[test]
-fn a_model_that_is_not_executable_loses_with_a_warning() {
-    let folder = project("10");
-    folder.write("docs/p.bpmn", &script("p", "1").replace("true", "false"));
-    let (code, out, _) = run(&mut test_in(folder.path(), &[]));
-    assert!(code == 0 && out.contains("docs/p.bpmn and src/p.bpmn differ"), "{out}");
 }
 
 #[test]
@@ -148,62 +141,102 @@ fn a_mock_takes_exponents_and_a_failure_names_a_binding_that_bypasses_it() {
 }
 
 #[test]
-fn of_two_different_files_neither_wins_silently() {
-    let folder = project("10");
-    folder.write("same/p.bpmn", &script("p", "10"));
-    folder.write("dist/p.bpmn", &script("p", "1"));
-    folder.write("drafts/p.bpmn", &script("p", "2"));
-    let (code, out, _) = run(&mut test_in(folder.path(), &[]));
-    assert!(code == 1 && out.contains("drafts/p.bpmn and same/p.bpmn differ"), "{out}");
-    let (code, all) = report(folder.path(), &["--strict", "--exclude", "drafts/"]);
-    assert_eq!((code, &all["coverage"]["percent"]), (0, &json!(100.0)), "{all:#}");
+fn two_different_files_with_one_id_are_an_error() {
+    let other = script("p", "1");
+    for content in [&other, &other.replace("true", "false"), &other[..other.len() - 9]] {
+        let folder = project("10");
+        folder.write("dist/p.bpmn", content);
+        for arguments in [&[][..], &["test"], &["src", "test/p.json"], &["--", "true"]] {
+            let (code, _, err) = run(&mut test_in(folder.path(), arguments));
+            assert_eq!(code, 2, "{arguments:?}: {err}");
+            assert_has(&err, &["dist/p.bpmn and src/p.bpmn differ", "--exclude"]);
+        }
+        let (code, all) = report(folder.path(), &["--strict", "--exclude", "dist/"]);
+        assert_eq!((code, &all["coverage"]["percent"]), (0, &json!(100.0)), "{all:#}");
+    }
+}
 
+#[test]
+fn a_conflict_outside_the_paths_fails_only_the_cases_that_need_it() {
+    let folder = project("10");
+    folder.write("dist/p.bpmn", &script("p", "1"));
+    folder.write("test/q.bpmn", &script("q", "1"));
+    folder.write("test/q.json", &case("other", &[create("q")]));
+    let (code, out, _) = run(&mut test_in(folder.path(), &["test"]));
+    assert_eq!(code, 1, "{out}");
+    assert_has(&out, &["1 passed, 1 failed", "dist/p.bpmn and src/p.bpmn differ"]);
+}
+
+#[test]
+fn a_folder_with_a_config_toml_is_a_project_of_its_own() {
     let folder = project("99");
+    folder.write("test/config.toml", "");
+    let (code, out, _) = run(&mut test_in(folder.path(), &["test"]));
+    assert!(code == 1 && out.contains("no model for it is in"), "{out}");
     folder.write("test/p.bpmn", &script("p", "10"));
-    let (code, out, _) = run(&mut test_in(folder.path(), &["test/p.json"]));
-    assert!(code == 1 && out.contains("src/p.bpmn and test/p.bpmn differ"), "{out}");
-    let (_, out, _) = run(&mut test_in(folder.path(), &["test", "--exclude", "test/p.bpmn"]));
-    assert_has(&out, &["result = 99"]);
-    folder.write("test/pom.xml", "");
+    assert_eq!(report(folder.path(), &["--strict", "test"]).0, 0);
     let (code, all) = report(folder.path(), &["--strict"]);
     assert_eq!((code, &all["coverage"]["percent"]), (1, &json!(50.0)), "{all:#}");
     assert_has(&all["projectWarnings"].to_string(), &["src/p.bpmn never ran: test/p.bpmn"]);
+
+    // The outer project does not have its models.
+    folder.write("test/q.bpmn", &script("q", "1"));
+    folder.write("e2e/q.json", &case("outer", &[create("q")]));
+    assert_eq!(report(folder.path(), &["e2e"]).0, 1);
+    assert_eq!(report(folder.path(), &["e2e", "test/q.bpmn"]).0, 0);
 }
 
 #[test]
-fn skipped_files_are_named_unless_they_are_copies() {
+fn outside_every_project_cases_without_models_get_those_of_the_working_directory() {
+    let folder = Folder::new();
+    folder.write("here/config.toml", "broker.camunda_version = 8.8");
+    folder.write("here/p.bpmn", &script("p", "10"));
+    folder.write("p.json", &case("fee", &[create("p"), has_result(10)]));
+    let (code, all) = report(&format!("{}/here", folder.path()), &["../p.json"]);
+    assert_eq!((code, &all["camundaVersion"]), (0, &json!("8.8")), "{all:#}");
+}
+
+#[test]
+fn ignored_files_count_only_if_they_are_named() {
     let folder = project("10");
     folder.write(".gitignore", "gen/*");
-    folder.write("dist/p.json", &case("a copy", &[]));
-    assert_eq!(report(folder.path(), &["--strict"]).0, 0);
-    folder.write("gen/q.json", &case("generated", &[create("q")]));
-    folder.write("test/target/r.json", &case("hidden", &[]));
-    folder.write("test/dist/p.json", &case("no copy", &[]));
-    folder.write("gen/q.bpmn", &script("q", "1"));
+    folder.write("gen/p.bpmn", &script("p", "1"));
+    folder.write("gen/more/q.json", &case("generated", &[create("q")]));
+    folder.write("gen/more/q.bpmn", &script("q", "1"));
     let (code, all) = report(folder.path(), &["--strict"]);
-    assert_eq!(code, 1);
-    assert_has(
-        &all["projectWarnings"].to_string(),
-        &["gen/q.json is skipped", "test/target/r.json is", "test/dist/p.json is"],
-    );
-    assert_has(
-        &report(folder.path(), &[".", "gen/q.json"]).1.to_string(),
-        &["gen/q.bpmn is skipped"],
-    );
-    assert_eq!(report(folder.path(), &[".", "gen"]).1["passed"], 2);
+    assert_eq!((code, &all["passed"]), (0, &json!(1)), "{all:#}");
+    assert_eq!(report(folder.path(), &[".", "gen/more"]).1["passed"], 2);
+    assert_eq!(run(&mut test_in(folder.path(), &[".", "gen"])).0, 2);
 }
 
 #[test]
-fn line_endings_and_mocked_processes_cause_no_tie() {
-    let folder = project("0");
-    let caller = model("p", "callActivity", r#"<zeebe:calledElement processId="q"/>"#);
-    folder.write("src/p.bpmn", &format!("{caller}\n"));
-    folder.write("src/copy.bpmn", &format!("{caller}\r\n"));
-    folder.write("src/q1.bpmn", &script("q", "1"));
-    folder.write("src/q2.bpmn", &script("q", "2"));
-    let mock = json!({"type": "MOCK_CHILD_PROCESS", "processDefinitionId": "q", "variables": {"result": 3}});
-    folder.write("test/p.json", &case("mocked", &[mock, create("p"), has_result(3)]));
-    let (code, all) = report(folder.path(), &[]);
+fn an_example_passes_after_a_build_has_copied_its_model() {
+    let read = |name| std::fs::read_to_string(format!("{EXAMPLE}/{name}")).expect("readable");
+    let model = read("invoice.bpmn");
+    for is_repository in [false, true] {
+        let folder = Folder::new();
+        if is_repository {
+            folder.write(".git/HEAD", "");
+        }
+        folder.write("src/main/resources/invoice.bpmn", &model);
+        folder.write("src/test/resources/invoice.test.json", &read("invoice.test.json"));
+        let (_, before) = report(folder.path(), &["--strict"]);
+        folder.write("dist/invoice.bpmn", &model);
+        for stale in ["target/classes", "build/resources/main", "node_modules/old"] {
+            folder.write(&format!("{stale}/invoice.bpmn"), &script("invoice", "1"));
+            folder.write(&format!("{stale}/invoice.test.json"), &read("invoice.test.json"));
+        }
+        let (code, after) = report(folder.path(), &["--strict"]);
+        assert_eq!((code, &after["passed"]), (0, &before["passed"]), "{after:#}");
+    }
+}
+
+#[test]
+fn line_endings_do_not_make_files_different() {
+    let folder = project("10");
+    folder.write("src/p.bpmn", &format!("{}\n", script("p", "10")));
+    folder.write("src/copy.bpmn", &format!("{}\r\n", script("p", "10")));
+    let (code, all) = report(folder.path(), &["--strict"]);
     assert_eq!(code, 0, "{all:#}");
 }
 

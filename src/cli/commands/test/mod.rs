@@ -21,7 +21,6 @@ mod mocks;
 mod observer;
 mod plan;
 mod project;
-mod release;
 mod report;
 mod runner;
 mod select;
@@ -42,6 +41,7 @@ use super::dev::CAMUNDA_VERSIONS;
 use crate::error::{CallError, execute, optional};
 use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
+use crate::project::releases::{Releases, print_source};
 use beegate_config::Loader;
 use beegate_runtime::os::NULL_DEVICE;
 use broker::Broker;
@@ -83,7 +83,8 @@ pub struct TestArguments {
     #[arg(long, value_name = "DURATION", value_parser = duration_option, default_value = "60s")]
     worker_timeout: Duration,
 
-    /// Leaves models out of the coverage, by a pattern as in .gitignore. Can be repeated.
+    /// Leaves models out of the coverage, and prefers others with their ids, by a pattern as in
+    /// .gitignore. Can be repeated.
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 
@@ -157,8 +158,9 @@ fn start(arguments: &TestArguments, loader: &Loader) -> Result<(Broker, Project)
     let project = arguments.project()?;
     let mut loader = loader.clone();
     if loader.file.is_none() {
-        let release = release::choose(&project, &arguments.paths, &loader)?;
-        crate::project::releases::print_source(&release, arguments.json);
+        let release = Releases::new(&loader).common(project.own_files(), &arguments.paths[0]);
+        let release = release.map_err(|error| CallError::Failed(error.to_string()))?;
+        print_source(&release, arguments.json);
         loader.overrides.extend(release.settings);
         // The broker would look in the working directory, which may be another project's.
         loader.file = Some(NULL_DEVICE.into());

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use super::cases::{self, Case};
 use super::project::{self, Id, ModelFile, Project};
-use crate::project::models::{Model, has_build_file};
+use crate::project::models::Model;
 
 /// The size at which a deployment is split. A message may have 4 MB.
 const DEPLOYMENT_BYTES: usize = 3 << 20;
@@ -114,12 +114,9 @@ impl<'a> Planner<'a> {
             files.sort_by_cached_key(|file| Reverse(claim(file, from)));
             let Some(&best) = files.first() else { continue };
             files.retain(|file| file.differs_from(best));
-            // A repository without a build file may have independent folders.
-            let is_one_build = || best.root.as_deref().is_some_and(has_build_file);
-            let rival = files.iter().find(|file| {
-                claim(file, from) == claim(best, from)
-                    || (file.conflicts_with(best) && !file.is_sketch() && is_one_build())
-            });
+            let rival = files
+                .iter()
+                .find(|file| claim(file, from) == claim(best, from) || file.conflicts_with(best));
             if let Some(rival) = rival {
                 let tie = project::conflict_notice(&need.id, [best, rival]);
                 if need.is_certain && !mocked.contains(&need.id) {
@@ -191,11 +188,11 @@ fn triggers(file: &ModelFile, event: Option<&str>) -> Vec<Trigger> {
 }
 
 /// The strength of a file's claim to its ids, seen from a location.
-/// In this order, it counts that the file is not excluded, is in the named paths, shares more
-/// folders with the location, and is executable.
-pub(super) fn claim(file: &ModelFile, from: &Path) -> (bool, bool, usize, bool) {
+/// In this order, it counts that the file is not excluded, is in the named paths, and shares more
+/// folders with the location.
+fn claim(file: &ModelFile, from: &Path) -> (bool, bool, usize) {
     let shared = file.location.components().zip(from.components()).take_while(|(a, b)| a == b);
-    (!file.is_excluded, file.is_named, shared.count(), !file.is_sketch())
+    (!file.is_excluded, !file.is_outside, shared.count())
 }
 
 /// Groups models into as few deployments as their ids allow. Of two models with the same id, the

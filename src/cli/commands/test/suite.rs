@@ -15,7 +15,7 @@ use super::diagnosis::{self, Extent};
 use super::failure::Failure;
 use super::instruction::Instruction;
 use super::plan::{self, Planner};
-use super::project::{ModelFile, Project, skip_notice};
+use super::project::{ModelFile, Project};
 use super::report::{Explained, Outcome, Step};
 use super::runner::Runner;
 use super::warnings;
@@ -68,7 +68,7 @@ impl<'a> Suite<'a> {
         Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
     }
 
-    /// Warns of the models that `beegate check --strict` refuses, and of those that conflict.
+    /// Warns of the models that `beegate check --strict` refuses.
     pub(super) async fn check_models(&mut self) -> Result<BTreeSet<String>, CallError> {
         let mut warnings = BTreeSet::new();
         let release = self.broker.release().await?;
@@ -84,12 +84,11 @@ impl<'a> Suite<'a> {
             warnings.extend(self.rejected.contains(path).then(|| rejection(file)));
             warnings.extend(check::connector_errors(&file.model.file(), &file.outline));
             warnings.extend(check::unknown_calls(&file.model.file(), &file.outline, release));
-            warnings.extend(self.project.conflicts(file));
         }
         Ok(warnings)
     }
 
-    /// Warns of the files that no case uses because of another file or a rule, whatever the filter.
+    /// Warns of the files that no case uses because of another file, whatever the filter.
     pub(super) fn unused_files(&self) -> Vec<String> {
         let mut used = BTreeSet::new();
         let mut shadowed = BTreeMap::new();
@@ -102,15 +101,14 @@ impl<'a> Suite<'a> {
                 shadowed.extend(plan.shadowed.into_iter().map(|pair| (&pair[0].location, pair)));
             }
         }
-        shadowed.retain(|location, [file, best]| {
-            let is_concerned = !file.is_excluded && (file.is_named || file.root == best.root);
-            is_concerned && !used.contains(location) && !file.conflicts_with(best)
+        shadowed.retain(|location, [file, _]| {
+            !(file.is_excluded || file.is_outside || used.contains(location))
         });
-        let shadowed = shadowed.into_values().map(|pair| {
+        let notices = shadowed.into_values().map(|pair| {
             let [file, best] = pair.map(|file| file.model.file());
             format!("{file} never ran: {best} has its id, and is nearer to the cases")
         });
-        shadowed.chain(self.project.skipped_cases.iter().map(|path| skip_notice(path))).collect()
+        notices.collect()
     }
 
     async fn execute(
@@ -164,10 +162,12 @@ impl<'a> Suite<'a> {
         let executed = case.steps.get(..=index).unwrap_or_default();
         let mut cause = diagnosis::misspellings(executed, &Vec::from_iter(&self.project.models));
         if plan.models.is_empty() {
-            cause.push(format!("no model for it is in {}", self.project.places()));
+            let places = self.project.places();
+            cause.push(format!(
+                "no model for it is in {places}; name its file or folder if it is ignored or elsewhere"
+            ));
         }
         cause.extend(plan.models.iter().copied().filter(is_rejected).map(rejection));
-        cause.extend(self.project.skipped_models.first().map(|path| skip_notice(path)));
         cause.extend(plan.ties);
         cause.extend(diagnosis::bypassed_mocks(executed, &plan.models));
         cause.extend(diagnosis::describe(broker, Extent::All, self.workers.as_deref()).await?);
