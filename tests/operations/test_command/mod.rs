@@ -196,6 +196,7 @@ fn each_file_gets_its_nearest_model_and_a_broken_model_fails_only_its_cases() {
         let selector = json!({"processDefinitionId": "p"});
         json!({"type": "ASSERT_PROCESS_INSTANCE", "processInstanceSelector": selector, "hasActiveIncidents": expected})
     };
+    folder.write("a/config.toml", "");
     folder.write("a/p.bpmn", &service("p"));
     folder.write("a/test/p.json", &case("works", &[create("p"), has_incident(false)]));
     folder.write("b/p.bpmn", &failing("p"));
