@@ -56,7 +56,7 @@ fn a_new_limit_counts_the_running_jobs_of_its_scope_once() {
 }
 
 #[test]
-fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_it_names_none() {
+fn a_result_frees_only_the_slot_of_its_physical_tenant() {
     let mut gateway = Gateway::new(false);
     gateway.activate("a", &[1], 0);
     let twin = NewJob {
@@ -78,8 +78,7 @@ fn a_result_frees_only_the_slot_of_its_physical_tenant_unless_it_names_none() {
         gateway.report(0);
         assert_eq!(free_slots(&rules), 3);
     }
-    let unnamed = r#"{"key": 1, "outcome": "gone", "at": 0, "micros": 0, "broker_deadline": null}"#;
-    gateway.seen.forwarded(serde_json::from_str(unnamed).unwrap());
+    gateway.seen.forwarded(JobResult { physical_tenant: TenantId::of("default"), ..result });
     gateway.report(0);
     assert_eq!(free_slots(&rules), 4);
 }

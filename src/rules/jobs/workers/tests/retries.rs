@@ -80,8 +80,10 @@ fn a_result_ends_the_activation_with_its_deadline_whatever_its_time() {
 fn a_forwarded_result_needs_no_deadline() {
     let mut gateway = Gateway::new(true);
     gateway.serve(Call { at: 10, outcome: None, deadline: 10 + TIMEOUT });
-    let message = r#"{"key": 1, "outcome": "failed", "at": 20, "micros": 0}"#;
-    gateway.seen.forwarded(serde_json::from_str(message).unwrap());
+    let message = serde_json::json!({
+        "key": 1, "physical_tenant": TenantId::of("default"), "outcome": "failed", "at": 20, "micros": 0,
+    });
+    gateway.seen.forwarded(serde_json::from_value(message).unwrap());
     assert_eq!((gateway.collect(30), gateway.in_progress()), (vec![], 0));
 }
 
