@@ -146,7 +146,7 @@ fn two_different_files_with_one_id_are_an_error() {
     for content in [&other, &other.replace("true", "false"), &other[..other.len() - 9]] {
         let folder = project("10");
         folder.write("dist/p.bpmn", content);
-        for arguments in [&[][..], &["test"], &["src", "test/p.json"], &["--", "true"]] {
+        for arguments in [&[][..], &["src", "test/p.json"], &["--", "true"]] {
             let (code, _, err) = run(&mut test_in(folder.path(), arguments));
             assert_eq!(code, 2, "{arguments:?}: {err}");
             assert_has(&err, &["dist/p.bpmn and src/p.bpmn differ", "--exclude"]);
@@ -160,11 +160,13 @@ fn two_different_files_with_one_id_are_an_error() {
 fn a_conflict_outside_the_paths_fails_only_the_cases_that_need_it() {
     let folder = project("10");
     folder.write("dist/p.bpmn", &script("p", "1"));
-    folder.write("test/q.bpmn", &script("q", "1"));
+    folder.write("other/q.bpmn", &script("q", "1"));
     folder.write("test/q.json", &case("other", &[create("q")]));
-    let (code, out, _) = run(&mut test_in(folder.path(), &["test"]));
-    assert_eq!(code, 1, "{out}");
-    assert_has(&out, &["1 passed, 1 failed", "dist/p.bpmn and src/p.bpmn differ"]);
+    for paths in [&["test"][..], &["test", "other"]] {
+        let (code, out, _) = run(&mut test_in(folder.path(), paths));
+        assert_eq!(code, 1, "{out}");
+        assert_has(&out, &["1 passed, 1 failed", "dist/p.bpmn and src/p.bpmn differ", "--exclude"]);
+    }
 }
 
 #[test]

@@ -76,8 +76,11 @@ impl Project {
                 .extend(file.filter(|file| file.cases.is_ok() || !matches(excluded, &file.path)));
         }
         project.add_models(excluded, |_| true)?;
+        let named = project.models.len();
         project.add_surroundings(paths, excluded);
-        let conflict = project.own_models().find_map(|file| project.conflicts(file).next());
+        // A conflict among the others fails only the cases that need them.
+        let conflict =
+            project.models[..named].iter().find_map(|file| project.conflicts(file).next());
         conflict.map_or(Ok(project), |conflict| Err(CallError::Failed(conflict)))
     }
 
@@ -100,16 +103,13 @@ impl Project {
         }
     }
 
-    /// The models that are tested.
-    fn own_models(&self) -> impl Iterator<Item = &ModelFile> {
-        self.models.iter().filter(|file| !file.is_outside && !file.is_excluded)
-    }
-
     /// The files that decide the release. Cases outside every project follow the models.
     pub(super) fn own_files(&self) -> impl Iterator<Item = &Path> {
         let cases = self.files.iter().map(|file| file.path.as_path());
-        let models = self.own_models().map(|file| file.model.path.as_path());
-        models.chain(cases.filter(|path| root_of(path).is_some()))
+        let models = self.models.iter().filter(|file| !file.is_outside && !file.is_excluded);
+        models
+            .map(|file| file.model.path.as_path())
+            .chain(cases.filter(|path| root_of(path).is_some()))
     }
 
     /// The files that define an id.

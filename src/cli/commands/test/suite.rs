@@ -68,7 +68,7 @@ impl<'a> Suite<'a> {
         Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
     }
 
-    /// Warns of the models that `beegate check --strict` refuses.
+    /// Warns of the models that `beegate check --strict` refuses, and of those that conflict.
     pub(super) async fn check_models(&mut self) -> Result<BTreeSet<String>, CallError> {
         let mut warnings = BTreeSet::new();
         let release = self.broker.release().await?;
@@ -84,6 +84,7 @@ impl<'a> Suite<'a> {
             warnings.extend(self.rejected.contains(path).then(|| rejection(file)));
             warnings.extend(check::connector_errors(&file.model.file(), &file.outline));
             warnings.extend(check::unknown_calls(&file.model.file(), &file.outline, release));
+            warnings.extend(self.project.conflicts(file));
         }
         Ok(warnings)
     }
