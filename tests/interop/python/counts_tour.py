@@ -1,6 +1,6 @@
 """Follows every count of the processes page in headless Chromium, and compares it with the list that it opens.
 
-BEEGATE_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
+TEST_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
 Screenshots go to BEEGATE_ARTIFACTS.
 """
 

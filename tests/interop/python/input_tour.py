@@ -1,6 +1,6 @@
 """Tests in headless Chromium that the processes page neither changes nor loses what a user has typed.
 
-BEEGATE_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
+TEST_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
 Screenshots go to BEEGATE_ARTIFACTS.
 """
 

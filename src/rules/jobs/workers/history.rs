@@ -148,11 +148,11 @@ impl History {
     /// Applies a result that belongs to no unexpired attempt. A broker still accepts it after the
     /// deadline, and its reply has that deadline if no other attempt has begun.
     pub(super) fn ended_late(&mut self, running: &mut Running, result: &JobResult) {
-        let JobResult { key, broker_deadline: Some(deadline), physical_tenant, .. } = *result
+        let JobResult { key, broker_deadline: Some(deadline), physical_tenant: tenant, .. } =
+            *result
         else {
             return;
         };
-        let Some(tenant) = physical_tenant else { return };
         if matches!(result.outcome, Outcome::Extended(_)) {
             return;
         }

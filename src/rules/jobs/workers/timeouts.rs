@@ -81,9 +81,7 @@ impl Timeouts {
 
     /// Ends the count of the job that has this result.
     pub(super) fn reset(&mut self, result: &JobResult) {
-        if let Some(physical_tenant) = result.physical_tenant {
-            self.0.remove(&(result.key, physical_tenant));
-        }
+        self.0.remove(&(result.key, result.physical_tenant));
     }
 
     pub(super) fn contains(&self, key: Key, physical_tenant: TenantId) -> bool {

@@ -61,7 +61,7 @@ impl Ledger {
     pub(super) fn exempt_overdue(&mut self, result: &JobResult) {
         for (_, job) in self.jobs.range_mut(ids_of(result.key)) {
             if result.outcome.is_result()
-                && result.physical_tenant == Some(job.worker.physical_tenant)
+                && result.physical_tenant == job.worker.physical_tenant
                 && job.deadline <= result.at
             {
                 job.failure_state = None;
