@@ -44,6 +44,12 @@ const KINDS = {
     remove: ['DELETE', 'limit', { only: 'concurrent' }],
     removed: 'no longer has this limit',
   },
+  timeouts: {
+    noun: 'limit of timeouts',
+    set: ['PUT', 'limit'],
+    remove: ['DELETE', 'limit', { only: 'timeouts' }],
+    removed: 'no longer has this limit',
+  },
   breaker: {
     noun: 'circuit breaker',
     set: ['POST', 'protect'],
@@ -68,10 +74,11 @@ const effect = (rule) =>
     pause: 'paused',
     limit: `limited to ${rule.jobs_per_second}/s`,
     concurrency: `limited to ${rule.concurrent} at once`,
+    timeouts: `limited to ${rule.timeouts} ${rule.timeouts === 1 ? 'timeout' : 'timeouts'}`,
     breaker: `protected (${rule.grace_ms ? `grace=${exact(rule.grace_ms)} ` : ''}after=${rule.after} rate=${rule.rate})`,
   })[rule.kind] ?? rule.kind;
-/** Whether a rule makes jobs wait. A closed circuit breaker does not. */
-const restricts = (rule) => rule.kind !== 'breaker';
+/** Whether a rule makes jobs wait. A closed circuit breaker and a limit of timeouts do not. */
+const restricts = (rule) => !['breaker', 'timeouts'].includes(rule.kind);
 
 const ruleKey = (rule) => JSON.stringify([keyOf(rule), rule.tenant, rule.kind]);
 const forTenant = ({ tenant }) => (tenant ? ` for the tenant ${tenant}` : '');
@@ -277,6 +284,7 @@ function draw() {
 $('rule-kind').addEventListener('change', () => {
   $('rule-rate').disabled = $('rule-kind').value !== 'limit';
   $('rule-concurrent').disabled = $('rule-kind').value !== 'concurrency';
+  $('rule-timeouts').disabled = $('rule-kind').value !== 'timeouts';
   $('rule-grace').disabled = $('rule-kind').value !== 'breaker';
 });
 $('rule-form').addEventListener('submit', (event) => {
@@ -289,11 +297,16 @@ $('rule-form').addEventListener('submit', (event) => {
     kind: value('rule-kind'),
   };
   const options = { grace: value('rule-grace'), duration: value('rule-duration'), reason: value('rule-reason') };
-  const [rate, concurrent] = [value('rule-rate'), value('rule-concurrent')];
+  const [rate, concurrent, timeouts] = ['rule-rate', 'rule-concurrent', 'rule-timeouts'].map(value);
   const subject = `Setting the ${KINDS[rule.kind].noun} of ${nameOf(rule)}`;
   const perform = () =>
-    setRule(rule, { ...options, jobs_per_second: readNumber(rate), concurrent: readNumber(concurrent) });
-  submit($('rule-apply'), [rule, options, rate, concurrent], subject, perform);
+    setRule(rule, {
+      ...options,
+      jobs_per_second: readNumber(rate),
+      concurrent: readNumber(concurrent),
+      timeouts: readNumber(timeouts),
+    });
+  submit($('rule-apply'), [rule, options, rate, concurrent, timeouts], subject, perform);
 });
 onAddress(draw);
 queries.set('/workers', () => `?limit=${ROWS_MAX}&prefer=${encodeURIComponent($('workers-filter').value.trim())}`);
