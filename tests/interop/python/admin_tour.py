@@ -155,7 +155,7 @@ def quick_submissions(page: Page, gate: Gateway) -> None:
 
 def ambiguous_numbers(page: Page, gate: Gateway) -> None:
     load(page, gate, "workers")
-    for kind, id in [("Limit t", "rate"), ("Limit j", "concurrent")]:
+    for kind, id in [("Limit t", "rate"), ("Limit j", "concurrent"), ("Limit ti", "timeouts")]:
         page.focus("#rule-kind")
         page.browser.write(kind)
         page.focus(f"#rule-{id}")
@@ -166,6 +166,21 @@ def ambiguous_numbers(page: Page, gate: Gateway) -> None:
     load(page, gate, "requests?min_ms=1,000")
     click(page, "#tap-start")
     shows(page, "tap-state", "is ambiguous")
+
+
+def limit_of_timeouts(page: Page, gate: Gateway) -> None:
+    load(page, gate, "workers")
+    page.focus("#rule-kind")
+    page.browser.write("Limit ti")
+    page.focus("#rule-timeouts")
+    page.browser.write("3")
+    submit_rule(page, type="slow")
+    shows(page, "rule-rows", "limited to 3 timeouts")
+    check(rules(gate) == ["slow timeouts"], "the limit of timeouts is set", rules(gate))
+    page.focus("#rule-rows button")
+    page.browser.press("ENTER")
+    page.browser.dialog("accept")
+    eventually("its button removes it", lambda: not rules(gate), TIMEOUT)
 
 
 def moving_rows(page: Page, gate: Gateway) -> None:
@@ -351,7 +366,8 @@ def main() -> None:
         config.write_text(RULES)
         with gateway("broker.partitions=1", config=config) as gate, tour("admin", 1400) as page:
             for step in (
-                address, repeated_clicks, quick_submissions, ambiguous_numbers, moving_rows, late_responses,
+                address, repeated_clicks, quick_submissions, ambiguous_numbers, limit_of_timeouts, moving_rows,
+                late_responses,
                 stale_notices, log_levels, live_requests, lost_gateway, clients, explanations, refusals, narrow_window,
             ):
                 step(page, gate)

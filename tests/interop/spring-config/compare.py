@@ -57,7 +57,7 @@ def written(files: dict[str, str], folder: Path) -> Iterator[None]:
 
 
 def check_applications(binary: Path, folder: Path) -> None:
-    """The files of a developer's own application change nothing for `dev`, and stop a start that would not read them."""
+    """The files of a developer's own application change nothing for `dev`, and stop a start that does not read them."""
     printed = lambda: subprocess.check_output([binary, "--print-config", "dev"], cwd=folder, env={}, timeout=60)
     before = printed()
     for files in [
