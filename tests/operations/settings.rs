@@ -1,5 +1,7 @@
 //! What the files in the working directory and other programs' variables do to each command.
 
+use std::io::Read as _;
+
 use crate::dev_process::Folder;
 use crate::process::{Process, beegate, run};
 
@@ -131,4 +133,26 @@ async fn client_commands_do_not_get_a_gateways_refusals() {
             assert_eq!(code, 0, "{arguments} with {refused}: {text}");
         }
     }
+}
+
+#[test]
+fn misspelt_contact_points_do_not_start_the_embedded_broker() {
+    let misspelt = "ZEEBE_GATEWAY_CLUSTER_INITIALCONTACTPOINT=127.0.0.1:1";
+    check(&Folder::new(), &[misspelt, NONE], 78, &["cluster.initial_contact_points"]);
+}
+
+#[test]
+fn a_command_in_a_replaced_gateways_environment_keeps_its_tls() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("binds");
+    let port = format!("SERVER_PORT={}", listener.local_addr().expect("an address").port());
+    let first_byte = std::thread::spawn(move || {
+        let mut byte = [0];
+        listener.accept().expect("accepts").0.read_exact(&mut byte).expect("reads");
+        byte[0]
+    });
+    let variables = [OLD_BROKERS, &port, "SERVER_SSL_ENABLED=true"];
+    let (_, text) = command(&Folder::new(), "processes --timeout=30s", &variables);
+    assert!(text.contains(&port["SERVER_PORT=".len()..]), "{text}");
+    const TLS_HANDSHAKE: u8 = 0x16;
+    assert_eq!(first_byte.join().expect("no panic"), TLS_HANDSHAKE, "{text}");
 }
