@@ -148,11 +148,14 @@ pub fn fail(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     scope::set_local(tx, element_instance, variables);
     if record.retries <= 0 {
         no_retries(tx, key);
-    } else if !waits {
-        jobs::offer(tx, key);
     }
     let Some(job) = tx.state.jobs.get(key) else { return Ok(Outcome::Held) };
-    job_event(job, record.variables, intents::FAILED)
+    // Before the offer, because a push gives the job its next worker and deadline.
+    let reply = job_event(job, record.variables, intents::FAILED);
+    if record.retries > 0 && !waits {
+        jobs::offer(tx, key);
+    }
+    reply
 }
 
 /// Maximum stored length of an error message. Stack traces can be huge, and many jobs fail.

@@ -133,7 +133,7 @@ pub enum Outcome {
     Returned,
     /// It no longer exists, for example because its instance was cancelled.
     Gone,
-    /// Its worker is done, but the result may not have reached the broker.
+    /// No worker is busy with it, but it may stay locked: its result or return has failed.
     ResultFailed,
     /// It has this new timeout.
     Extended(Millis),

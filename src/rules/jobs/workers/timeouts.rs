@@ -12,16 +12,16 @@ use beegate_rest_model::timeouts::JobTimeouts;
 /// Beyond this many jobs, those whose last timeout is the oldest are dropped.
 const JOBS_MAX: usize = 20_000;
 
-/// A digest of a job's retries and error. If a broker offers the job with another one, somebody has
+/// A digest of a job's retries, error and backoff. If a broker offers the job with another one, somebody has
 /// failed it meanwhile, perhaps through a gateway that we do not see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailureState(u32);
 
 impl FailureState {
-    /// For a job with these retries and this error message.
-    pub fn new(retries: i32, error: &str) -> Self {
+    /// For a job with these retries and this error message, whose last backoff ended at that time.
+    pub fn new(retries: i32, error: &str, recurring_time: i64) -> Self {
         let error = if error.is_empty() { 0 } else { id(&error) as u32 };
-        Self(error ^ retries.cast_unsigned())
+        Self(error ^ retries.cast_unsigned().reverse_bits() ^ recurring_time as u32)
     }
 }
 

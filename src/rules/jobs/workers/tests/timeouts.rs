@@ -14,7 +14,7 @@ fn place(instance: i64) -> Place {
 impl Gateway {
     /// A broker offers the job with these retries. Returns its timeouts, and delivers it.
     fn attempt(&mut self, name: &str, retries: i32, now: i64) -> u32 {
-        let failure_state = FailureState::new(retries, "");
+        let failure_state = FailureState::new(retries, "", -1);
         let physical_tenant = TenantId::of("default");
         let activated_at = Millis(now + AHEAD);
         let offer = Offer { key: JOB, physical_tenant, failure_state, activated_at };
@@ -130,7 +130,7 @@ fn a_hanging_job_is_listed_among_very_many_that_have_timed_out_once() {
         tenant: DEFAULT_TENANT,
         broker_deadline: None,
         place: Some(place(key)),
-        failure_state: Some(FailureState::new(3, "")),
+        failure_state: Some(FailureState::new(3, "", -1)),
         traceparent: None,
         watch: None,
     };
@@ -142,9 +142,16 @@ fn a_hanging_job_is_listed_among_very_many_that_have_timed_out_once() {
     assert_eq!(listed.len(), JobTimeouts::LISTED_MAX);
     assert_eq!((listed[0].job_key.as_str(), listed[0].timeouts), ("7", 2));
     let is_kept = |key| {
-        let (physical_tenant, failure_state) = (TenantId::of("default"), FailureState::new(3, ""));
+        let (physical_tenant, failure_state) =
+            (TenantId::of("default"), FailureState::new(3, "", -1));
         let offer = Offer { key, physical_tenant, failure_state, activated_at: Millis(0) };
         gateway.ledger.may_have_timed_out(&offer)
     };
     assert_eq!((0..30_000).map(Key).filter(|key| is_kept(*key)).count(), 20_000);
+}
+
+#[test]
+fn each_backoff_shows_a_failure_even_if_its_retries_and_error_are_the_same() {
+    let state = |recurring_time| FailureState::new(3, "not ready", recurring_time);
+    assert_ne!(state(1_800_000_000_000), state(1_800_000_002_000));
 }
