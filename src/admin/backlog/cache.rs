@@ -277,7 +277,8 @@ impl Backlog {
 
     /// The jobs in the latest surveys that have run despite a pause that is still in effect.
     pub(crate) fn bypasses(&self) -> Vec<Bypass> {
-        let (pauses, now) = (self.workers.pauses(), wall());
+        let pauses = self.workers.pauses();
+        let now = wall();
         let cache = self.cache.lock();
         let latest = cache.values().filter_map(|surveys| surveys.latest.as_ref());
         let jobs = latest.flat_map(|(survey, _)| &survey.worked);

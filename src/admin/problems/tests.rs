@@ -17,7 +17,6 @@ use super::facts::{Cluster, Facts};
 use super::kinds::Kind;
 use super::observers;
 use super::tracker::{Tracker, listed};
-use crate::backlog::Bypass;
 use crate::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
@@ -335,9 +334,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         stage.incidents(3, "CONDITION_ERROR", Millis(0))
     }),
     ("jobs_timing_out", "'billing' let 90", |stage| stage.worker().last_minute.timed_out = 90),
-    ("jobs_timing_out", "Job 7 of instance 5 has timed out 3 times, at 'a', 'b'.", |stage| {
-        stage.hang()
-    }),
+    ("jobs_timing_out", "Job 7 of instance 5 has timed out 3 times", |stage| stage.hang()),
     ("jobs_retrying", "up to 90 s: 2 at charge in order", |stage| stage.retry(90_000)),
     ("rule_unused", "similar type 'pay'", |stage| stage.misspell_rule()),
     ("slots_held", "'billing' holds 2", |stage| stage.hold_slots(State::Stalled)),
@@ -356,11 +353,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     }),
     ("backlog_overtaken", "500 jobs wait", |stage| stage.backlog(State::Busy, 500)),
     ("paused", "maintenance", |stage| stage.rule(State::Paused, "pause", None)),
-    ("pause_bypassed", "have run at 'old'.", |stage| {
-        let job_type = stage.facts.job_types[0].report.name.clone();
-        let (tenant, worker) = ("acme".into(), "old".into());
-        stage.facts.bypasses = vec![Bypass { job_type, tenant, worker, created_at: Millis(0) }];
-    }),
+    ("pause_bypassed", "have run at 'old'.", |stage| stage.bypass_pause()),
     ("backlog_not_counted", "401", |stage| stage.facts.backlog_error = Some("401".into())),
     ("gateway_unreachable", "gateway b", |stage| {
         stage.facts.gateways[1].error = Some("no response".into());

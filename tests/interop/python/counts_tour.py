@@ -1,7 +1,7 @@
 """Follows every count of the processes page in headless Chromium, and compares it with the list that it opens.
 
 TEST_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
-Screenshots go to BEEGATE_ARTIFACTS.
+Screenshots go to TEST_ARTIFACTS.
 """
 
 from actions_tour import click_at

@@ -1,7 +1,7 @@
 """Tests in headless Chromium that the processes page neither changes nor loses what a user has typed.
 
 TEST_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
-Screenshots go to BEEGATE_ARTIFACTS.
+Screenshots go to TEST_ARTIFACTS.
 """
 
 import json

@@ -1,6 +1,7 @@
 //! Scenarios and limits of the rules about job types.
 
 use super::*;
+use crate::backlog::Bypass;
 use beegate_rest_model::admin::JobType;
 
 impl Stage<'_> {
@@ -38,6 +39,15 @@ impl Stage<'_> {
         misspelt.rules = self.facts.job_types.remove(0).rules;
         self.facts.job_types = healthy(self.facts.now).job_types;
         self.facts.job_types.push(misspelt);
+    }
+
+    pub(super) fn bypass_pause(&mut self) {
+        self.facts.bypasses = vec![Bypass {
+            job_type: self.facts.job_types[0].report.name.clone(),
+            tenant: "acme".into(),
+            worker: "old".into(),
+            created_at: Millis(0),
+        }];
     }
 
     /// One job with a timeout of five minutes has timed out three times.

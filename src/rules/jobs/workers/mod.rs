@@ -7,6 +7,7 @@
 //! Calls only append to the [`Observations`] of their thread. The [`Ledger`] collects them
 //! several times per second, and reports the end of each job to its [`Watch`]. Names come from clients, so every table here has a limit.
 
+mod failure_state;
 mod history;
 mod ledger;
 mod observations;
@@ -26,6 +27,7 @@ pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     Retrying, WorkerReport,
 };
+pub use failure_state::FailureState;
 pub use history::History;
 pub use ledger::{Ledger, LimitedJob, Offer, Series, TracedJob};
 pub use observations::{
@@ -35,5 +37,4 @@ pub use observations::{
 pub use pollers::{PollSize, PollerId, Pollers};
 pub use record::{Record, Recorded};
 pub use table::SERIES_MAX;
-pub use timeouts::FailureState;
 pub use watch::{Observer, Watch};

@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::failure_state::FailureState;
 use super::pollers::{PollSize, PollerId};
 use super::table::id;
-use super::timeouts::FailureState;
 use super::watch::Watch;
 use beegate_model::text::shortened;
 use beegate_model::{DEFAULT_TENANT, Frontend, Key, Millis};

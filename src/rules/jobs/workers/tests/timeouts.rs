@@ -142,8 +142,8 @@ fn a_hanging_job_is_listed_among_very_many_that_have_timed_out_once() {
     assert_eq!(listed.len(), JobTimeouts::LISTED_MAX);
     assert_eq!((listed[0].job_key.as_str(), listed[0].timeouts), ("7", 2));
     let is_kept = |key| {
-        let (physical_tenant, failure_state) =
-            (TenantId::of("default"), FailureState::new(3, "", -1));
+        let physical_tenant = TenantId::of("default");
+        let failure_state = FailureState::new(3, "", -1);
         let offer = Offer { key, physical_tenant, failure_state, activated_at: Millis(0) };
         gateway.ledger.may_have_timed_out(&offer)
     };
