@@ -58,8 +58,8 @@ fn a_hanging_job_is_named_only_to_the_owner_of_its_workers() {
     let evidence = |tenant: &str, workers: Value| {
         let job = json!({"job_key": "77", "process_instance_key": "55", "tenant": tenant,
             "timeouts": 3, "workers": ["mine", "theirs"]});
-        let report =
-            json!({"job_type": "pay", "workers": workers, "timed_out": [job], "asked_ms_ago": 0});
+        let report = json!({"job_type": "pay", "physical_tenant": "", "workers": workers,
+            "timed_out": [job], "asked_ms_ago": 0});
         let viewer =
             Viewer { name: Some("ann"), physical_tenant: "", tenant: "a", has_multi_tenancy: true };
         let view = seen_by(viewer, serde_json::from_value(report).unwrap(), &[], Count::default());
