@@ -386,7 +386,7 @@ fn a_limit_on_jobs_in_progress_spreads_beside_a_rate_and_the_lowest_configured_o
 fn a_message_has_every_field_even_if_it_is_empty() {
     let expected = serde_json::json!({
         "revision": 0, "known": null, "loaded": true, "configured_at": [], "sent_at": 7,
-        "rules": [[], []], "concurrency": [[], []], "breakers": [[], []],
+        "rules": [[], []], "concurrency": [[], []], "breakers": [[], []], "timeouts": [[], []],
         "evidence": [], "activity": [], "tokens": [],
         "claims": { "incarnation": 0, "round": 0, "claims": [] },
     });

@@ -32,8 +32,6 @@ use beegate_rest_model::workers::{
     WorkerReport,
 };
 
-pub use offers::Offer;
-
 /// A worker that was seen this recently counts as connected, because it may be between two polls.
 const BETWEEN_POLLS: Millis = Millis(10_000);
 /// The minimum interval between two searches for jobs that have timed out.

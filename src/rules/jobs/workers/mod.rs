@@ -29,7 +29,7 @@ pub use beegate_rest_model::workers::{
 };
 pub use failure_state::FailureState;
 pub use history::History;
-pub use ledger::{Ledger, LimitedJob, Offer, Series, TracedJob};
+pub use ledger::{Ledger, LimitedJob, Series, TracedJob};
 pub use observations::{
     ClientRef, JobResult, NewJob, Observations, Outcome, Place, Presence, TenantId, Urgency,
     WorkerRef,
@@ -37,4 +37,5 @@ pub use observations::{
 pub use pollers::{PollSize, PollerId, Pollers};
 pub use record::{Record, Recorded};
 pub use table::SERIES_MAX;
+pub use timeouts::Offer;
 pub use watch::{Observer, Watch};

@@ -12,6 +12,19 @@ use beegate_rest_model::timeouts::JobTimeouts;
 /// Beyond this many jobs, those whose last timeout is the oldest are dropped.
 const JOBS_MAX: usize = 20_000;
 
+/// A job that a broker has activated, and that no worker has got yet.
+#[derive(Clone, Copy, Debug)]
+pub struct Offer {
+    /// Its key.
+    pub key: Key,
+    /// Its physical tenant.
+    pub physical_tenant: TenantId,
+    /// Its retries and error.
+    pub failure_state: FailureState,
+    /// When it was activated, by the broker's clock.
+    pub activated_at: Millis,
+}
+
 #[derive(Debug)]
 struct Entry {
     state: FailureState,

@@ -3,21 +3,10 @@
 use std::ops::RangeInclusive;
 
 use super::{Ledger, TracedJob};
-use crate::workers::{FailureState, JobResult, JobTimeouts, Outcome, TenantId};
+use crate::workers::observations::{JobResult, Outcome, TenantId};
+use crate::workers::timeouts::Offer;
 use beegate_model::{Key, Millis};
-
-/// A job that a broker has activated, and that no worker has got yet.
-#[derive(Clone, Copy, Debug)]
-pub struct Offer {
-    /// Its key.
-    pub key: Key,
-    /// Its physical tenant.
-    pub physical_tenant: TenantId,
-    /// Its retries and error.
-    pub failure_state: FailureState,
-    /// When it was activated, by the broker's clock.
-    pub activated_at: Millis,
-}
+use beegate_rest_model::timeouts::JobTimeouts;
 
 /// The ids that the activations of a job can have.
 fn ids_of(key: Key) -> RangeInclusive<(Key, Millis, TenantId)> {
