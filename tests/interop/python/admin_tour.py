@@ -179,7 +179,6 @@ def limit_of_timeouts(page: Page, gate: Gateway) -> None:
     check(rules(gate) == ["slow timeouts"], "the limit of timeouts is set", rules(gate))
     page.focus("#rule-rows button")
     page.browser.press("ENTER")
-    page.browser.dialog("accept")
     eventually("its button removes it", lambda: not rules(gate), TIMEOUT)
 
 
@@ -367,8 +366,8 @@ def main() -> None:
         with gateway("broker.partitions=1", config=config) as gate, tour("admin", 1400) as page:
             for step in (
                 address, repeated_clicks, quick_submissions, ambiguous_numbers, limit_of_timeouts, moving_rows,
-                late_responses,
-                stale_notices, log_levels, live_requests, lost_gateway, clients, explanations, refusals, narrow_window,
+                late_responses, stale_notices, log_levels, live_requests, lost_gateway, clients, explanations, refusals,
+                narrow_window,
             ):
                 step(page, gate)
             refusals_of_another(page, gate, config)
