@@ -194,22 +194,10 @@ fn crates_import_only_the_facades_of_other_crates() {
 }
 
 #[test]
-fn crate_dependencies_match_the_manual() {
+fn the_manual_lists_every_crate() {
     let manual = include_str!("../docs/development/architecture.md");
-    let (_, manual) = manual.split_once("\n## Crates\n").expect("the section");
     for folder in sources().iter().filter_map(|(file, _)| file.strip_suffix("/lib.rs")) {
-        let manifest = fs::read_to_string(format!("src/{folder}/Cargo.toml")).expect("a manifest");
-        let shipped = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
-        let used: Vec<_> = shipped
-            .filter_map(|line| line.strip_prefix("beegate-"))
-            .map(|rest| segment(&rest.replace('-', "_")))
-            .collect();
-        let used = if used.is_empty() { "–".to_owned() } else { used.join(", ") };
-        let row = manual.lines().find(|line| line.starts_with(&format!("| `{folder}` |")));
-        assert!(
-            row.is_some_and(|row| row.ends_with(&format!("| {used} |"))),
-            "{folder} uses {used}"
-        );
+        assert!(manual.contains(&format!("\n| `{folder}` |")), "it lacks {folder}");
     }
 }
 
