@@ -26,6 +26,7 @@
 //! restarted gateway reopens a breaker when it sees a held job, and the waits start at 5 s again.
 //! If held jobs are no longer activated, as under a pause, the breaker shows as closed after a
 //! minute. If the command that holds a job fails, the job stays locked until its timeout.
+//! If a worker fails a job without lowering its retries, each free attempt gives it one more.
 
 mod breakers;
 mod circuit;
