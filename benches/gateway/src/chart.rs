@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 
 use crate::run::rounded;
 use crate::sections::polling::loads::{self, Load};
-use crate::sections::polling::{PER_SECOND, RESPONSE_SECONDS};
+use crate::sections::polling::{HEADER, PER_SECOND, RESPONSE_SECONDS};
 
 /// Lines of the table, by their partitions and load, each with the two lines of its label. They
 /// include those that beegate loses.
@@ -49,7 +49,7 @@ pub fn draw(table: &str) -> Result<String> {
         rows += &format!("  <path class=\"rule\" d=\"M20 {y}H{}\"/>\n", WIDTH - 20);
         rows += &text("name", 20, y + 22, name);
         rows += &text("note", 20, y + 39, &format!("{detail}, {partitions} partitions"));
-        let Line { commands, pick_up } = find(table, partitions, load.name)?;
+        let Line { commands, pick_up } = figures(find(table, partitions, load.name)?)?;
         if let Some(pick_up) = pick_up {
             rows += &bars(COLUMNS[0], y, commands, rounded);
             rows += &bars(COLUMNS[1], y, pick_up, |value| format!("{value:.0} ms"));
@@ -60,25 +60,30 @@ pub fn draw(table: &str) -> Result<String> {
     Ok(frame(&rows))
 }
 
-fn find(table: &str, partitions: &str, load: &str) -> Result<Line> {
-    let number = |cell: &str| cell.trim_end_matches(PER_SECOND).parse::<f64>();
-    let mut size = "";
-    for line in table.lines() {
-        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let ["", own_size, name, ours, model, _, _, _, _, our_ms, model_ms, ..] = cells[..] else {
-            continue;
-        };
-        // Only the first line of a cluster has its size.
-        if !own_size.is_empty() {
-            size = own_size;
-        }
-        if size == partitions && name == load {
-            let pick_up =
-                if our_ms.is_empty() { None } else { Some([number(our_ms)?, number(model_ms)?]) };
-            return Ok(Line { commands: [number(ours)?, number(model)?], pick_up });
-        }
+/// The part of the table that the manual shows: the chart's lines, and the largest backlog.
+pub fn excerpt(table: &str) -> Result<String> {
+    let mut lines = vec![HEADER];
+    for (partitions, load, _) in LOADS {
+        lines.push(find(table, partitions, load.name)?);
     }
-    bail!("no line for `{load}` on {partitions} partitions")
+    lines.extend(table.lines().rfind(|line| line.contains(loads::BACKLOG.name)));
+    Ok(lines.join("\n"))
+}
+
+fn find<'a>(table: &'a str, partitions: &str, load: &str) -> Result<&'a str> {
+    let start = format!("| {partitions} | {load} |");
+    let line = table.lines().find(|line| line.starts_with(&start));
+    line.with_context(|| format!("no line for `{load}` on {partitions} partitions"))
+}
+
+fn figures(line: &str) -> Result<Line> {
+    let number = |cell: &str| cell.trim_end_matches(PER_SECOND).parse::<f64>();
+    let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+    let ["", _, _, ours, model, _, _, _, _, our_ms, model_ms, ..] = cells[..] else {
+        bail!("too few cells in `{line}`");
+    };
+    let pick_up = if our_ms.is_empty() { None } else { Some([number(our_ms)?, number(model_ms)?]) };
+    Ok(Line { commands: [number(ours)?, number(model)?], pick_up })
 }
 
 fn text(class: &str, x: usize, y: usize, text: &str) -> String {
@@ -149,7 +154,7 @@ mod tests {
             format!("| {size} | the mix, idle | 270/s | 135/s | 2.00 |{}\n", " |".repeat(9));
         for (_, load, _) in &LOADS[..6] {
             table += &format!(
-                "| | {} | {commands} | | 1 | 2 | | 55.0 | 1100 | | 3 | 4 | |\n",
+                "| {size} | {} | {commands} | | 1 | 2 | | 55.0 | 1100 | | 3 | 4 | |\n",
                 load.name
             );
         }
@@ -169,6 +174,13 @@ mod tests {
         ] {
             assert!(chart.contains(&bar(class, x, y, length, label)), "{label} in {chart}");
         }
+    }
+
+    #[test]
+    fn the_excerpt_has_only_the_lines_of_the_chart() {
+        let excerpt = excerpt(&(table("3", "7.00 | 7.00") + &table("30", "2.50 | 10.0"))).unwrap();
+        let sizes: Vec<_> = excerpt.lines().skip(2).map(|line| line[2..4].trim()).collect();
+        assert_eq!(sizes, ["30", "30", "30", "3", "3", "30", "30"]);
     }
 
     #[test]

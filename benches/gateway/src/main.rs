@@ -24,7 +24,7 @@ use run::Run;
 use sections::{TABLES, Table};
 
 /// The tables that compare beegate with itself at two sizes, or measure no time.
-const WITH_ANY_CLIENTS: [&str; 3] = ["sizes", "growth", "idle-connections"];
+const WITH_ANY_CLIENTS: [&str; 2] = ["sizes", "idle-connections"];
 
 /// Measures a beegate binary. Run this with `cargo xtask bench`.
 #[derive(Parser)]
@@ -108,9 +108,12 @@ fn bench(binary: &Path, options: &Options) -> Result<()> {
             blocks.push((table.name, lines.join("\n")));
         }
     }
-    let polling = blocks.iter().find(|(name, _)| *name == "polling");
     // Drawn in every run, so that a smoke run notices a row that the chart misses.
-    let chart = polling.map(|(_, table)| chart::draw(table)).transpose()?;
+    let mut chart = None;
+    if let Some((_, table)) = blocks.iter_mut().find(|(name, _)| *name == "polling") {
+        chart = Some(chart::draw(table)?);
+        *table = chart::excerpt(table)?;
+    }
     if options.smoke {
         // The training, the comparison and the page's markers can break, too.
         training::run(&run)?;

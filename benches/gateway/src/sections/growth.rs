@@ -7,11 +7,8 @@ use xtask::load::usage::CpuTimer;
 
 use super::broker::Broker;
 use super::caller::Caller;
-use crate::run::{Run, median, ratios, rounded, spread};
-
-pub const HEADER: &str = "\
-| work | N | CPU time for N | for 10 × N | ratio |
-|---|---:|---:|---:|---:|";
+use super::sizes::{self, LINEAR};
+use crate::run::Run;
 
 const DECISION: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="g"
     name="g" namespace="bench"><decision id="double" name="Double"><literalExpression>
@@ -40,16 +37,15 @@ const ROWS: [(&str, usize, Work); 13] = [
 pub fn rows(run: &Run) -> Result<Vec<String>> {
     let row = |(name, usual, work): (&str, usize, Work)| {
         let count = run.count(usual);
-        let times = run.alternate(3, &mut [count, 10 * count], |&mut count| cost(run, work, count));
-        let [usual, tenfold] = times.with_context(|| format!("in row `{name}`"))?;
-        let ratio = spread(&ratios(&tenfold, &usual));
-        let [usual, tenfold] = [usual, tenfold].map(|turns| rounded(median(&turns)));
-        Ok(format!("| {name} | {count} | {usual} ms | {tenfold} ms | {ratio} |"))
+        let mut counts = [count, 10 * count];
+        let turns = run.alternate(3, &mut counts, |&mut count| cost(run, work, count));
+        let turns = turns.with_context(|| format!("in row `{name}`"))?;
+        Ok(sizes::row(name, counts, turns, LINEAR))
     };
     ROWS.into_iter().map(row).collect()
 }
 
-/// The CPU time in ms, until the work is also indexed.
+/// The CPU time in µs, until the work is also indexed.
 fn cost(run: &Run, work: Work, count: usize) -> Result<f64> {
     let broker = Broker::start(run, false)?;
     let mut caller = Caller::connect(run, &broker)?;
@@ -62,7 +58,7 @@ fn cost(run: &Run, work: Work, count: usize) -> Result<f64> {
     let used = cpu.elapsed()?;
     drop(caller);
     broker.stop()?;
-    Ok(used.as_secs_f64() * 1e3)
+    Ok(used.as_secs_f64() * 1e6)
 }
 
 fn cluster_variables(caller: &mut Caller<'_>, count: usize) -> Result<()> {

@@ -27,7 +27,7 @@ pub struct Table {
     pub sections: &'static [Section],
 }
 
-pub const TABLES: [Table; 10] = [
+pub const TABLES: [Table; 9] = [
     Table { name: "polling", header: polling::HEADER, sections: &[("polling", polling::rows)] },
     Table { name: "tls", header: cost::HEADER, sections: &[("tls", calls::tls)] },
     Table {
@@ -61,9 +61,9 @@ pub const TABLES: [Table; 10] = [
             ("lookups", sizes::lookups::definitions),
             ("stored", sizes::embedded::stored),
             ("models", sizes::embedded::models),
+            ("growth", growth::rows),
         ],
     },
-    Table { name: "growth", header: growth::HEADER, sections: &[("growth", growth::rows)] },
     Table {
         name: "latency",
         header: latency::HEADER,

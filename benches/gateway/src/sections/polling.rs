@@ -133,8 +133,7 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         let empty_cells = " |".repeat(12);
         lines.push(format!("{name}: peak memory {peak:.0} MiB{empty_cells}"));
         single.stop()?;
-        let mut size = format!(" {partitions}");
-        rows.extend(lines.iter().map(|line| format!("|{} | {line} |", std::mem::take(&mut size))));
+        rows.extend(lines.iter().map(|line| format!("| {partitions} | {line} |")));
     }
     Ok(rows)
 }

@@ -20,7 +20,7 @@ pub const HEADER: &str = "\
 /// The ideal ratio of an operation whose work does not depend on N.
 const CONSTANT: u8 = 1;
 /// That of one whose work is ten times as much.
-const LINEAR: u8 = 10;
+pub const LINEAR: u8 = 10;
 
 /// Running servers.
 trait Servers: Sized {
@@ -53,13 +53,18 @@ fn rows<S: Servers>(run: &Run, scenes: &[Scene<S>]) -> Result<Vec<String>> {
                 Ok(servers.time(run, operation)?.as_secs_f64() * 1e6)
             });
             let turns = turns.with_context(|| format!("in row `{name}`"))?;
-            let ratio = spread(&ratios(&turns[1], &turns[0]));
-            let times = turns.map(|turns| with_unit(median(&turns))).join(" | ");
-            rows.push(format!("| {name} | {small}; {large} | {times} | {ratio} | {ideal} |"));
+            rows.push(row(name, [small, large], turns, ideal));
         }
         sides.into_iter().try_for_each(S::stop)?;
     }
     Ok(rows)
+}
+
+/// A line of the table, from the microseconds of each turn at both sizes.
+pub fn row(name: &str, [small, large]: [usize; 2], turns: [Vec<f64>; 2], ideal: u8) -> String {
+    let ratio = spread(&ratios(&turns[1], &turns[0]));
+    let times = turns.map(|turns| with_unit(median(&turns))).join(" | ");
+    format!("| {name} | {small}; {large} | {times} | {ratio} | {ideal} |")
 }
 
 fn with_unit(micros: f64) -> String {

@@ -17,7 +17,7 @@ use crate::sections::caller::Caller;
 const PROCESS: &str = "three-tasks";
 const LARGEST_PAGE: usize = 10_000;
 
-const STORED: [Scene<Embedded>; 4] = [
+const STORED: [Scene<Embedded>; 5] = [
     Scene {
         sizes: [1_000, 10_000],
         start: |run, size| Embedded::start(run, size, waiting_instances),
@@ -39,6 +39,11 @@ const STORED: [Scene<Embedded>; 4] = [
             ("REST: look up a called instance, beside N incidents", CONSTANT, look_up),
             ("`incidents --group` of N incidents", LINEAR, group_incidents),
         ],
+    },
+    Scene {
+        sizes: [1_000, 10_000],
+        start: |run, size| Embedded::start(run, size, failed_attempts),
+        operations: &[("REST: the attempts of an instance, beside N", CONSTANT, look_up_attempts)],
     },
     Scene {
         sizes: [1_000, 10_000],
@@ -102,10 +107,9 @@ impl Embedded {
     fn start(run: &Run, size: usize, fill: Operation) -> Result<Self> {
         let broker = Broker::start(run, false)?;
         let embedded = Self { broker, size, keys: Vec::new(), deployments: Cell::new(0) };
-        let mut caller = Caller::connect(run, &embedded.broker)?;
-        fill(&embedded, &mut caller)?;
+        fill(&embedded, &mut Caller::connect(run, &embedded.broker)?)?;
         embedded.broker.settle(run)?;
-        let keys = instance_keys(&mut caller, LARGEST_PAGE)?;
+        let keys = instance_keys(&mut Caller::connect(run, &embedded.broker)?, LARGEST_PAGE)?;
         Ok(Self { keys, ..embedded })
     }
 
@@ -251,6 +255,17 @@ async fn fail_jobs(it: &Embedded, caller: &mut Caller<'_>) -> Result<()> {
         }
         ensure!(failed > before, "only {failed} of {} jobs were activated", it.size);
     }
+    Ok(())
+}
+
+fn failed_attempts(it: &Embedded, caller: &mut Caller<'_>) -> Result<()> {
+    waiting_instances(it, caller)?;
+    it.broker.runtime.block_on(fail_jobs(it, caller))
+}
+
+fn look_up_attempts(it: &Embedded, caller: &mut Caller<'_>) -> Result<()> {
+    let attempts = caller.get(&format!("process-instances/{}/attempts", it.keys[0]))?;
+    ensure!(attempts["items"][0]["outcome"] == "failed", "wrong attempts: {attempts}");
     Ok(())
 }
 
