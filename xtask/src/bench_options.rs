@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// What to measure, and what to do with the figures.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Measure only these tables or parts of tables, which the page lists.
+    /// Measure only these tables or parts of tables.
     pub sections: Vec<String>,
     /// Compare the CPU time per call of another binary with this one.
     #[arg(long, value_name = "BINARY")]
