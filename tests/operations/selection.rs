@@ -63,6 +63,11 @@ async fn a_business_id_names_one_root_instance_and_for_a_change_an_active_one() 
     assert_has(&dev.ok("evaluate a+1 --business-id o-1"), "42");
     assert_has(&dev.fails("instances cancel --business-id o-2", 2), "no active instance has");
     dev.fails(&format!("instances cancel {other} --business-id o-1"), 2);
+    for command in ["instances cancel", "instances set --variables {}"] {
+        let mut command = dev.command(&format!("{command} --business-id o-1"));
+        let (_, _, error) = run(command.env("CAMUNDA_DEFAULT_TENANT_ID", "another"));
+        assert_has(&error, "no active instance has");
+    }
 
     let second = create("o-1").await;
     for command in ["instances cancel", "instances describe", "jobs --complete {}"] {

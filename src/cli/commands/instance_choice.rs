@@ -5,7 +5,7 @@ use clap::builder::NonEmptyStringValueParser;
 use http::StatusCode;
 use serde_json::json;
 
-use crate::client::{Client, not_ended};
+use crate::client::{Client, TenantOption, not_ended};
 use crate::error::CallError;
 use crate::output::{printable, table};
 use beegate_operations::{Failure as _, Rest as _};
@@ -40,7 +40,8 @@ impl OneInstance {
         match self.key {
             Some(key) => Ok(key),
             None => {
-                find(self.business_id.as_deref().unwrap_or_default(), among, None, client).await
+                let id = self.business_id.as_deref().unwrap_or_default();
+                find(id, among, default_tenant(), client).await
             }
         }
     }
@@ -62,10 +63,15 @@ pub(crate) struct SomeInstances {
 impl SomeInstances {
     pub(crate) async fn keys(&self, client: &Client) -> Result<Vec<Key>, CallError> {
         match &self.business_id {
-            Some(id) => Ok(vec![find(id, Among::Active, None, client).await?]),
+            Some(id) => Ok(vec![find(id, Among::Active, default_tenant(), client).await?]),
             None => Ok(self.keys.clone()),
         }
     }
+}
+
+/// The tenant of the environment. Another tenant may use the same business id.
+fn default_tenant() -> Option<String> {
+    TenantOption::default().named()
 }
 
 /// The instance to which a command may be limited.
