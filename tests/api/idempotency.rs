@@ -2,7 +2,7 @@
 
 use beegate_api::grpc::proto as pb;
 use futures::StreamExt as _;
-use harness::models::{on_message, on_signal, signal, start_message, task, triggered_start};
+use harness::models::{on_condition, on_message, on_signal, signal, start_message, task, triggered_start};
 use serde_json::{Value, json};
 use tonic::{Code, Request as Call};
 
@@ -279,9 +279,9 @@ async fn one_key_serves_a_creation_and_each_message_and_signal_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_brokers_themselves_refuse_a_message_with_an_id_and_a_time_to_live() {
+async fn only_a_message_id_that_outlasts_the_key_spares_the_claim() {
     let fixture = Fixture::start(|_| ()).await;
-    for (time_to_live, statuses) in [(60_000, [200, 409]), (0, [200, 200])] {
+    for (time_to_live, statuses) in [(600_000, [200, 409]), (599_999, [200, 200]), (0, [200, 200])] {
         let id = format!("id-{time_to_live}");
         let body = json!({"name": "paid", "messageId": id, "timeToLive": time_to_live});
         for status in statuses {
@@ -290,7 +290,22 @@ async fn the_brokers_themselves_refuse_a_message_with_an_id_and_a_time_to_live()
             assert_eq!(response.status, status, "{response:?}");
         }
     }
-    assert_eq!(fixture.observed("idempotency")["ran"], 1);
+    assert_eq!(fixture.observed("idempotency")["ran"], 2);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_repeated_evaluation_of_conditions_starts_one_instance() {
+    let fixture = Fixture::start(|config| config.broker.partitions = 1).await;
+    let start = triggered_start("start", &on_condition("=amount > 1"));
+    let body = [start, task("task", "work"), harness::models::flows("start>task")].concat();
+    fixture.deploy(&process_with("by-condition", &body, "")).await.expect("deployed");
+    for replayed in [None, Some("true")] {
+        let body = json!({"variables": {"amount": 2, VARIABLE: 4711}});
+        let response = post(&fixture, "/v2/conditionals/evaluation", None, body).await;
+        assert_eq!((response.status, response.header(REPLAYED)), (200, replayed), "{response:?}");
+    }
+    assert_eq!(variables_of_jobs(&fixture).await, [r#"{"amount":2}"#]);
     fixture.end().await;
 }
 

@@ -67,7 +67,8 @@ pub(crate) async fn execute(
     if idempotency::may_have_key(&command, call.idempotency_key)
         && call.gateway.honours_idempotency_keys()
     {
-        key = Box::pin(idempotency::take_key(&mut command, call.idempotency_key)).await?;
+        let lifetime = call.gateway.config().idempotency.ttl;
+        key = Box::pin(idempotency::take_key(&mut command, call.idempotency_key, lifetime)).await?;
     }
     call.name_limit.check(&command, call.gateway)?;
     let mut learner = None;

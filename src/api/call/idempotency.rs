@@ -1,6 +1,7 @@
 //! Finds a call's idempotency key: in a header, or in a variable, which every SDK can send.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
@@ -22,9 +23,7 @@ pub(crate) const REPLAYED: &str = "idempotent-replayed";
 
 /// Whether commands of this kind can have a key.
 pub(crate) fn applies_to(kind: CommandKind) -> bool {
-    use CommandKind::{BroadcastSignal, CreateProcessInstance, CreateProcessInstanceWithResult};
-    is_message(kind)
-        || matches!(kind, CreateProcessInstance | CreateProcessInstanceWithResult | BroadcastSignal)
+    kind.starts_instances()
 }
 
 fn is_message(kind: CommandKind) -> bool {
@@ -60,6 +59,7 @@ pub(super) fn may_have_key(command: &Command, header: Option<&[u8]>) -> bool {
 pub(super) async fn take_key(
     command: &mut Command,
     header: Option<&[u8]>,
+    key_lifetime: Duration,
 ) -> Result<Option<Vec<u8>>, GatewayError> {
     let record = command.value.clone();
     let split = offload_if_large(record.len(), move || split_off(&record).map_err(unreadable));
@@ -76,14 +76,18 @@ pub(super) async fn take_key(
             key = Some(variable);
         }
     }
-    Ok(key.filter(|_| !is_unique_message(command.kind, &command.value)))
+    Ok(key.filter(|_| unique_for(command.kind, &command.value) < key_lifetime))
 }
 
-/// Whether the brokers refuse a second copy. They know an id only while its message lives.
-pub(super) fn is_unique_message(kind: CommandKind, record: &Bytes) -> bool {
-    kind == CommandKind::PublishMessage
-        && MessageRecord::from_bytes(record)
-            .is_ok_and(|message| !message.message_id.is_empty() && message.time_to_live > 0)
+/// For how long the brokers refuse a second copy. They know an id only while its message lives.
+pub(super) fn unique_for(kind: CommandKind, record: &Bytes) -> Duration {
+    let message = (kind == CommandKind::PublishMessage).then(|| MessageRecord::from_bytes(record));
+    match message {
+        Some(Ok(message)) if !message.message_id.is_empty() => {
+            Duration::from_millis(message.time_to_live.try_into().unwrap_or_default())
+        }
+        _ => Duration::ZERO,
+    }
 }
 
 /// The record without the key's variable, and that variable's value. `None` if it has none.

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use super::idempotency::is_unique_message;
+use super::idempotency::unique_for;
 use beegate_actors::gateway::Gateway;
 use beegate_model::CommandKind;
 use beegate_request_log::{Blame, note};
@@ -52,7 +52,7 @@ pub(crate) fn note_timeout() {
 /// commands the second time, or arrive at the same state.
 fn acts_twice(kind: CommandKind, record: Option<&Bytes>) -> bool {
     match kind {
-        CommandKind::PublishMessage => !record.is_some_and(|it| is_unique_message(kind, it)),
+        CommandKind::PublishMessage => record.is_none_or(|it| unique_for(kind, it).is_zero()),
         CommandKind::ModifyProcessInstance
         | CommandKind::MigrateProcessInstance
         | CommandKind::ActivateAdHocActivities => true,
