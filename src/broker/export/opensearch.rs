@@ -4,6 +4,7 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::failure::Failure;
 use super::progress::Exported;
 use super::values::line;
 use beegate_model::{Millis, UtcTime};
@@ -118,7 +119,7 @@ fn is_permanent(error: &Value) -> bool {
 ///
 /// # Errors
 /// The request should be retried.
-pub fn refused(response: &[u8]) -> Result<Vec<String>, String> {
+pub fn refused(response: &[u8]) -> Result<Vec<String>, Failure> {
     let response: BulkResponse = serde_json::from_slice(response)
         .map_err(|error| format!("not an OpenSearch bulk response: {error}"))?;
     if !response.errors {
@@ -130,7 +131,10 @@ pub fn refused(response: &[u8]) -> Result<Vec<String>, String> {
         match status {
             200..300 => {}
             400 if is_permanent(&error) => refused.push(format!("{id}: {reason}")),
-            _ => return Err(format!("status {status} for record {id}: {reason}")),
+            _ => {
+                let cause = format!("status {status} for record {id}: {reason}");
+                return Err(Failure { status: Some(status), cause });
+            }
         }
     }
     Ok(refused)

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http::{Method, Request, StatusCode};
 use http_body_util::Full;
 
+use super::failure::Failure;
 use super::opensearch;
 use super::progress::Exported;
 use super::values::line;
@@ -22,19 +23,6 @@ const BATCH: usize = 1000;
 const BATCH_BYTES: usize = 8 << 20;
 /// Maximum size of a response.
 const RESPONSE_BYTES: usize = 16 << 20;
-
-/// A request that was not accepted.
-struct Failure {
-    /// The status of the response, if there was one.
-    status: Option<StatusCode>,
-    cause: String,
-}
-
-impl From<String> for Failure {
-    fn from(cause: String) -> Self {
-        Self { status: None, cause }
-    }
-}
 
 /// An HTTP export target.
 pub struct Server {
@@ -82,16 +70,16 @@ impl Server {
     }
 
     /// Sends as many records as fit into one request.
-    pub fn export(&mut self, records: &[Exported]) -> Result<usize, String> {
+    pub fn export(&mut self, records: &[Exported]) -> Result<usize, Failure> {
         loop {
             let (body, count) = self.batch(records);
             let size = body.len();
             match self.post(&records[..count], body) {
                 Ok(()) => return Ok(count),
-                Err(Failure { status: Some(StatusCode::PAYLOAD_TOO_LARGE), .. }) if count > 1 => {
+                Err(Failure { status: Some(413), .. }) if count > 1 => {
                     self.batch_bytes = size / 2;
                 }
-                Err(failure) => return Err(failure.cause),
+                Err(failure) => return Err(failure),
             }
         }
     }
@@ -119,7 +107,7 @@ impl Server {
         let taken = self
             .prepare(records)
             .and_then(|()| self.send(Method::POST, "/_bulk", body))
-            .and_then(|response| Ok(opensearch::refused(&response)?));
+            .and_then(|response| opensearch::refused(&response));
         if taken.is_err() {
             // A server that was down may have lost its templates.
             self.prepared.clear();
@@ -169,7 +157,7 @@ impl Server {
         if status.is_success() {
             return Ok(body);
         }
-        Err(Failure { status: Some(status), cause: self.describe_error(status, &body) })
+        Err(Failure { status: Some(status.as_u16()), cause: self.describe_error(status, &body) })
     }
 
     /// Describes an error response by its status and the start of its body.

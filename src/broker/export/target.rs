@@ -1,5 +1,6 @@
 //! Export targets: a file or a server.
 
+use super::failure::Failure;
 use super::file::Lines;
 use super::progress::Exported;
 use super::server::Server;
@@ -30,9 +31,9 @@ impl Target {
     }
 
     /// Exports a prefix of these records and returns its length.
-    pub fn export(&mut self, records: &[Exported]) -> Result<usize, String> {
+    pub fn export(&mut self, records: &[Exported]) -> Result<usize, Failure> {
         match self {
-            Self::File(file) => file.export(records).map_err(|error| error.to_string()),
+            Self::File(file) => file.export(records).map_err(|error| error.to_string().into()),
             Self::Server(server) => server.export(records),
             #[cfg(test)]
             Self::Broken => panic!("a broken target"),

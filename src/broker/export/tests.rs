@@ -151,7 +151,8 @@ fn an_error_does_not_repeat_the_path_of_a_webhook() {
     let url = url.replace("http:", "HTTP:");
     let mut target = Target::open(&format!("{url}/hooks/s3cret?key=s3cret")).unwrap();
     let error = target.export(&numbered(&mut Progress::new(NOW), 1)).unwrap_err();
-    assert_eq!(error, "status 404 Not Found Cannot POST ******?******");
+    assert_eq!(error.cause, "status 404 Not Found Cannot POST ******?******");
+    assert_eq!(error.summary(), "status 404; the log has more (event=export_failed)");
 }
 
 #[test]
@@ -218,7 +219,7 @@ fn opensearch_gets_a_template_first_and_again_after_it_failed() {
     ]);
     let mut target = Target::open(&format!("opensearch:{url}")).unwrap();
     let records = numbered(&mut Progress::new(NOW), 2);
-    let mut take = || target.export(&records);
+    let mut take = || target.export(&records).map_err(|failure| failure.cause);
     let away = take().unwrap_err();
     assert!(away.starts_with("status 503") && away.ends_with("closed"), "{away}");
     assert_eq!(take(), Err("status 429 for record 1-2: too much".to_owned()));
@@ -244,7 +245,7 @@ fn a_record_is_retried_if_an_operator_can_repair_the_cause() {
     ] {
         let item = json!({"index": {"status": 400, "error": {"type": kind, "reason": reason}}});
         let response = json!({"errors": true, "items": [item]}).to_string();
-        assert!(opensearch::refused(response.as_bytes()).expect_err(kind).ends_with(reason));
+        assert!(opensearch::refused(response.as_bytes()).expect_err(kind).cause.ends_with(reason));
     }
 }
 
@@ -267,7 +268,7 @@ fn a_request_that_is_too_large_is_halved_down_to_one_record() {
     let records = numbered(&mut Progress::new(NOW), 9);
     assert!(target.export(&records).is_err());
     assert_eq!(target.export(&records), Ok(2));
-    assert!(target.export(&records[2..]).is_err_and(|cause| cause.contains("413")));
+    assert!(target.export(&records[2..]).is_err_and(|failure| failure.status == Some(413)));
     assert_eq!(target.export(&records[2..]), Ok(1));
     let lines: Vec<usize> = requests.try_iter().map(|(_, body)| body.lines().count()).collect();
     assert_eq!(lines, [9, 9, 4, 2, 2, 1, 1]);

@@ -175,13 +175,14 @@ impl Worker {
                         }
                         continue;
                     }
-                    Err(cause) => {
-                        if self.shared.failure().replace(cause.clone()).is_none() {
+                    Err(failure) => {
+                        let summary = failure.summary();
+                        if self.shared.failure().replace(summary.clone()) != Some(summary) {
                             event!(
                                 Warn,
                                 "export_failed",
                                 to = self.name.origin(),
-                                cause = quoted(cause)
+                                cause = quoted(failure.cause)
                             );
                         }
                     }

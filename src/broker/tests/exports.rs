@@ -146,6 +146,23 @@ async fn a_few_large_records_fill_the_backlog_too() {
 }
 
 #[tokio::test]
+async fn a_refusal_does_not_repeat_the_response_of_the_target() {
+    let dir = tempfile::tempdir().unwrap();
+    let target = harness::mock::serve(|_| {
+        harness::mock::Response::new(400).set_body_string("cannot store the card number")
+    });
+    let limits = Limits { backlog_bytes: 100_000, ..Limits::default() };
+    let broker = broker_with(dir.path(), limits, &[target]);
+    deploy(&broker).await;
+    let status = || broker.observe()["exporters"][0]["failure"].to_string();
+    eventually("the export fails", || status().contains("status 400")).await;
+    create(&broker, 1, &"x".repeat(100_000)).await;
+    let (_, message) = create_until_refused(&broker).await;
+    assert!(message.contains("status 400") && !(message + &status()).contains("card"));
+    broker.stop();
+}
+
+#[tokio::test]
 async fn a_snapshot_replaces_only_the_events_that_were_exported() {
     // A target that responds to one request for each permit.
     let (permit, permits) = std::sync::mpsc::channel::<bool>();
