@@ -2,7 +2,9 @@
 
 use beegate_api::grpc::proto as pb;
 use futures::StreamExt as _;
-use harness::models::{on_condition, on_message, on_signal, signal, start_message, task, triggered_start};
+use harness::models::{
+    on_condition, on_message, on_signal, signal, start_message, task, triggered_start,
+};
 use serde_json::{Value, json};
 use tonic::{Code, Request as Call};
 
@@ -281,7 +283,8 @@ async fn one_key_serves_a_creation_and_each_message_and_signal_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_message_id_that_outlasts_the_key_spares_the_claim() {
     let fixture = Fixture::start(|_| ()).await;
-    for (time_to_live, statuses) in [(600_000, [200, 409]), (599_999, [200, 200]), (0, [200, 200])] {
+    for (time_to_live, statuses) in [(600_000, [200, 409]), (599_999, [200, 200]), (0, [200, 200])]
+    {
         let id = format!("id-{time_to_live}");
         let body = json!({"name": "paid", "messageId": id, "timeToLive": time_to_live});
         for status in statuses {
