@@ -26,6 +26,8 @@ use beegate_model::Millis;
 pub const PROPERTY: &str = "beegateFleet";
 /// The only format version.
 const VERSION: u8 = 1;
+/// The version of the protocol by which gateways share idempotency keys. Others count as none.
+const KEYS_VERSION: u8 = 2;
 /// Maximum size of a value, including the version byte.
 const BYTES_MAX: usize = 1024;
 /// [`BYTES_MAX`] after base64 encoding.
@@ -183,7 +185,7 @@ impl Announcement {
             bytes.extend(self.load.rest_connections.to_le_bytes());
         }
         if self.shares_keys || has_rules {
-            bytes.push(self.shares_keys.into());
+            bytes.push(if self.shares_keys { KEYS_VERSION } else { 0 });
         }
         if has_rules {
             bytes.extend(self.access_rules.to_le_bytes());
@@ -277,7 +279,7 @@ impl Envelope {
         let before_seals = &appended[..appended.len() % SEAL];
         if let Some((count, rest)) = before_seals.split_first_chunk() {
             announcement.load.rest_connections = u32::from_le_bytes(*count);
-            announcement.shares_keys = rest.first() == Some(&1);
+            announcement.shares_keys = rest.first() == Some(&KEYS_VERSION);
             let digest = rest.get(1..).and_then(<[u8]>::first_chunk);
             announcement.access_rules = digest.copied().map_or(0, u64::from_le_bytes);
         }
@@ -417,6 +419,16 @@ mod tests {
                 assert_eq!(from_property(&value), Ok(sent));
             }
         }
+    }
+
+    #[test]
+    fn keys_are_not_shared_with_the_protocol_of_0_2_0() {
+        let value = Announcement { shares_keys: true, ..announcement() }.to_property();
+        let mut bytes = STANDARD.decode(value.expect("plain")).expect("base64");
+        // That release writes 1, and takes nothing else for true.
+        assert_ne!(bytes.pop(), Some(1));
+        bytes.push(1);
+        assert_eq!(from_property(&STANDARD.encode(bytes)), Ok(announcement()));
     }
 
     #[test]
