@@ -3,8 +3,6 @@
 //! The system assigns the lowest free number. So the highest numbers stay available if each client
 //! that gets one is disconnected, even a client that never becomes a session.
 
-use tokio::net::TcpStream;
-
 use beegate_model::{Significance, event};
 use beegate_runtime::os;
 
@@ -29,14 +27,14 @@ pub fn sessions_max() -> usize {
     limit - 2 * reserve
 }
 
-/// Whether an accepted connection may stay open.
-pub(crate) fn admits(stream: &TcpStream, peer: Peer) -> bool {
+/// Whether a connection or file with this [`os::descriptor`] may stay open for a peer.
+pub(crate) fn admits(descriptor: Option<usize>, peer: Peer) -> bool {
     let (limit, reserve) = limit_and_reserve();
     let end = match peer {
         Peer::Client => limit - reserve,
         Peer::Operator => limit - reserve / 2,
     };
-    let fits = os::descriptor(stream).is_none_or(|number| number < end);
+    let fits = descriptor.is_none_or(|number| number < end);
     if !fits {
         event!(Warn as Significance::Fault, "file_limit_reached", limit);
     }

@@ -42,6 +42,7 @@ use tokio_util::task::TaskTracker;
 
 use beegate_actors::gateway::{ConnectionControl, Gateway, ServingThread};
 use beegate_model::event;
+use beegate_runtime::os;
 use beegate_runtime::subsystem::Subsystem;
 use descriptors::Peer;
 
@@ -273,7 +274,7 @@ impl Accept {
             Threads::Data(_) => Peer::Client,
             Threads::Operators => Peer::Operator,
         };
-        if !descriptors::admits(&stream, peer) {
+        if !descriptors::admits(os::descriptor(&stream), peer) {
             return;
         }
         // Deregister the socket, so that the serving thread can register it.

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use harness::raw::Raw;
 
+use super::unread::{FILE_STORE, Stalled, connect, directory, get, upload};
 use crate::dev_process::Dev;
 use crate::process::beegate;
 
@@ -42,4 +43,30 @@ async fn clients_leave_descriptors_for_probes_and_the_admin_port() {
         let response = harness::soon(harness::web::get(format!("{}{path}", dev.address(port))));
         assert_eq!(response.await.expect("responds").status(), 200);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_downloads_leave_descriptors_for_probes() {
+    const LIMIT: usize = 256;
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut shell = Command::new("/bin/sh");
+    shell.env_clear().args(["-c", &format!(r#"ulimit -n {LIMIT} && exec "$0" "$@""#)]);
+    shell.arg(beegate().get_program());
+    let dev = Dev::of(shell.args([
+        "dev",
+        "--ephemeral",
+        "--set",
+        FILE_STORE,
+        "--set",
+        &directory(&folder),
+    ]));
+    upload(dev.address("rest"), 100_000).await;
+    let mut downloads = Stalled::on(connect(dev.address("rest")).await).await;
+    let mut statuses = Vec::new();
+    for _ in 0..LIMIT {
+        statuses.push(downloads.status(get("/v2/documents/a")).await);
+    }
+    assert_eq!((statuses[0], statuses[LIMIT - 1]), (200, 503));
+    let response = harness::soon(harness::web::get(format!("{}/ready", dev.address("monitoring"))));
+    assert_eq!(response.await.expect("responds").status(), 200);
 }

@@ -20,20 +20,28 @@ use tokio_rustls::TlsConnector;
 use tonic_reflection::pb::v1::ServerReflectionRequest;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 
-const FILE_STORE: &str = "documents.store=file";
+pub(super) const FILE_STORE: &str = "documents.store=file";
 
 /// A client that receives heads and answers pings, but takes no byte of a body.
-struct Stalled {
+pub(super) struct Stalled {
     sender: SendRequest<Bytes>,
     connection: JoinHandle<Result<(), h2::Error>>,
     responses: Vec<http::Response<h2::RecvStream>>,
 }
 
 impl Stalled {
-    async fn on(io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Self {
+    pub(super) async fn on(io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Self {
         let opened = h2::client::Builder::new().initial_window_size(0).handshake(io).await;
         let (sender, connection) = opened.expect("HTTP/2");
         Self { sender, connection: tokio::spawn(connection), responses: Vec::new() }
+    }
+
+    /// Sends a request without a body, and keeps the response unread.
+    pub(super) async fn status(&mut self, request: Request<()>) -> u16 {
+        let mut sender = self.sender.clone().ready().await.expect("it is open");
+        let (head, _) = sender.send_request(request, true).expect("sends");
+        let response = soon(head).await.expect("it is open");
+        self.responses.push_mut(response).status().as_u16()
     }
 
     /// Sends a request so many times, and waits for the heads of the responses.
@@ -55,13 +63,13 @@ impl Stalled {
     }
 }
 
-async fn connect(url: &str) -> TcpStream {
+pub(super) async fn connect(url: &str) -> TcpStream {
     let socket = TcpStream::connect(address(url)).await.expect("connects");
     socket.set_nodelay(true).expect("an option");
     socket
 }
 
-fn get(path: &str) -> Request<()> {
+pub(super) fn get(path: &str) -> Request<()> {
     Request::get(format!("http://localhost{path}")).body(()).expect("valid")
 }
 
@@ -71,16 +79,21 @@ fn post(path: &str, media_type: &str) -> Request<()> {
 }
 
 /// The setting of a document store in this folder.
-fn directory(folder: &tempfile::TempDir) -> String {
+pub(super) fn directory(folder: &tempfile::TempDir) -> String {
     format!("documents.directory={}", folder.path().join("documents").display())
+}
+
+/// Stores the document `a`.
+pub(super) async fn upload(rest: &str, size: usize) {
+    let document = reqwest::multipart::Part::bytes(vec![7; size]).file_name("a");
+    let upload = web::client().post(format!("{rest}/v2/documents?documentId=a"));
+    let upload = upload.multipart(reqwest::multipart::Form::new().part("file", document));
+    upload.send().await.expect("a response").error_for_status().expect("stored");
 }
 
 /// A client whose downloads take 48,000 of the budget's 50,000 responses.
 async fn nearly_fill(gateway: &Process) -> Stalled {
-    let document = reqwest::multipart::Part::bytes(vec![7; 16 << 10]).file_name("a");
-    let upload = web::client().post(format!("{}/v2/documents?documentId=a", gateway.rest));
-    let upload = upload.multipart(reqwest::multipart::Form::new().part("file", document));
-    upload.send().await.expect("a response").error_for_status().expect("stored");
+    upload(&gateway.rest, 16 << 10).await;
     let mut downloads = Stalled::on(connect(&gateway.rest).await).await;
     downloads.send(6_500, &get("/v2/documents/a"), &Bytes::new()).await;
     if cfg!(target_os = "linux") {

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Seek as _, Write as _};
-use std::os::windows::io::{AsRawHandle as _, AsRawSocket};
+use std::os::windows::io::AsRawHandle as _;
 use std::os::windows::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -69,8 +69,8 @@ pub fn user_denied_writing(_: &Path) -> Option<u32> {
     None
 }
 
-/// Sockets have handles, which are not numbered in order.
-pub fn descriptor(_: &impl AsRawSocket) -> Option<usize> {
+/// Sockets and files have handles, which are not numbered in order.
+pub fn descriptor<T>(_: &T) -> Option<usize> {
     None
 }
 
