@@ -113,14 +113,14 @@ async fn expect_closed(gateway: &Process, largest: Stalled, other: &Stalled) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn documents_and_large_rest_responses_count_by_their_size() {
+async fn documents_and_other_rest_responses_count_by_their_size() {
     let folder = tempfile::tempdir().expect("a folder");
     let gateway = Process::embedded_with("", &[FILE_STORE, &directory(&folder)]).await;
     let downloads = nearly_fill(&gateway).await;
     // The response repeats the id.
-    let ping = json!({"jsonrpc": "2.0", "id": "a".repeat(1 << 20), "method": "ping"});
+    let ping = json!({"jsonrpc": "2.0", "id": "a".repeat(100 << 10), "method": "ping"});
     let mut pings = Stalled::on(connect(&gateway.rest).await).await;
-    pings.send(16, &post("/mcp/cluster", "application/json"), &ping.to_string().into()).await;
+    pings.send(160, &post("/mcp/cluster", "application/json"), &ping.to_string().into()).await;
     expect_closed(&gateway, downloads, &pings).await;
 }
 
