@@ -18,8 +18,18 @@ pub(super) struct Memory(Mutex<HashMap<DocumentKey, Stored>>);
 struct Stored {
     info: DocumentInfo,
     content: Bytes,
-    /// Released when the document is dropped.
-    _reserved: Reservation,
+}
+
+/// Content whose space stays reserved until its last download has ended, even after a deletion.
+struct Reserved {
+    content: Bytes,
+    _space: Reservation,
+}
+
+impl AsRef<[u8]> for Reserved {
+    fn as_ref(&self) -> &[u8] {
+        &self.content
+    }
 }
 
 impl Stored {
@@ -36,9 +46,10 @@ impl Memory {
         reserved: Reservation,
         now: Millis,
     ) -> Result<(), StoreError> {
+        let content = Bytes::from_owner(Reserved { content, _space: reserved });
         match self.0.lock().entry(info.key.clone()) {
             Entry::Occupied(old) if !old.get().expired(now) => return Err(StoreError::Exists),
-            entry => drop(entry.insert_entry(Stored { info, content, _reserved: reserved })),
+            entry => drop(entry.insert_entry(Stored { info, content })),
         }
         Ok(())
     }

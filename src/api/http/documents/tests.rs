@@ -103,6 +103,23 @@ fn expired_documents_are_hidden_and_can_be_replaced() {
 }
 
 #[test]
+fn a_download_from_memory_keeps_the_space_of_its_deleted_document() {
+    with_stores(|store| async move {
+        let text = "x".repeat(9_000);
+        for id in ["1", "2", "3"] {
+            put(&store, id, &text, "{}").await.expect("space for three");
+        }
+        let download = store.read(&at("1")).await.expect("stored");
+        store.delete(&at("1")).await.expect("deleted");
+        if let Content::Memory(_) = download.content {
+            assert_matches!(put(&store, "4", &text, "{}").await, Err(StoreError::Full(_)));
+        }
+        drop(download);
+        put(&store, "4", &text, "{}").await.expect("freed space");
+    });
+}
+
+#[test]
 fn limits_are_enforced_and_deleting_frees_space() {
     with_stores(|store| async move {
         let large = "x".repeat(10_001);
