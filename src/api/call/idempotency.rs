@@ -76,7 +76,8 @@ pub(super) async fn take_key(
             key = Some(variable);
         }
     }
-    Ok(key.filter(|_| unique_for(command.kind, &command.value) < key_lifetime))
+    let unique = unique_for(command.kind, &command.value);
+    Ok(key.filter(|_| unique.is_zero() || unique < key_lifetime))
 }
 
 /// For how long the brokers refuse a second copy. They know an id only while its message lives.
