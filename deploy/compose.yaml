@@ -2,7 +2,7 @@
 #
 #   docker compose -f deploy/compose.yaml up
 #
-# The first start compiles beegate, which can take over an hour of CPU time.
+# The first start compiles beegate, which takes a while: see docs/development/building.md.
 # Process tests cannot purge this broker from outside its container: run them with `beegate test`.
 # Other services of the project reach it at beegate:26500 and http://beegate:8080.
 # See docs/guides/containers.md.
