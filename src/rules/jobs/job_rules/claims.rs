@@ -26,7 +26,7 @@ const NEW_LIMIT: Millis = Millis(2_000);
 
 /// One gateway's position on one limit.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-struct Claim {
+struct SlotShare {
     /// It has no more jobs in progress than this.
     slots: u32,
     /// How many it could use.
@@ -39,7 +39,7 @@ struct Claim {
     reserved: u32,
 }
 
-impl Claim {
+impl SlotShare {
     /// Whether the peers can do without it.
     fn is_idle(&self) -> bool {
         self.slots == 0 && self.wanted == 0 && self.reserved == 0
@@ -53,14 +53,14 @@ pub(super) struct Announcement {
     incarnation: i64,
     /// The round of the gateway that sends the request.
     round: u64,
-    claims: Vec<(Scope, Claim)>,
+    claims: Vec<(Scope, SlotShare)>,
 }
 
 /// The last announcement of a peer.
 #[derive(Debug)]
 struct Peer {
     incarnation: i64,
-    claims: BTreeMap<Scope, Claim>,
+    claims: BTreeMap<Scope, SlotShare>,
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +70,7 @@ struct Limit {
     since: Millis,
     /// The fleet's limit.
     max: u32,
-    claim: Claim,
+    claim: SlotShare,
     /// This gateway's share in the current round.
     share: u32,
     /// The sum of the claims in this round's responses.
@@ -215,7 +215,8 @@ impl Claims {
         for (scope, limit) in &self.limits {
             // A round that is under way may have read the successor's claim before it grew.
             let timeout = if self.has_handed_over { ROUND_TIMEOUT } else { limit.claim.timeout };
-            let claim = Claim { reserved: reserved(&self.reserves, scope), timeout, ..limit.claim };
+            let claim =
+                SlotShare { reserved: reserved(&self.reserves, scope), timeout, ..limit.claim };
             if !claim.is_idle() || is_wanted(scope, limit) {
                 claims.push((scope.clone(), claim));
             }
@@ -272,7 +273,7 @@ impl Claims {
         let Some(Peer { incarnation, claims }) = self.peers.remove(peer) else {
             return;
         };
-        for (scope, Claim { slots, timeout, .. }) in claims {
+        for (scope, SlotShare { slots, timeout, .. }) in claims {
             let reserve = Reserve { slots, until: now + timeout.min(SLOT_RESERVE_MAX) };
             self.reserves.entry(scope).or_default().insert((peer.to_owned(), incarnation), reserve);
         }
@@ -307,7 +308,7 @@ impl Limit {
     fn announce(
         &mut self,
         name: &str,
-        rivals: &[(&str, Claim)],
+        rivals: &[(&str, SlotShare)],
         is_alone: bool,
         slots: u32,
         now: Millis,
@@ -333,7 +334,7 @@ impl Limit {
 
 /// A gateway's max-min fair share of `slots`, and whether it includes one of those that remain
 /// after an equal division.
-fn share((name, own): (&str, Claim), rivals: &[(&str, Claim)], slots: u32) -> (u32, bool) {
+fn share((name, own): (&str, SlotShare), rivals: &[(&str, SlotShare)], slots: u32) -> (u32, bool) {
     let claims = || rivals.iter().map(|(_, claim)| claim).chain([&own]);
     let mut wants: Vec<u32> = claims().map(|claim| claim.wanted).filter(|n| *n > 0).collect();
     wants.sort_unstable();
@@ -346,7 +347,7 @@ fn share((name, own): (&str, Claim), rivals: &[(&str, Claim)], slots: u32) -> (u
         } else if own.wanted <= level {
             return (own.wanted, false);
         } else {
-            let is_ahead = |(rival, claim): &&(&str, Claim)| {
+            let is_ahead = |(rival, claim): &&(&str, SlotShare)| {
                 claim.wanted > level && (claim.ticket, *rival) < (own.ticket, name)
             };
             let has_extra = rivals.iter().filter(is_ahead).count() < (left % sharing) as usize;
