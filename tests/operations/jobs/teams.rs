@@ -176,3 +176,20 @@ async fn a_team_sees_its_own_pause_without_its_operator_and_only_types_that_it_m
     let (code, output) = teams.command("bob", &line);
     assert!(code == 2 && output.contains("do not let this caller work on a-mail"), "{output}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_own_tenant_can_show_that_a_job_is_gone() {
+    let teams = Teams::start("").await;
+    teams.create("ann", "a", 1).await;
+    let poll = json!({"type": "pay", "worker": "anns-pod", "timeout": 600_000,
+        "maxJobsToActivate": 1, "tenantIds": ["a"]});
+    let job = teams.post("ann", "jobs/activation", poll).await.1["jobs"][0].take();
+    let [key, instance] = ["jobKey", "processInstanceKey"].map(|it| job[it].as_str().expect(it));
+    let outcome_after = async |user| {
+        assert_eq!(teams.post(user, &format!("jobs/{key}/completion"), json!({})).await.0, 404);
+        teams.0.admin_json(&format!("/attempts/{instance}")).await["items"][0]["outcome"].take()
+    };
+    assert_eq!(outcome_after("bob").await, "running");
+    teams.post("ann", &format!("process-instances/{instance}/cancellation"), json!({})).await;
+    assert_eq!(outcome_after("abe").await, "failed");
+}

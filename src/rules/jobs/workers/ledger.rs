@@ -141,8 +141,8 @@ impl Ledger {
         results.sort_by_key(|(result, _)| result.at);
         for (result, forwarded) in results {
             let forwards = self.in_fleet && !forwarded && result.outcome != Outcome::Returned;
-            if !self.settle(*result, &mut traced) && forwards && self.to_forward.len() < JOBS_MAX {
-                self.to_forward.push(*result);
+            if !self.settle(result, &mut traced) && forwards && self.to_forward.len() < JOBS_MAX {
+                self.to_forward.push(result.clone());
             }
         }
         if observed.iter().any(|one| one.lost_results) {
@@ -310,7 +310,7 @@ impl Ledger {
             .jobs
             .range(first..=last)
             .map(|(_, job)| job)
-            .filter(|job| result.physical_tenant == job.worker.physical_tenant);
+            .filter(|job| job.is_subject_of(result));
         if let Some(job) = unexpired.clone().find(|job| job.has_deadline_of(result)) {
             return Some(job);
         }
@@ -327,17 +327,17 @@ impl Ledger {
     }
 
     /// Applies a result to its activation. Returns false if that may be at another gateway.
-    fn settle(&mut self, result: JobResult, traced: &mut Vec<TracedJob>) -> bool {
-        let id = self.activation_of(&result).map(Activation::id);
+    fn settle(&mut self, result: &JobResult, traced: &mut Vec<TracedJob>) -> bool {
+        let id = self.activation_of(result).map(Activation::id);
         if result.outcome.is_result() {
-            self.timeouts.reset(&result);
+            self.timeouts.reset(result);
         }
         let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else {
-            self.exempt_overdue(&result);
-            self.history.ended_late(&mut self.jobs, &result);
+            self.exempt_overdue(result);
+            self.history.ended_late(&mut self.jobs, result);
             return false;
         };
-        let is_own = result.broker_deadline.is_none() || job.has_deadline_of(&result);
+        let is_own = result.broker_deadline.is_none() || job.has_deadline_of(result);
         match result.outcome {
             Outcome::Extended(timeout) => {
                 let lock_end = result.broker_deadline;
@@ -358,18 +358,18 @@ impl Ledger {
                 let timed_out = JobCounts { timed_out: 1, ..JobCounts::default() };
                 self.count(job.worker.id, timed_out, result.at);
                 self.timeouts.add(&job);
-                self.count_end(&job, &result);
+                self.count_end(&job, result);
             }
             Outcome::Completed | Outcome::ErrorThrown if job.tenant.is_some() => {
-                self.count_end(&job, &result);
+                self.count_end(&job, result);
             }
             _ => {}
         }
-        self.history.ended(&mut job, &result);
+        self.history.ended(&mut job, result);
         if let Activation { traceparent: Some(traceparent), worker, .. } = job {
             let job_type = worker.job_type.job_type.clone();
             let worker = worker.name.clone();
-            traced.push(TracedJob { traceparent, job_type, worker, result });
+            traced.push(TracedJob { traceparent, job_type, worker, result: result.clone() });
         }
         is_own
     }
@@ -384,7 +384,7 @@ impl Ledger {
             self.jobs.keys().filter(|(_, at, _)| *at <= cutoff).copied().collect();
         for (key, at, physical_tenant) in overdue {
             self.settle(
-                JobResult::without_reply(physical_tenant, key, Outcome::TimedOut, at),
+                &JobResult::without_reply(physical_tenant, key, Outcome::TimedOut, at),
                 traced,
             );
         }

@@ -15,7 +15,7 @@ use super::pollers::{PollSize, PollerId};
 use super::table::id;
 use super::watch::Watch;
 use beegate_model::text::shortened;
-use beegate_model::{DEFAULT_TENANT, Frontend, Key, Millis};
+use beegate_model::{DEFAULT_TENANT, Frontend, Key, Millis, Tenants};
 use beegate_rest_model::recent_jobs::{RecentJobs, TenantCounts};
 use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
@@ -168,7 +168,7 @@ impl TenantId {
 }
 
 /// The outcome of a command for a job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobResult {
     /// The job.
     pub key: Key,
@@ -182,6 +182,9 @@ pub struct JobResult {
     pub micros: u32,
     /// The job's deadline in the broker's reply, if there was one.
     pub broker_deadline: Option<Millis>,
+    /// For [`Outcome::Gone`], the caller's tenants. A broker finds no job of another tenant.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tenants: Option<Box<Tenants>>,
 }
 
 impl JobResult {
@@ -192,7 +195,12 @@ impl JobResult {
         outcome: Outcome,
         at: Millis,
     ) -> Self {
-        Self { key, physical_tenant, outcome, at, micros: 0, broker_deadline: None }
+        Self { key, physical_tenant, outcome, at, micros: 0, broker_deadline: None, tenants: None }
+    }
+
+    /// Whether it says anything about a job of this tenant, which is `None` for the default one.
+    pub(super) fn covers(&self, tenant: Option<&str>) -> bool {
+        self.tenants.as_ref().is_none_or(|own| own.contains(tenant.unwrap_or(DEFAULT_TENANT)))
     }
 }
 
@@ -262,6 +270,12 @@ impl Activation {
     /// Whether its worker has polled it, and is still busy with it.
     pub(super) fn occupies_poller(&self) -> bool {
         !self.is_released && self.watch.as_ref().is_none_or(|watch| !watch.is_of_stream())
+    }
+
+    /// Whether a result with its key is about its job. The tenant of an adopted job may be unknown.
+    pub(super) fn is_subject_of(&self, result: &JobResult) -> bool {
+        self.worker.physical_tenant == result.physical_tenant
+            && (result.covers(self.tenant.as_deref()) || self.place.is_none())
     }
 
     pub(super) fn has_deadline_of(&self, result: &JobResult) -> bool {

@@ -81,7 +81,10 @@ impl Timeouts {
 
     /// Ends the count of the job that has this result.
     pub(super) fn reset(&mut self, result: &JobResult) {
-        self.0.remove(&(result.key, result.physical_tenant));
+        let id = (result.key, result.physical_tenant);
+        if self.0.get(&id).is_some_and(|entry| result.covers(entry.tenant.as_deref())) {
+            self.0.remove(&id);
+        }
     }
 
     pub(super) fn contains(&self, key: Key, physical_tenant: TenantId) -> bool {

@@ -41,7 +41,7 @@ impl Ledger {
         let mut traced = Vec::new();
         for at in deadlines {
             let timeout = JobResult::without_reply(physical_tenant, key, Outcome::TimedOut, at);
-            self.settle(timeout, &mut traced);
+            self.settle(&timeout, &mut traced);
         }
         (self.timeouts.of(key, physical_tenant, failure_state, now), traced)
     }
@@ -49,9 +49,7 @@ impl Ledger {
     /// An attempt whose result comes after its deadline is not one of its job's timeouts.
     pub(super) fn exempt_overdue(&mut self, result: &JobResult) {
         for (_, job) in self.jobs.range_mut(ids_of(result.key)) {
-            if result.outcome.is_result()
-                && result.physical_tenant == job.worker.physical_tenant
-                && job.deadline <= result.at
+            if result.outcome.is_result() && job.is_subject_of(result) && job.deadline <= result.at
             {
                 job.failure_state = None;
             }

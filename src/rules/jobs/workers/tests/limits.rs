@@ -74,7 +74,7 @@ fn a_result_frees_only_the_slot_of_its_physical_tenant() {
     let result =
         JobResult::without_reply(TenantId::of("billing"), Key(1), Outcome::Gone, Millis(0));
     for _ in 0..2 {
-        gateway.seen.forwarded(result);
+        gateway.seen.forwarded(result.clone());
         gateway.report(0);
         assert_eq!(free_slots(&rules), 3);
     }

@@ -34,6 +34,7 @@ impl Gateway {
                 at,
                 micros: 0,
                 broker_deadline,
+                tenants: None,
             };
             self.seen.finished(result, Some(worker("t", "w")));
         } else {
@@ -135,7 +136,7 @@ fn in_progress_after(calls: &[Call], rng: &mut StdRng) -> u64 {
                 for receiver in (0..GATEWAYS).filter(|index| *index != sender) {
                     // Both gateways round their clocks to milliseconds.
                     let at = result.at + Millis(rng.random_range(-1..=1));
-                    fleet[receiver].seen.forwarded(JobResult { at, ..result });
+                    fleet[receiver].seen.forwarded(JobResult { at, ..result.clone() });
                 }
             }
         }

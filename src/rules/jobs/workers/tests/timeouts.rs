@@ -1,5 +1,7 @@
 //! Which attempts count as the timeouts of their job.
 
+use beegate_model::Tenants;
+
 use super::*;
 
 const JOB: Key = Key(7);
@@ -154,4 +156,25 @@ fn a_hanging_job_is_listed_among_very_many_that_have_timed_out_once() {
 fn each_backoff_shows_a_failure_even_if_its_retries_and_error_are_the_same() {
     let state = |recurring_time| FailureState::new(3, "not ready", recurring_time);
     assert_ne!(state(1_800_000_000_000), state(1_800_000_002_000));
+}
+
+#[test]
+fn a_job_that_another_tenant_does_not_find_keeps_its_count() {
+    // During the second attempt, after its deadline, and after the ledger has ended it.
+    for at in [2_500, 3_100, 20_000] {
+        for (tenant, expected) in [("b", 2), (DEFAULT_TENANT, 0)] {
+            let [mut holder, mut other] = [true; 2].map(Gateway::new);
+            holder.attempt("w", 3, 0);
+            holder.attempt("w", 3, 2_000);
+            holder.report(at - 1);
+            let gone =
+                JobResult::without_reply(TenantId::of("default"), JOB, Outcome::Gone, Millis(at));
+            let tenants = Some(Tenants::of(vec![tenant.to_owned()]).into());
+            other.seen.finished(JobResult { tenants, ..gone }, None);
+            other.report(at);
+            let sent = serde_json::json!(other.ledger.take_results_to_forward()[0]);
+            holder.seen.forwarded(serde_json::from_value(sent).unwrap());
+            assert_eq!(holder.attempt("w", 3, 30_000), expected, "{tenant} {at}");
+        }
+    }
 }
