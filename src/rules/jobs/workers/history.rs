@@ -42,7 +42,7 @@ type Running = BTreeMap<(Key, Millis, TenantId), Activation>;
 #[derive(Debug)]
 pub struct History {
     ring: Ring,
-    /// The numbers of attempts that have timed out, by their job and the broker's deadline.
+    /// The numbers of attempts that have timed out, by their job and the end of its lock.
     timeouts: LruCache<(Key, Millis, TenantId), u64>,
     /// An attempt that began before this time may never have been recorded.
     recorded_since: Millis,
@@ -140,7 +140,7 @@ impl History {
         let span = Span::running(job, &place).ended_by(result);
         self.times.observe(&span, &job.worker);
         let number = self.ring.push(span, &job.worker, place.element);
-        if let (Outcome::TimedOut, Some(deadline)) = (result.outcome, job.broker_deadline) {
+        if let (Outcome::TimedOut, Some(deadline)) = (result.outcome, job.lock_end) {
             self.timeouts.insert((job.key, deadline, job.worker.physical_tenant), number);
         }
     }
@@ -158,7 +158,7 @@ impl History {
         }
         let expired = (key, Millis(i64::MIN), TenantId::FIRST)..(key, result.at, TenantId::FIRST);
         for ((.., own_tenant), job) in running.range_mut(expired) {
-            if *own_tenant == tenant && job.has_deadline_of(result) {
+            if *own_tenant == tenant && job.lock_end == Some(deadline) {
                 return self.ended(job, result);
             }
         }

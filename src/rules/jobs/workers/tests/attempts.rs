@@ -187,6 +187,20 @@ fn a_late_result_replaces_the_timeout_of_its_own_attempt() {
 }
 
 #[test]
+fn a_late_result_also_replaces_the_timeout_of_an_extended_attempt() {
+    for in_fleet in [false, true] {
+        let mut gateway = Gateway::recording(10, in_fleet);
+        gateway.begin(worker("t", "w"), (1, 10), "e", 0);
+        // The broker's replies now have the deadline of an attempt that began at 500.
+        gateway.end(10, 500, Outcome::Extended(TIMEOUT), 500);
+        gateway.update(1_900);
+        gateway.end(10, 500, Outcome::Completed, 2_000);
+        gateway.update(60_000);
+        assert_eq!(outcomes(&gateway.record(1)), [(Completed, 2_000)], "{in_fleet}");
+    }
+}
+
+#[test]
 fn the_next_attempt_ends_one_whose_result_passed_no_gateway_of_the_fleet() {
     let [mut first, mut second] = [(); 2].map(|()| Gateway::recording(10, true));
     first.begin(worker("t", "a"), (1, 10), "e", 100);
