@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::fleet::{SECRET, fleet};
 use super::support::{change, create, post, registered, until};
+use crate::requests::{request, success};
 
 const TIMEOUT: i64 = 2_000;
 
@@ -105,6 +106,47 @@ async fn a_fleet_shares_the_limit_and_applies_it_to_pushed_jobs() {
     streaming.metric_reaches(r#"beegate_jobs_returned_total{reason="timeouts"}"#, 1).await;
     let workers = streaming.admin_json("/workers?scope=local").await;
     assert_eq!(workers["job_types"][0]["jobs"]["activated"], 2, "{workers}");
+}
+
+/// Waits until the gateway has a count of timeouts for this many jobs.
+async fn counts(gateway: &Process, jobs: usize) {
+    until(gateway, "/workers?scope=local", |body| {
+        body["job_types"][0]["timed_out"].as_array().map_or(0, Vec::len) == jobs
+    })
+    .await;
+}
+
+/// Takes the job with a timeout that cannot run out.
+async fn hold(gateway: &Process) -> String {
+    let poll = json!({"type": "pay", "timeout": 600_000, "maxJobsToActivate": 1,
+        "requestTimeout": 60_000});
+    let (_, body) = post(gateway, "jobs/activation", poll).await;
+    body["jobs"][0]["jobKey"].to_string().replace('"', "")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_count_ends_when_the_job_runs_at_another_gateway() {
+    let gateways = fleet(&Broker::start(), 2, SECRET).await;
+    let [counting, other] = &gateways[..] else { panic!("two gateways") };
+    one_job(other).await;
+    // The failure changes nothing that the job's next offer would show.
+    for (result, body) in [("failure", json!({"retries": 3})), ("completion", json!({}))] {
+        take(counting, "alpha").await;
+        let key = hold(other).await;
+        counts(counting, 1).await;
+        assert_eq!(post(other, &format!("jobs/{key}/{result}"), body).await.0, 204);
+        counts(counting, 0).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_purge_ends_the_counts() {
+    let gateway = Process::embedded("").await;
+    one_job(&gateway).await;
+    take(&gateway, "alpha").await;
+    counts(&gateway, 1).await;
+    success(request(&gateway.monitoring, "POST /actuator/cluster/purge", Value::Null)).await;
+    counts(&gateway, 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

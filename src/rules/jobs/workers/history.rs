@@ -1,6 +1,6 @@
 //! One gateway's recent attempts at jobs, and the working times of their types.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hashlink::LruCache;
@@ -9,6 +9,7 @@ use super::observations::{Activation, JobResult, Outcome, Place, TenantId, Worke
 use super::record::{Record, Recorded};
 use super::ring::{Ring, Span};
 use super::table::{SERIES_MAX, Table};
+use super::timeouts::CountedJob;
 use beegate_metrics::histogram::{Bounds, Histogram};
 use beegate_model::text::shortened;
 use beegate_model::{Key, Millis};
@@ -58,11 +59,7 @@ struct WorkingTimes {
 impl WorkingTimes {
     /// Counts an attempt if it has its worker's result.
     fn observe(&mut self, span: &Span, Worker { type_id, job_type, .. }: &Worker) {
-        let has_result = matches!(
-            span.outcome,
-            AttemptOutcome::Completed | AttemptOutcome::Failed | AttemptOutcome::Error
-        );
-        if !has_result || span.is_gone || job_type.is_of_verify() {
+        if !span.has_result() || span.is_gone || job_type.is_of_verify() {
             return;
         }
         let has_series = self.by_type.0.len() < SERIES_MAX || self.by_type.0.contains_key(type_id);
@@ -85,6 +82,13 @@ impl Span {
             outcome: AttemptOutcome::Running,
             is_gone: false,
         }
+    }
+
+    fn has_result(&self) -> bool {
+        matches!(
+            self.outcome,
+            AttemptOutcome::Completed | AttemptOutcome::Failed | AttemptOutcome::Error
+        )
     }
 
     fn ended_by(self, result: &JobResult) -> Self {
@@ -183,6 +187,21 @@ impl History {
     pub fn working_times(&self) -> impl Iterator<Item = (Option<&JobTypeName>, &Histogram)> {
         let types = self.times.by_type.0.values().map(|row| (Some(&row.value.0), &row.value.1));
         types.chain([(None, &self.times.others)])
+    }
+
+    /// Those of another gateway's `jobs` that have had a result here since their count began.
+    pub fn with_result(&self, mut jobs: Vec<CountedJob>, now: Millis) -> Vec<CountedJob> {
+        let instances = BTreeSet::from_iter(jobs.iter().map(|job| job.instance));
+        let mut latest = BTreeMap::new();
+        for (span, names) in instances.into_iter().flat_map(|instance| self.ring.of(instance)) {
+            if span.has_result() {
+                latest.entry((span.job, names.worker.physical_tenant)).or_insert(span.end);
+            }
+        }
+        jobs.retain(|job| {
+            latest.get(&(job.key, job.physical_tenant)).is_some_and(|end| now - *end < job.age)
+        });
+        jobs
     }
 
     /// The ended and running attempts of an instance.

@@ -37,5 +37,5 @@ pub use observations::{
 pub use pollers::{PollSize, PollerId, Pollers};
 pub use record::{Record, Recorded};
 pub use table::SERIES_MAX;
-pub use timeouts::Offer;
+pub use timeouts::{CountedJob, Offer};
 pub use watch::{Observer, Watch};

@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::failure_state::FailureState;
 use super::observations::{Activation, JobResult, TenantId, Worker};
 use beegate_model::{DEFAULT_TENANT, Key, Millis};
@@ -11,6 +13,8 @@ use beegate_rest_model::timeouts::JobTimeouts;
 
 /// Beyond this many jobs, those whose last timeout is the oldest are dropped.
 const JOBS_MAX: usize = 20_000;
+/// Maximum number of jobs in one question to the other gateways.
+const ASKED_MAX: usize = 200;
 
 /// A job that a broker has activated, and that no worker has got yet.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +29,17 @@ pub struct Offer {
     pub activated_at: Millis,
 }
 
+/// A job with timeouts, whose later attempt at another gateway may have had a result. That gateway
+/// does not forward the results of its own attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CountedJob {
+    pub(super) key: Key,
+    pub(super) physical_tenant: TenantId,
+    pub(super) instance: Key,
+    /// The time since the first counted attempt began.
+    pub(super) age: Millis,
+}
+
 #[derive(Debug)]
 struct Entry {
     state: FailureState,
@@ -33,12 +48,19 @@ struct Entry {
     count: u32,
     /// The last few different workers, the latest last.
     workers: Vec<Arc<Worker>>,
+    /// When the first counted attempt began.
+    since: Millis,
     last: Millis,
     /// How long its last attempt took.
     timeout: Millis,
 }
 
 impl Entry {
+    /// Sorts the jobs that may still be timing out first, and then those with the most timeouts.
+    fn rank(&self, now: Millis) -> Reverse<(bool, u32)> {
+        Reverse((JobTimeouts::is_recent((now - self.last).0, self.timeout.0), self.count))
+    }
+
     fn report(&self, key: Key, now: Millis) -> JobTimeouts {
         JobTimeouts {
             job_key: key.to_string(),
@@ -61,6 +83,7 @@ impl Timeouts {
         let (Some(state), Some(place)) = (job.failure_state, &job.place) else { return };
         let key = (job.key, job.worker.physical_tenant);
         let earlier = self.0.remove(&key).filter(|entry| entry.state == state);
+        let since = earlier.as_ref().map_or(job.since, |entry| entry.since);
         let (count, mut workers) = earlier.map_or_default(|entry| (entry.count, entry.workers));
         workers.retain(|worker| worker.id != job.worker.id);
         workers.push(Arc::clone(&job.worker));
@@ -73,6 +96,7 @@ impl Timeouts {
             tenant: job.tenant.clone(),
             count: count.saturating_add(1),
             workers,
+            since,
             last: job.deadline,
             timeout: job.deadline - job.since,
         };
@@ -85,6 +109,31 @@ impl Timeouts {
         if self.0.get(&id).is_some_and(|entry| result.covers(entry.tenant.as_deref())) {
             self.0.remove(&id);
         }
+    }
+
+    pub(super) fn remove(&mut self, job: &CountedJob) {
+        self.0.remove(&(job.key, job.physical_tenant));
+    }
+
+    pub(super) fn clear(&mut self, physical_tenant: TenantId) {
+        self.0.retain(|(_, own), _| *own != physical_tenant);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The jobs that are closest to a warning or a limit.
+    pub(super) fn counted(&self, now: Millis) -> Vec<CountedJob> {
+        let mut entries = Vec::from_iter(&self.0);
+        entries.sort_by_key(|(_, entry)| (entry.rank(now), Reverse(entry.last)));
+        let job = |(&(key, physical_tenant), entry): (&(Key, TenantId), &Entry)| CountedJob {
+            key,
+            physical_tenant,
+            instance: entry.instance,
+            age: now - entry.since,
+        };
+        entries.into_iter().take(ASKED_MAX).map(job).collect()
     }
 
     pub(super) fn contains(&self, key: Key, physical_tenant: TenantId) -> bool {
@@ -122,10 +171,7 @@ impl Timeouts {
             }
         }
         let report = |(type_id, mut jobs): (u64, Vec<(Key, &Entry)>)| {
-            jobs.sort_by_key(|(_, entry)| {
-                let is_current = JobTimeouts::is_recent((now - entry.last).0, entry.timeout.0);
-                Reverse((is_current, entry.count))
-            });
+            jobs.sort_by_key(|(_, entry)| entry.rank(now));
             jobs.truncate(JobTimeouts::LISTED_MAX);
             (type_id, jobs.into_iter().map(|(key, entry)| entry.report(key, now)).collect())
         };

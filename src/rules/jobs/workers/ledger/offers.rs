@@ -1,10 +1,10 @@
-//! Decides which of a job's attempts have timed out, when a broker offers the job again.
+//! Decides which of a job's attempts count as its timeouts, above all when a broker offers it again.
 
 use std::ops::RangeInclusive;
 
 use super::{Ledger, TracedJob};
 use crate::workers::observations::{JobResult, Outcome, TenantId};
-use crate::workers::timeouts::Offer;
+use crate::workers::timeouts::{CountedJob, Offer};
 use beegate_model::{Key, Millis};
 use beegate_rest_model::timeouts::JobTimeouts;
 
@@ -44,6 +44,31 @@ impl Ledger {
             self.settle(&timeout, &mut traced);
         }
         (self.timeouts.of(key, physical_tenant, failure_state, now), traced)
+    }
+
+    /// Whether any job has a count of timeouts.
+    pub fn has_counts(&self) -> bool {
+        !self.timeouts.is_empty()
+    }
+
+    /// The jobs to ask the other gateways about.
+    pub fn counted_jobs(&self, now: Millis) -> Vec<CountedJob> {
+        self.timeouts.counted(now)
+    }
+
+    /// Ends the counts of jobs that have had a result at another gateway.
+    pub fn end_counts(&mut self, jobs: &[CountedJob]) {
+        jobs.iter().for_each(|job| self.timeouts.remove(job));
+    }
+
+    /// Ends all counts of a cluster that was purged or restored, because it reuses keys.
+    pub fn cluster_replaced(&mut self, physical_tenant: TenantId) {
+        self.timeouts.clear(physical_tenant);
+        for job in self.jobs.values_mut() {
+            if job.worker.physical_tenant == physical_tenant {
+                job.failure_state = None;
+            }
+        }
     }
 
     /// An attempt whose result comes after its deadline is not one of its job's timeouts.

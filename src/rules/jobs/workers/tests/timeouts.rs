@@ -178,3 +178,41 @@ fn a_job_that_another_tenant_does_not_find_keeps_its_count() {
         }
     }
 }
+
+#[test]
+fn the_result_of_another_gateways_own_attempt_ends_only_a_count_that_began_before_it() {
+    // When the other gateway has the job, how that ends, and the count that remains.
+    for (at, outcome, expected) in [
+        (0, Outcome::Failed, 2),
+        (4_000, Outcome::Failed, 0),
+        (8_000, Outcome::Failed, 0),
+        (8_000, Outcome::Completed, 0),
+        (8_000, Outcome::Returned, 2),
+        (8_000, Outcome::ResultFailed, 2),
+    ] {
+        let [mut first, mut second] = [true; 2].map(Gateway::new);
+        second.ledger.history = History::new(10, Millis(0));
+        second.attempt("b", 3, at);
+        second.finish("b", JOB.0, outcome, at + 100);
+        first.attempt("a", 3, 2_000);
+        first.attempt("a", 3, 6_000);
+        first.report(20_000);
+        second.report(20_000);
+        assert_eq!(second.ledger.take_results_to_forward(), []);
+        let asked = first.ledger.counted_jobs(Millis(20_000));
+        first.ledger.end_counts(&second.ledger.history.with_result(asked, Millis(20_000)));
+        assert_eq!(first.attempt("a", 3, 21_000), expected, "{at} {outcome:?}");
+    }
+}
+
+#[test]
+fn the_job_of_a_replaced_cluster_does_not_inherit_the_timeouts_of_its_key() {
+    for (replaced, expected) in [("default", 0), ("billing", 2)] {
+        let mut gateway = Gateway::new(false);
+        gateway.attempt("w", 3, 0);
+        gateway.attempt("w", 3, 2_000);
+        gateway.report(2_500);
+        gateway.ledger.cluster_replaced(TenantId::of(replaced));
+        assert_eq!(gateway.attempt("w", 3, 4_000), expected, "{replaced}");
+    }
+}
