@@ -31,9 +31,9 @@ pub struct Exchange {
     pub(super) concurrency: RuleSet,
     /// Its circuit breakers.
     pub(super) breakers: RuleSet,
-    /// Its limits on timeouts. In another field, 0.2.0 would read them as pauses.
-    #[serde(default)]
-    pub(super) timeouts: RuleSet,
+    /// Its limits on timeouts. In another field, 0.2.0 would read them as pauses. `None` if
+    /// the sender's release has no such limits.
+    pub(super) timeouts: Option<RuleSet>,
     /// The third gateways whose configured rules are in effect at the sender. It does not pass
     /// those rules on, so a new gateway has to hear from them.
     pub(super) configured_at: BTreeSet<String>,
@@ -50,13 +50,18 @@ pub struct Exchange {
 }
 
 impl Exchange {
+    /// Whether the sender's release applies rules of this kind.
+    pub fn supports(&self, kind: RuleKind) -> bool {
+        kind != RuleKind::Timeouts || self.timeouts.is_some()
+    }
+
     /// The field in which rules of this kind travel.
     pub(super) fn rules_of(&mut self, kind: RuleKind) -> &mut RuleSet {
         match kind {
             RuleKind::Pause | RuleKind::Limit => self.rules.get_or_insert_default(),
             RuleKind::Concurrency => &mut self.concurrency,
             RuleKind::Breaker => &mut self.breakers,
-            RuleKind::Timeouts => &mut self.timeouts,
+            RuleKind::Timeouts => self.timeouts.get_or_insert_default(),
         }
     }
 }

@@ -318,6 +318,7 @@ impl JobRules {
             revision: self.revision,
             known: peer.and_then(|peer| peer.revision),
             loaded: self.loaded,
+            timeouts: Some(Default::default()),
             configured_at,
             evidence: self.breakers.evidence(now),
             activity: self.breakers.activity(now),
@@ -353,7 +354,7 @@ impl JobRules {
         self.breakers.merge_activity(&message.activity, now);
         if let Some((mut writes, mut configured)) = message.rules {
             for (more_writes, more_configured) in
-                [message.concurrency, message.breakers, message.timeouts]
+                [message.concurrency, message.breakers, message.timeouts.unwrap_or_default()]
             {
                 writes.extend(more_writes);
                 configured.extend(more_configured);

@@ -399,6 +399,22 @@ fn a_message_has_every_field_even_if_it_is_empty() {
 }
 
 #[test]
+fn a_response_without_the_field_for_timeouts_shows_a_release_that_ignores_them() {
+    let mut peer = alone(&[]);
+    let mut own = alone(&[]);
+    // The second response has no rules, because the receiver is up to date.
+    for _ in 0..2 {
+        let response = peer.respond("own", own.update_for("peer", Millis(0)), Millis(0));
+        assert!(response.supports(RuleKind::Timeouts));
+        let mut sent = serde_json::json!(response);
+        sent.as_object_mut().unwrap().remove("timeouts");
+        let older: Exchange = serde_json::from_value(sent).unwrap();
+        assert!(!older.supports(RuleKind::Timeouts) && older.supports(RuleKind::Concurrency));
+        own.responded("peer", older, Millis(0));
+    }
+}
+
+#[test]
 fn a_rule_lasts_for_its_duration_whatever_the_clocks_show() {
     let pause = Rule { expires_at: Some(Millis(60_000)), ..rule(None, None) };
     for (ahead, step) in [(90_000, 0), (-90_000, 0), (0, 300_000), (90_000, -300_000)] {
