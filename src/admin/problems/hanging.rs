@@ -1,7 +1,7 @@
 //! Names the jobs that time out again and again, however many others succeed.
 
 use super::facts::{Facts, list};
-use beegate_rest_model::admin::JobType;
+use beegate_rest_model::admin::{JobType, State};
 use beegate_rest_model::timeouts::JobTimeouts;
 
 /// A single timeout follows any restart of a worker.
@@ -19,7 +19,18 @@ pub(super) fn jobs<'a>(
 ) -> impl Iterator<Item = &'a JobTimeouts> {
     let may_wait = facts.may_wait.contains(&job_type.report.name.job_type);
     let timed_out = job_type.report.timed_out.iter();
-    timed_out.filter(move |job| !may_wait && job.timeouts >= NOTICE_FROM && job.is_current())
+    timed_out.filter(move |job| {
+        !may_wait
+            && job.timeouts >= NOTICE_FROM
+            && (job.is_current() || precedes_standstill(job, job_type))
+    })
+}
+
+/// Whether no job of the type has finished since this one last timed out, although jobs wait. A job
+/// that has taken all slots of its workers gets no further attempt.
+fn precedes_standstill(job: &JobTimeouts, JobType { state, report, .. }: &JobType) -> bool {
+    matches!(state, State::NoWorker | State::Stalled)
+        && report.finished_ms_ago.is_none_or(|age| age >= job.last_ms_ago)
 }
 
 /// The sentences about the `worst` job and the `others`.

@@ -149,3 +149,45 @@ fn old_jobs_are_no_problem_right_after_their_worker_has_left() {
     });
     assert!(problems.is_empty(), "{problems:?}");
 }
+
+#[test]
+fn a_hanging_job_is_named_beside_the_other_problem_of_its_type() {
+    /// Its last attempt was long ago, and took the worker's last slot.
+    fn fill_worker(stage: &mut Stage<'_>, state: State, finished_ms_ago: i64) {
+        stage.hang();
+        stage.backlog(state, 50);
+        let report = &mut stage.facts.job_types[0].report;
+        report.timed_out[0].last_ms_ago = 900_000;
+        report.asked_ms_ago = Some(1_200_000);
+        report.finished_ms_ago = Some(finished_ms_ago);
+    }
+    let scenarios: [(Scenario, &[&str]); 5] = [
+        (|it| fill_worker(it, State::NoWorker, 1_200_000), &["jobs_timing_out", "no_worker"]),
+        (|it| fill_worker(it, State::Stalled, 1_200_000), &["jobs_stalled", "jobs_timing_out"]),
+        // The workers went on without this job, so it has probably been canceled.
+        (|it| fill_worker(it, State::NoWorker, 600_000), &["no_worker"]),
+        (
+            |it| {
+                it.hang();
+                it.fail_despite_rule(None, None);
+            },
+            &["jobs_failing", "jobs_timing_out"],
+        ),
+        (
+            |it| {
+                it.hang();
+                it.open_breaker();
+            },
+            &["breaker_open", "jobs_timing_out"],
+        ),
+    ];
+    for (scenario, expected) in scenarios {
+        let mut problems = Gateway::new().after(60, scenario);
+        problems.sort_by(|a, b| a.kind.cmp(&b.kind));
+        assert_eq!(Vec::from_iter(problems.iter().map(|it| it.kind.as_str())), expected);
+        for problem in problems {
+            let names_job = problem.evidence.contains("Job 7 of instance 5");
+            assert_eq!(names_job, problem.kind == "jobs_timing_out", "{problem:?}");
+        }
+    }
+}
