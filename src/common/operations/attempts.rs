@@ -7,7 +7,7 @@ use futures::{StreamExt as _, stream};
 use crate::{Failure as _, Rest, job_wait};
 use beegate_model::{Millis, UtcTime};
 use beegate_rest_model::Key;
-use beegate_rest_model::attempts::AttemptOutcome::{Returned, Running, TimedOut};
+use beegate_rest_model::attempts::AttemptOutcome::{Completed, Error, Returned, Running, TimedOut};
 use beegate_rest_model::attempts::{Attempt, Attempts, MissingGateway, TaskTimes};
 use beegate_rest_model::items::USER_TASK_JOB;
 use beegate_rest_model::tree::{Node, Tree, WaitKind};
@@ -73,7 +73,11 @@ fn assign<'a>(
             name_workers(node, &attempts, now);
         }
         let is_older = node.start_date.as_deref().and_then(time) < time(&complete_since);
-        node.times = Some(times(node, attempts, !is_older && missing_gateways.is_empty(), now));
+        // A job that the fleet neither has nor has finished may have gone through another gateway.
+        let is_accounted_for = notice.is_none()
+            || attempts.last().is_some_and(|it| matches!(it.outcome, Running | Completed | Error));
+        let is_complete = is_accounted_for && !is_older && missing_gateways.is_empty();
+        node.times = Some(times(node, attempts, is_complete, now));
         has_tasks = true;
         has_older_tasks |= is_older;
     }
@@ -110,14 +114,14 @@ fn times(node: &Node, mut attempts: Vec<Attempt>, is_complete: bool, now: Millis
     let delivered = attempts.iter().filter(|attempt| attempt.outcome != Returned);
     let working: i64 = delivered.map(|attempt| attempt.duration_ms).sum();
     // A task that has ended without a recorded attempt may have been done elsewhere.
-    let is_known = !attempts.is_empty() || (is_complete && end.is_none());
+    let is_known = !attempts.is_empty() || end.is_none();
     let start = node.start_date.as_deref().and_then(time);
     let total = start.map(|start| (end.unwrap_or(now) - start).0);
     let total = total.filter(|total| is_known && *total >= 0);
     let omitted_attempts = attempts.len().saturating_sub(LISTED_MAX);
     TaskTimes {
         waiting_ms: total.map(|total| (total - working).max(0)),
-        working_ms: is_known.then_some(working),
+        working_ms: (is_known && (is_complete || !attempts.is_empty())).then_some(working),
         is_complete,
         attempts: attempts.split_off(omitted_attempts),
         omitted_attempts,

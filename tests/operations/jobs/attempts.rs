@@ -179,3 +179,16 @@ async fn an_attempt_ends_with_its_cancelled_instance() {
     let body = listed(&gateway, &instance, &["alpha failed"]).await;
     assert_has(&text(&body["items"][0]["note"]), "no longer existed");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_that_another_gateway_may_have_has_worked_for_an_unknown_time() {
+    let vendors = Process::embedded("").await;
+    let reads = format!("rest.reads_from={}", vendors.rest);
+    let gateway = Process::start(&[&reads, "authentication.mode=none"]).await;
+    let instance = start(&vendors).await;
+    take(&vendors, "alpha", LONG).await;
+    let described = describe(&gateway, &instance);
+    for part in ["at most", "unknown none recorded", "such as Camunda's"] {
+        assert_has(&described, part);
+    }
+}
