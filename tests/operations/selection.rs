@@ -1,9 +1,11 @@
 //! Commands find the right version, iteration, instance and address.
 
+use harness::Retry;
 use harness::models::{
     boundary, call_activity, flows, for_each, message, on_message, process_with, receive_task,
     start, sub_process, task,
 };
+use harness::process::{Running, beegate, run};
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, one_step, script, service};
@@ -79,6 +81,34 @@ async fn a_business_id_names_one_root_instance_and_for_a_change_an_active_one() 
     assert_has(&dev.ok("instances cancel --business-id o-1"), &second);
     assert_has(&dev.fails("instances describe --business-id o-1", 1), "2 instances have");
     assert_eq!(dev.get(&format!("process-instances/{other}")).await["state"], "ACTIVE");
+}
+
+#[tokio::test]
+async fn events_are_limited_to_the_instance_with_a_business_id() {
+    let (dev, _folder) = Dev::with(&[("p.bpmn", service("p"))]);
+    let mut keys = Vec::new();
+    for id in ["o-1", "o-2"] {
+        let request = json!({"processDefinitionId": "p", "businessId": id});
+        let created = dev.post("process-instances", request).await;
+        keys.push(created["processInstanceKey"].as_str().expect("a key").to_owned());
+    }
+    let command = ["events", "--business-id", "o-2", "--address", dev.address("admin")];
+    let (code, _, error) = run(beegate().args(command));
+    assert!(code == 2 && error.contains("pass --rest-address"), "{error}");
+
+    let events =
+        Running::start(beegate().args(command).args(["--rest-address", dev.address("rest")]));
+    // There is no signal that the command has subscribed.
+    let mut retry = Retry::default();
+    for round in 0.. {
+        for key in &keys {
+            dev.ok(&format!(r#"instances set {key} --variables {{"a":{round}}}"#));
+        }
+        if let Some(line) = events.out.try_next() {
+            return assert_has(&line, &keys[1]);
+        }
+        retry.pause("an event is printed").await;
+    }
 }
 
 #[test]

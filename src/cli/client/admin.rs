@@ -8,6 +8,7 @@ use hyper::body::Incoming;
 use serde_json::Value;
 
 use super::credentials::{bearer, first_line};
+use super::gateway::Client;
 use super::http::{HttpClient, tls_config};
 use super::options::{AdminOptions, DEFAULT_TIMEOUT, GatewayOptions};
 use super::target::{Endpoint, Sources};
@@ -38,6 +39,26 @@ impl AdminOptions {
     /// A client of the admin port.
     pub(crate) fn client(&self, loader: &Loader) -> Result<AdminClient, CallError> {
         AdminClient::new(self, &Sources::load(loader, self.address.is_some())?)
+    }
+
+    /// A client of the same gateway's REST port, with the same TLS settings.
+    pub(crate) fn rest_client(
+        &self,
+        url: Option<&str>,
+        loader: &Loader,
+    ) -> Result<Client, CallError> {
+        // The default could be another gateway.
+        if self.address.is_some() && url.is_none() {
+            let message = "an admin address does not show the REST port: pass --rest-address too";
+            return Err(CallError::Failed(message.to_owned()));
+        }
+        let options = GatewayOptions {
+            rest_address: url.map(str::to_owned),
+            timeout: self.timeout,
+            tls: self.tls.clone(),
+            ..GatewayOptions::default()
+        };
+        Client::new(&options, Sources::read(loader, url.is_some())?)
     }
 
     /// A client of another admin port, with the same token and TLS settings.

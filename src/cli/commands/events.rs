@@ -5,11 +5,13 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use futures::TryStreamExt as _;
 use http::Method;
 use serde_json::Value;
 
 use super::event_stream;
+use super::instance_choice::{self, Among};
 use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
 use crate::output::{escaped, printable};
@@ -23,7 +25,7 @@ const DEFINITIONS: [&str; 6] =
     ["PROCESS", "DECISION", "DECISION_REQUIREMENTS", "FORM", "RESOURCE", "RESOURCE_DELETION"];
 
 /// Arguments of `beegate events`.
-#[derive(Args, Debug, Default)]
+#[derive(Args, Clone, Debug, Default)]
 pub struct EventsArguments {
     /// Only events of this process id. Each filter can be repeated.
     #[arg(long, value_name = "ID")]
@@ -33,12 +35,21 @@ pub struct EventsArguments {
     #[arg(long, value_name = "KEY")]
     instance: Vec<i64>,
 
+    /// Like --instance, for the instance with this business id.
+    #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
+    business_id: Vec<String>,
+
     /// Only this value type: job, incident, variable, user-task, process-instance and so on.
     #[arg(long, value_name = "TYPE", value_parser = value_type)]
     about: Vec<String>,
 
     #[command(flatten)]
     pub(crate) admin: AdminOptions,
+
+    /// The gateway's REST address, where --business-id is looked up [default:
+    /// $CAMUNDA_REST_ADDRESS, the configuration].
+    #[arg(long, value_name = "URL", requires = "business_id", help_heading = "Connection")]
+    rest_address: Option<String>,
 }
 
 /// The name that records have for a value type.
@@ -54,6 +65,7 @@ pub(crate) async fn run(
     (arguments, loader): (&EventsArguments, &Loader),
     client: &AdminClient,
 ) -> Result<ExitCode, CallError> {
+    let arguments = &with_keys(arguments.clone(), loader).await?;
     let mut events = match event_stream::of_broker(client).await? {
         Some(events) => events,
         None => event_stream::of_cluster(control(client).await?, &arguments.admin, loader).await?,
@@ -66,6 +78,18 @@ pub(crate) async fn run(
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Adds the instances that the business ids name.
+async fn with_keys(
+    mut arguments: EventsArguments,
+    loader: &Loader,
+) -> Result<EventsArguments, CallError> {
+    for id in &arguments.business_id {
+        let client = arguments.admin.rest_client(arguments.rest_address.as_deref(), loader)?;
+        arguments.instance.push(instance_choice::find(id, Among::All, None, &client).await?.0);
+    }
+    Ok(arguments)
 }
 
 /// The control address of the `dev` that has started a gateway without events of its own.

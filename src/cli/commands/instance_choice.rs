@@ -107,7 +107,7 @@ impl InstanceFilter {
 }
 
 /// The key of the only root instance with this business id.
-async fn find(
+pub(super) async fn find(
     id: &str,
     among: Among,
     tenant: Option<String>,
