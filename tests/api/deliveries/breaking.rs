@@ -153,6 +153,25 @@ async fn a_job_whose_message_is_cut_off_is_returned_with_its_retries() {
     assert_eq!(message.expect("polls").expect("the job").jobs[0].retries, 3);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_lock_of_an_undelivered_job_is_none_of_its_timeouts() {
+    let fixture = start().await;
+    let limit = Request::new("PUT", "/job-types/t/limit").json(r#"{"timeouts": 1}"#);
+    assert_eq!(limit.send(fixture.open_admin()).await.status, 200);
+    // The message is cut off, and the lock is too short for a return.
+    let request = pb::StreamActivatedJobsRequest { timeout: 5_000, ..open("t") };
+    let stream = narrow(&fixture).await.stream_activated_jobs(request).await.expect("opens");
+    registered(&fixture, 1).await;
+    create(&fixture, 1, 2 * WINDOW).await;
+    eventually("the job is on its way", || fixture.observed("job-streams")["accepted"] == 1).await;
+    drop(stream);
+    fixture.metric_reaches("beegate_jobs_maybe_lost_total", 1).await;
+
+    let response = fixture.client().await.activate_jobs(poll("t", 1, 600_000)).await;
+    let message = soon(response.expect("polls").into_inner().message()).await;
+    assert_eq!(message.expect("polls").expect("the job").jobs[0].retries, 3);
+}
+
 /// A stream that was not read while its jobs timed out and went to another worker.
 async fn overtaken_stream(fixture: &Fixture) -> Streaming<pb::ActivatedJob> {
     const JOBS: usize = 10;

@@ -1,11 +1,11 @@
 //! The attempts of one instance: in a fleet, in `describe`, and in the logs and metrics.
 
-use harness::process::{Broker, Process, address, beegate, run};
-use harness::{Retry, models};
+use harness::process::{Broker, Process, address, beegate, run, stream};
+use harness::{Retry, models, soon};
 use serde_json::{Value, json};
 
 use super::fleet::{SECRET, fleet, member, sees};
-use super::support::{admin, post, until};
+use super::support::{admin, post, registered, until};
 use crate::dev_process::assert_has;
 use crate::requests::{request, response};
 
@@ -151,6 +151,23 @@ async fn describe_the_logs_and_the_metrics_show_the_attempts() {
     let results = entries.filter(|entry| entry["key"] == job.as_str());
     let names = results.map(|entry| json!([entry["process_instance_key"], entry["job_type"]]));
     assert_eq!(Vec::from_iter(names), vec![json!([instance, "pay"]); 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_ends_its_own_attempt_although_the_job_is_pushed_again_at_once() {
+    let gateway = Process::embedded("").await;
+    let jobs = gateway.client().await.stream_activated_jobs(stream("pay", "w")).await;
+    let mut jobs = jobs.expect("opens").into_inner();
+    registered(&gateway).await;
+    let instance = start(&gateway).await;
+    let mut next = async || soon(jobs.message()).await.expect("streams").expect("a job").key;
+    for _ in 0..3 {
+        fail(&gateway, &next().await.to_string()).await;
+    }
+    let job = next().await.to_string();
+    listed(&gateway, &instance, &["w failed", "w failed", "w failed", "w running"]).await;
+    complete(&gateway, &job).await;
+    listed(&gateway, &instance, &["w failed", "w failed", "w failed", "w completed"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

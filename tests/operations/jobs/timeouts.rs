@@ -140,6 +140,22 @@ async fn a_count_ends_when_the_job_runs_at_another_gateway() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_job_that_fails_with_a_backoff_outside_the_fleet_is_delivered_again() {
+    let gateway = Process::start(&[]).await;
+    let outside = Process::with_broker(gateway.broker(), &[]).await;
+    one_job(&gateway).await;
+    outside.deploy("other").await;
+    change(&gateway, "PUT", "pay/limit", json!({"timeouts": 1})).await;
+    // Each backoff outlasts the lock, and only the first failure changes the error.
+    let failure = json!({"retries": 3, "errorMessage": "not ready", "retryBackOff": TIMEOUT});
+    for _ in 0..2 {
+        let key = take(&gateway, "alpha").await.key;
+        assert_eq!(post(&outside, &format!("jobs/{key}/failure"), failure.clone()).await.0, 204);
+    }
+    take(&gateway, "alpha").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_purge_ends_the_counts() {
     let gateway = Process::embedded("").await;
     one_job(&gateway).await;
