@@ -1,4 +1,5 @@
-//! The streams of the Java, Python, Node and Go libraries outlive tokens and restarts.
+//! The streams of the Java, Python, Node and Go libraries outlive tokens and restarts, and
+//! their workers appear in the attempts.
 
 use std::collections::BTreeMap;
 use std::path::Path;

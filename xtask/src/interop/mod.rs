@@ -54,7 +54,7 @@ pub enum Mode {
     /// Run the JSON cases of `beegate test` through the Java library.
     #[command(long_flag = "json-cases")]
     JsonCases,
-    /// Run only the newest version of each client and of Process Test, the API contract, and MCP.
+    /// Run only the newest version of each client and of Process Test, job streams, the API contract, and MCP.
     #[command(long_flag = "newest")]
     Newest,
     /// Check that the libraries' job streams outlive tokens and restarts.
@@ -151,6 +151,7 @@ fn newest_clients() -> Result<()> {
     if let Some(jars) = libraries.newest_jars() {
         upstream::compare_client(&binary, &jars)?;
     }
+    job_streams::check(&tours, &binary)?;
     newest::check(&libraries, &binary)
 }
 
