@@ -46,7 +46,7 @@ pub fn write(
         JobStep::Failed => (None, job.recurs_at),
         JobStep::TimedOut | JobStep::Recurred | JobStep::ErrorThrown => (None, None),
         _ if job.state == JobState::Activated => (job.deadline, None),
-        _ => (None, job.recurs_at),
+        _ => (None, job.backoff_end()),
     };
     let mut row = Row::new(&JOBS, job.key)
         .of(&job.definition)

@@ -75,7 +75,7 @@ pub fn changes(state: &State, event: &Event, mut push: impl FnMut(Change)) {
 fn reactivation(job: &Job) -> Option<JobStep> {
     match job.state {
         JobState::Activated => Some(JobStep::TimedOut),
-        _ => job.recurs_at.map(|_| JobStep::Recurred),
+        _ => job.backoff_end().map(|_| JobStep::Recurred),
     }
 }
 

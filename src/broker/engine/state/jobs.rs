@@ -74,7 +74,7 @@ pub struct Job {
     pub deadline: Option<Millis>,
     /// The back-off requested with the last failure, in milliseconds.
     pub backoff_ms: i64,
-    /// When the back-off ends.
+    /// When the back-off ends. It stays set afterwards, because the job's record shows it.
     pub recurs_at: Option<Millis>,
     /// The last failure's or error's message.
     pub error_message: String,
@@ -122,6 +122,11 @@ impl SecretUse {
 }
 
 impl Job {
+    /// When its back-off ends, if it is in one.
+    pub fn backoff_end(&self) -> Option<Millis> {
+        self.recurs_at.filter(|_| self.state == JobState::Failed)
+    }
+
     /// Whether it runs during a suspension, because a termination waits for it.
     pub fn ignores_suspension(&self) -> bool {
         self.listener == Some(ListenerEvent::Task(TaskEvent::Canceling))

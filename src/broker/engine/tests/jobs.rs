@@ -112,7 +112,8 @@ fn a_back_off_delays_the_next_attempt() {
     assert!(cluster.activate(1, "work", 1).is_empty());
     cluster.advance(1);
     assert_eq!(cluster.available, ["work"]);
-    assert_eq!(cluster.take(1, "work").0, job);
+    let (key, activated) = cluster.take(1, "work");
+    assert_eq!((key, activated.recurring_time), (job, record.recurring_time));
 }
 
 #[test]
