@@ -5,7 +5,7 @@ use harness::models::{
     boundary, call_activity, flows, for_each, message, on_message, process_with, receive_task,
     start, sub_process, task,
 };
-use harness::process::{Running, beegate, run};
+use harness::process::Running;
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, one_step, script, service};

@@ -13,7 +13,7 @@ use beegate_rest_model::timeouts::JobTimeouts;
 
 /// Beyond this many jobs, those whose last timeout is the oldest are dropped.
 const JOBS_MAX: usize = 20_000;
-/// Maximum number of jobs in one question to the other gateways.
+/// Maximum number of jobs in one request to the other gateways.
 const ASKED_MAX: usize = 200;
 
 /// A job that a broker has activated, and that no worker has got yet.

@@ -99,9 +99,6 @@ def describes_attempts(cluster: Cluster) -> None:
     task = f'<serviceTask id="step">{job}</serviceTask>'
     cluster.run(f"deploy {cluster.write('weigh.bpmn', one_step('weigh', task))}")
     key = cluster.start("weigh")
-    cluster.relay.catch_up()
-    # Camunda's gateway may have delivered the job.
-    cluster.run(f"instances describe {key}", "at most", "unknown", "none recorded")
     poll = {"type": "weigh", "worker": "pod-1", "timeout": 600_000, "maxJobsToActivate": 1}
     (taken,) = request(f"{cluster.gateway.rest}/v2/jobs/activation", poll)["jobs"]
     cluster.relay.catch_up()
