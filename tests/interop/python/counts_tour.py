@@ -23,6 +23,16 @@ CENTRE = """
 const { x, y, width, height } = document.querySelector(arguments[0]).getBoundingClientRect();
 return [x + width / 2, y + height / 2];
 """
+COLLAPSED = """<BPMNDiagram xmlns="http://www.omg.org/spec/BPMN/20100524/DI"><BPMNPlane bpmnElement="folded">
+  <BPMNShape bpmnElement="prepare" isExpanded="false">
+    <Bounds xmlns="http://www.omg.org/spec/DD/20100524/DC" x="0" y="0" width="100" height="80"/>
+  </BPMNShape></BPMNPlane></BPMNDiagram>"""
+# Camunda's SQL finds an instance by an element's own incident, and never by one inside it.
+AS_SQL_DATABASE = """
+const send = window.fetch;
+window.fetch = (url, request) => send(url, !/hasElementInstanceIncident":true/.test(request.body) ? request
+  : { ...request, body: request.body.replace('"prepare"', '"none"') });
+"""
 REFUSE_ONE_CANCELLATION = REJECT_ONE_RESOLUTION.replace("resolution", "cancellation")
 IS_LOADED = "return document.querySelector('#instances-rows tr') !== null && link.innerText === 'live'"
 
@@ -103,6 +113,27 @@ def follows_the_badges(page: Page) -> None:
     eventually("an end event itself lists the instance that it counts", is_ended)
 
 
+def counts_an_instance_once(page: Page) -> None:
+    """One of three instances has two incidents in a collapsed sub-process."""
+    branches = in_a_row('<parallelGateway id="fork"/>', job("weigh")) + job("label")
+    branches += '<sequenceFlow id="to-label" sourceRef="fork" targetRef="label"/>'
+    deploy(page, "folded", in_a_row(f'<subProcess id="prepare">{branches}</subProcess>'), drawing=COLLAPSED)
+    troubled, *_ = [start("folded") for _ in range(3)]
+    for job_type in ("weigh", "label"):
+        jobs(job_type, 3)
+        fail(find("jobs", type=job_type, processInstanceKey=troubled)[0]["jobKey"], "jammed")
+    eventually("both are open", lambda: len(find("incidents", processInstanceKey=troubled)) == 2)
+    (definition,) = find("process-definitions", processDefinitionId="folded")
+    fragment = f"#processes/{definition['processDefinitionKey']}"
+    opens(page, fragment)
+    badges = eventually("the diagram has counts", lambda: page.browser.run(BADGES))
+    check(badges == [["prepare", "incidents", 1], ["prepare", "active", 2]], "each instance counts once", badges)
+    page.browser.run(AS_SQL_DATABASE)
+    found = opens(page, f"{fragment}?element=prepare&badge=incidents&state=all")
+    check(found == [troubled], "the list finds an incident that is only at an inner element", found)
+    page.browser.open(f"{REST}/")
+
+
 def follows_the_incidents(page: Page) -> None:
     go(page, "#incidents?q=tally")
     eventually("there are three groups", lambda: page.focused() == "incidents-h" and page.rows("incidents-rows") == 3)
@@ -149,8 +180,8 @@ def main() -> None:
     with tour("counts") as page:
         page.browser.open(f"{REST}/")
         page.take(
-            has_a_project, follows_the_processes, follows_the_badges, follows_the_incidents, stays_in_place,
-            cancels_only_callers,
+            has_a_project, follows_the_processes, follows_the_badges, counts_an_instance_once, follows_the_incidents,
+            stays_in_place, cancels_only_callers,
         )
 
 

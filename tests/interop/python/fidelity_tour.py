@@ -66,10 +66,10 @@ def in_a_row(*elements: str) -> str:
     return "".join([f'<startEvent id="{ids[0]}"/>', *elements, *flows])
 
 
-def deploy(page: Page, process: str, content: str, *others: list[str], version: int = 1) -> None:
+def deploy(page: Page, process: str, content: str, *others: list[str], version: int = 1, drawing: str = "") -> None:
     model = f"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="tour"
         xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
-        <process id="{process}" isExecutable="true">{content}</process></definitions>"""
+        <process id="{process}" isExecutable="true">{content}</process>{drawing}</definitions>"""
     page.browser.run(DROP, [[f"{process}.bpmn", model], *others])
     has(page, f"{process} is deployed", "notice", f"{process} (version {version})")
 

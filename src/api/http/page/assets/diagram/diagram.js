@@ -219,19 +219,9 @@ class Diagram {
     return true;
   }
 
-  /** The counts of an element. Those of a collapsed sub-process include the incidents inside it. */
-  #countsOf({ id, bounds }) {
-    const own = this.#counts.get(id) ?? {};
-    const { elements } = this.#model;
-    if (!elements.get(id).holds || bounds.open) return own;
-    const inner = [...this.#counts.values()].filter(
-      (one) => one.incidents && ancestors(elements, one.elementId).includes(id),
-    );
-    // A cluster may already count an incident at the sub-processes around it.
-    const atLeaves = inner
-      .filter((one) => !elements.get(one.elementId).holds)
-      .reduce((sum, one) => sum + one.incidents, 0);
-    return { ...own, incidents: Math.max(atLeaves, own.incidents ?? 0, ...inner.map((one) => one.incidents)) };
+  /** The brokers count an incident at the sub-processes around it too. */
+  #countsOf({ id }) {
+    return this.#counts.get(id) ?? {};
   }
 
   #paint() {

@@ -5,6 +5,7 @@ import { address, filterValue, go, restoreFilter, setFilter } from '../ui/addres
 import { get, query } from '../client/api.js';
 import { isTarget } from '../actions/changes.js';
 import { draw } from '../diagram/diagram.js';
+import { ancestors } from '../model/bpmn.js';
 import { heading } from '../ui/heading.js';
 import { withTenant } from '../ui/tenants.js';
 import { drawList, filterChanged, placeList } from './instance-list.js';
@@ -25,6 +26,14 @@ let diagram = null;
 
 /** Only end events count those that have completed them. Elsewhere that would obscure current activity. */
 const countsCompleted = (element) => element?.kind === 'endEvent';
+
+/**
+ * The filter for an element and those inside it. An SQL database counts an incident at the sub-processes around it,
+ * but finds it only at its own element.
+ */
+const withInner = ({ elements }, id) => ({
+  $in: [...elements.keys()].filter((one) => one === id || ancestors(elements, one).includes(id)),
+});
 
 /** Filters the instances by an element, or by one of its badges; null removes the filter. */
 function narrow(element, badge = '') {
@@ -62,7 +71,8 @@ function instances(model, signal) {
   const isOfAll = filterValue('versions') && !elementId;
   const versions = isOfAll ? `all versions; the diagram counts those of version ${version}` : `version ${version}`;
   text($('process-instances'), `Instances of ${versions}`);
-  if (elementId) return drawList({ processDefinitionKey, elementId, ...counted }, false, signal);
+  const place = element?.holds && filterValue('badge') === 'incidents' ? withInner(model, elementId) : elementId;
+  if (elementId) return drawList({ processDefinitionKey, elementId: place, ...counted }, false, signal);
   const whenNoneRuns = `No instances${isOfAll ? '' : ' of this version'} are running. Start one with the button above.`;
   return drawList(isOfAll ? { processDefinitionId, tenantId } : { processDefinitionKey }, whenNoneRuns, signal);
 }
