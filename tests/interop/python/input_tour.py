@@ -21,6 +21,9 @@ BACKSPACE = "\ue003"
 READ_NUMBERS = """return import('/page/input.js').then(({ readNumber }) => arguments[0].map((text) => {
   try { return readNumber(text); } catch (error) { return /ambiguous/.test(error.message) ? 'ambiguous' : 'refused'; }
 }))"""
+REFUSED_AS_JSON = """return import('/page/ui/json.js').then(({ jsonField }) => arguments[0].filter((json) => {
+  try { return !jsonField('', json, false).read(); } catch (error) { return /stored exactly/.test(error.message); }
+}))"""
 # WebDriver would accept the browser's own question.
 ASKS_BEFORE_LEAVING = "return !dispatchEvent(new Event('beforeunload', { cancelable: true }))"
 CHOOSE_FILE = """
@@ -84,6 +87,7 @@ def refuses_unclear_input(page: Page) -> None:
     write(page, "amount", "25,000")
     write(page, "day", "030925")
     write(page, "tags", "b")
+    reopen(page)
     press(page, "#task", "Complete")
     has(page, "an ambiguous number gets both spellings", "task-wrong", "25000", "25.000", "3 fields are invalid")
     has(page, "a short year and a half-entered tag are refused", "task-fields", "four digits", "“b” is not added")
@@ -104,6 +108,36 @@ def refuses_unclear_input(page: Page) -> None:
     page.browser.press(*"030925", "TAB", *"1200P")
     check(value(page, "#instances-after").startswith("0025"), "a filter's time has a short year too")
     check("after" not in page.browser.run("return location.hash"), "and is not applied")
+
+
+def rounds_nothing(page: Page) -> None:
+    long = "0.12345678901234567891"
+    instance = open_form(page, [field("number", "share"), field("number", "text", serializeToString=True)], {})
+    for component in ("share", "text"):
+        write(page, component, long)
+    press(page, "#task", "Complete")
+    has(page, "a number that a double would round is refused", "task-wrong", "would become 0.12345678901234568")
+    write(page, "share", "0,12345678901234568")
+    ends_with(page, instance, "but not as a text", {"share": 0.12345678901234568, "text": long})
+    exact = [f'"\\" {long}"', str(ID), "1.10", "-0.0", "1.5E+300", "0.10000000000000001", "4.9E-324"]
+    rounded = [f'{{"a": [{long}]}}', f"{ID}.0", "1.0000000000000001", "1e-999", "1e999"]
+    refused = page.browser.run(REFUSED_AS_JSON, exact + rounded)
+    check(refused == rounded, "JSON has the same limit", refused)
+
+
+def reports_an_incomplete_date(page: Page) -> None:
+    components = [field("datetime", name, subtype="date", dateLabel=name) for name in ("due", "paid", "sent")]
+    instance = open_form(page, components, {"due": "2030-01-31"})
+    write(page, "due", BACKSPACE)
+    write(page, "paid", "0309")
+    write(page, "sent", "1" + BACKSPACE)
+    reopen(page)
+    has(page, "a draft says that it lacks a half-entered date", "task-fields", "Your input was incomplete")
+    press(page, "#task", "Complete")
+    has(page, "which is not submitted as none, unless it was cleared", "task-wrong", "2 fields are invalid")
+    write(page, "due", "02282030")
+    write(page, "paid", BACKSPACE)
+    ends_with(page, instance, "it can be entered again or cleared", {"due": "2030-02-28", "paid": None, "sent": None})
 
 
 def keeps_drafts(page: Page) -> None:
@@ -178,8 +212,10 @@ def keeps_a_dialogs_input(page: Page) -> None:
     write_at(page, "#dialog textarea", "6")
     check(page.text("dialog-wrong") == "", "the message goes with the next input")
     check(page.browser.run(ASKS_BEFORE_LEAVING), "a reload would ask")
-    page.browser.press(ESCAPE)
-    page.browser.dialog("dismiss")
+    for _ in range(3):
+        page.browser.press(ESCAPE)
+        page.browser.dialog("dismiss")
+        eventually("declining keeps the dialog each time", lambda: has_dialog(page))
     press(page, "#dialog", "Change")
     eventually("so does Escape", lambda: stored(instance)["limit"] == "6" and not has_dialog(page))
 
@@ -213,6 +249,8 @@ def main() -> None:
         page.take(
             reads_numbers,
             refuses_unclear_input,
+            rounds_nothing,
+            reports_an_incomplete_date,
             keeps_drafts,
             asks_about_anothers_task,
             keeps_a_dialogs_input,

@@ -17,6 +17,21 @@ const isTooLarge = (value) => typeof value === 'number' && Math.abs(value) > Num
 export const exactNumber = (text) =>
   rawJSON && /^-?\d+$/.test(text) && isTooLarge(Number(text)) ? BigInt(text) : Number(text);
 
+/** @type {(text: string) => string} */
+const significantDigits = (text) => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
+
+/**
+ * Throws if a broker would round this number: it stores whatever is not an integer as a double.
+ * @param {string} text
+ */
+export function checkDigits(text) {
+  const [digits, stored] = [significantDigits(text), Number(text)];
+  if (/^-?\d+$/.test(text) || digits === significantDigits(String(stored))) return;
+  // Some programs print more digits of a double than it takes to identify it.
+  if (digits.length <= 100 && digits === significantDigits(stored.toPrecision(digits.length))) return;
+  throw new Error(`“${text}” cannot be stored exactly. It would become ${stored}.`);
+}
+
 /** @type {(json: string) => any} */
 export const parseJson = (json) =>
   JSON.parse(json, (_, value, context = undefined) =>

@@ -1,12 +1,16 @@
 // The input components of a form. Each is created once for a node, and then updated in place, so
 // that the focus and unfinished input survive. A control is `{ element, update(node), problem() }`.
 
+import { checkDigits } from '../client/numbers.js';
 import { button, make, text } from '../dom.js';
 import { localTime } from '../format.js';
 import { decimalText } from '../input.js';
 import { has, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
 
 const INPUT_TYPES = { email: 'email', phone: 'tel' };
+
+/** The value of a half-entered date or time. A browser does not reveal its parts, so a draft has only this. */
+const INCOMPLETE = 'incomplete';
 
 /** The files that the user has chosen, by the `pendingFile` of a value. They last until a reload. */
 export const chosenFiles = new Map();
@@ -15,10 +19,10 @@ export const chosenFiles = new Map();
 function typed(input, change, read = (value) => value, write = (value) => value ?? '') {
   input.autocomplete = 'off';
   input.addEventListener('input', () => change(read(input.value)));
-  // An incomplete date has no value, so it causes no input event.
-  input.addEventListener('keyup', () => input.validity.badInput && change(null));
   const update = (node) => {
-    if (!same(read(input.value), node.value)) input.value = write(node.value);
+    const shown = write(node.value);
+    // Setting even the same text would clear an incomplete date.
+    if (!same(read(input.value), node.value) && input.value !== shown) input.value = shown;
     input.readOnly = node.isLocked;
     input.disabled = Boolean(node.part.disabled);
   };
@@ -39,8 +43,11 @@ function stepped({ increment, decimalDigits }, value, steps) {
 function number(part, change) {
   const input = make('input', { class: 'number' });
   const parse = (typed) => {
+    if (!typed.trim()) return { value: null };
     try {
-      return { value: typed.trim() ? toNumber(part, decimalText(typed)) : null };
+      const decimal = decimalText(typed);
+      if (!part.serializeToString) checkDigits(decimal);
+      return { value: toNumber(part, decimal) };
     } catch (error) {
       return { value: typed, problem: error.message };
     }
@@ -64,9 +71,15 @@ function datetime(part, change, current, form) {
   if (subtype !== 'time') input.max = subtype === 'date' ? '9999-12-31' : '9999-12-31T23:59';
   if (subtype !== 'time' && part.disallowPassedDates) input.min = today;
   if (subtype !== 'date' && part.timeInterval > 0) input.step = part.timeInterval * 60;
+  // Neither starting nor clearing an incomplete date causes an input event.
+  input.addEventListener('keyup', ({ key }) => {
+    if (input.validity.badInput) change(INCOMPLETE);
+    else if (current().value === INCOMPLETE && ['Backspace', 'Delete'].includes(key)) change(null);
+  });
   const problem = () => {
     if (input.validity.badInput)
       return subtype === 'datetime' ? 'Date and time must both be entered.' : `The ${subtype} is incomplete.`;
+    if (current().value === INCOMPLETE) return 'Your input was incomplete. Enter it again, or press Delete for none.';
     if (!form.isEdited(current())) return false;
     if (subtype !== 'time' && input.value.startsWith('0')) return 'The year must have four digits.';
     return input.validity.rangeUnderflow && 'The date must not be in the past.';
@@ -144,19 +157,23 @@ function choices(part, change, current) {
 }
 
 /** The chosen options as buttons that remove them, and a text input that suggests the others. */
-function taglist(_, change, current) {
+function taglist(_, change, current, form) {
   const tags = make('span', { class: 'tags' });
   const suggestions = make('datalist', { id: `${current().id}-options` });
   const input = make('input', { list: suggestions.id, autocomplete: 'off', placeholder: 'Add…' });
+  const place = current().path.join('.');
+  input.value = form.unfinished.get(place) ?? '';
   const remaining = () => current().options.filter((option) => !has(current().value, option.value));
   const add = (matches) => {
     const option = remaining().find(({ label }) => matches(label.toLowerCase(), input.value.toLowerCase()));
     if (!option || input.value === '') return;
     input.value = '';
+    form.unfinished.delete(place);
     change([...listOf(current().value), option.value]);
   };
   // Choosing a suggestion adds it at once. Typed text may be the start of a longer label.
   input.addEventListener('input', (event) => {
+    form.unfinished.set(place, input.value);
     if (!/^(insertText|delete)/.test(event.inputType ?? '')) add((label, entered) => label === entered);
     if (input.ariaInvalid === 'true') change(current().value);
   });

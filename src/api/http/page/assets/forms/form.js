@@ -130,9 +130,12 @@ class Form {
   #uploads = new Map();
   /** The JSON field that replaces the form if its expressions cannot be evaluated. */
   #fallback = null;
+  /** @type {Map<string, string>} The text in each tag list that is no tag yet, by the field's path. */
+  unfinished;
 
   constructor(schema, variables, draft) {
     this.#schema = schema;
+    this.unfinished = new Map(draft?.unfinished);
     this.element = make('div', { class: 'form' }, this.#notes, this.#content);
     this.element.addEventListener('keydown', (event) => {
       // Enter would submit a form that is only partly filled in.
@@ -148,6 +151,7 @@ class Form {
   reset = () => {
     this.#load(this.#edits.variables, []);
     this.#touched.clear();
+    this.unfinished.clear();
     this.#views.clear();
     this.#showsAllErrors = false;
     this.#edited();
@@ -165,7 +169,8 @@ class Form {
   draft() {
     if (this.#fallback) return { ...this.#fallback.draft(), variables: JSON.stringify(this.#edits.variables) };
     const inputs = this.#edits.inputs(this.#data);
-    return inputs.length > 0 ? { inputs } : null;
+    const unfinished = [...this.unfinished].filter(([, typed]) => typed);
+    return inputs.length > 0 || unfinished.length > 0 ? { inputs, unfinished } : null;
   }
 
   isEdited({ path, value }) {
@@ -196,6 +201,8 @@ class Form {
     this.#edits.removeItem(path, index);
     // The later items move up, so their views no longer match.
     for (const known of this.#views.keys()) if (known.startsWith(`${id}-`)) this.#views.delete(known);
+    for (const place of this.unfinished.keys())
+      if (place.startsWith(`${path.join('.')}.`)) this.unfinished.delete(place);
     this.#edited();
   }
 

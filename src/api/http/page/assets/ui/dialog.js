@@ -107,10 +107,12 @@ export const note = (sentence) => make('p', { class: 'muted' }, sentence);
 
 export function wireDialog() {
   $('dialog-close').addEventListener('click', () => $('dialog').close());
-  $('dialog').addEventListener(
-    'cancel',
-    (event) => event.target !== $('dialog') || mayCloseDialog() || event.preventDefault(),
-  );
+  $('dialog').addEventListener('cancel', (event) => {
+    if (event.target !== $('dialog') || mayCloseDialog()) return;
+    // A browser does not let a page prevent two closings in a row.
+    if (event.cancelable) event.preventDefault();
+    else $('dialog').addEventListener('close', () => $('dialog').showModal(), { once: true });
+  });
   $('dialog').addEventListener('input', ({ target }) => {
     isEdited ||= target.localName !== 'select';
     text($('dialog-wrong'), '');

@@ -1,9 +1,11 @@
 // Input fields for JSON, and its indentation.
 
+import { checkDigits } from '../client/numbers.js';
 import { make } from '../dom.js';
 
 /** A string, which may be cut off; an empty object or list; or one character of the structure. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|{}|\[]|[{}[\],:\s]/g;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.e+-]*)/gi;
 /** Deeper levels are not indented further, so that the text cannot grow with the square of its length. */
 const DEPTH_MAX = 20;
 
@@ -26,6 +28,7 @@ export function jsonField(label, value, isObject = true) {
     if (isObject && (typeof read !== 'object' || read === null || Array.isArray(read))) {
       throw new Error('Variables must be an object: {"name": "value"}');
     }
+    for (const [, number] of json.matchAll(STRING_OR_NUMBER)) if (number) checkDigits(number);
     return json;
   };
   return { element: make('label', { class: 'line' }, label, input), read, draft: () => ({ json: input.value }) };
