@@ -4,7 +4,7 @@ TEST_TOUR_REST is the address of a gateway with an embedded broker that has not 
 Screenshots go to TEST_ARTIFACTS.
 """
 
-from actions_tour import click_at
+from actions_tour import click_at, has_dialog
 from checks import check
 from explanations_tour import go, has, listed
 from fidelity_tour import REJECT_ONE_RESOLUTION, deploy, extensions, find, in_a_row, job, start
@@ -170,6 +170,7 @@ def cancels_only_callers(page: Page) -> None:
         press(page, "instance-list", "Select all matches")
         has(page, "instances that have ended are not selected", "notice", "that ended")
         press(page, "instance-list", "Cancel…")
+        eventually("a dialog opens", lambda: has_dialog(page))
         has(page, "the others are offered", "dialog-do", action)
         press(page, "dialog", page.text("dialog-do"))
         has(page, "and canceled", "notice", outcome)
