@@ -25,6 +25,9 @@ pub struct GatewaysResponse {
     /// The prefix of the REST paths of the gateway that responds, such as /zeebe; empty if it has none.
     #[prost(string, tag = "4")]
     pub rest_base_path: ::prost::alloc::string::String,
+    /// Whether the REST port of the gateway that responds requires TLS.
+    #[prost(bool, tag = "5")]
+    pub rest_tls: bool,
 }
 /// An unauthenticated peer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -21,6 +21,7 @@ pub struct Fleet {
     internal: bool,
     topology: TopologyAddresses,
     rest_base_path: String,
+    rest_tls: bool,
 }
 
 /// A client's fleet query.
@@ -43,9 +44,11 @@ pub struct FleetResponse {
     pub(crate) gateways: Vec<GatewayEntry>,
     /// The gateway that the client should use for each partition.
     pub mapping: Vec<PartitionEntry>,
-    /// Only gRPC reports it, because a caller over REST has already used it.
+    /// Only gRPC reports these two, because a caller over REST has already used them.
     #[serde(skip)]
     pub(crate) rest_base_path: String,
+    #[serde(skip)]
+    pub(crate) rest_tls: bool,
 }
 
 /// A gateway in a response.
@@ -116,7 +119,8 @@ impl Fleet {
         };
         let internal = fleet.internal_load_balancing;
         let rest_base_path = config.rest.base_path.clone().into();
-        Self { handle: gateway.fleet().clone(), internal, topology, rest_base_path }
+        let rest_tls = config.rest.tls.enabled;
+        Self { handle: gateway.fleet().clone(), internal, topology, rest_base_path, rest_tls }
     }
 
     /// The handle of the fleet actor.
@@ -142,7 +146,8 @@ impl Fleet {
         };
         let gateways = self.named(&view, fleet_query).into_iter().map(GatewayEntry::new).collect();
         let mapping = mapping.into_iter().map(mapped).collect();
-        FleetResponse { gateways, mapping, rest_base_path: self.rest_base_path.clone() }
+        let rest_base_path = self.rest_base_path.clone();
+        FleetResponse { gateways, mapping, rest_base_path, rest_tls: self.rest_tls }
     }
 
     /// The gRPC addresses that clients should currently use, one per line.

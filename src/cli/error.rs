@@ -76,7 +76,7 @@ impl Protocol {
             Self::Grpc => {
                 "speaks gRPC, not HTTP/1.1; the default REST port is 8080, and the admin port 9601"
             }
-            Self::Tls => "speaks TLS: pass --tls",
+            Self::Tls => "speaks TLS: pass --tls, or for this port alone a URL with https://",
         }
     }
 }

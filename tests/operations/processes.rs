@@ -288,6 +288,24 @@ fn one_address_from_any_source_is_enough() {
 }
 
 #[test]
+fn a_grpc_address_leads_to_a_rest_port_that_alone_has_tls() {
+    let folder = Folder::new();
+    let authority = Authority::new("test");
+    let server = authority.issue("gateway");
+    let config = format!(
+        "rest.tls = {{ enabled = true, certificate_chain_file = '{}', private_key_file = '{}' }}",
+        folder.write("chain", &server.chain),
+        folder.write("key", &server.key)
+    );
+    let dev = Dev::start(&["--config", &folder.write("gate.toml", &config)]);
+    let mut command = beegate();
+    command.args(["instances", "--timeout", "90s"]).env("ZEEBE_ADDRESS", dev.address("grpc"));
+    command.env("CAMUNDA_CA_CERTIFICATE_PATH", folder.write("ca", &authority.certificate));
+    let (code, _, err) = run(&mut command);
+    assert_eq!(code, 0, "{err}");
+}
+
+#[test]
 fn commands_use_tls_client_certificates_and_credentials() {
     let folder = Folder::new();
     let authority = Authority::new("test");

@@ -125,6 +125,7 @@ fn message(fleet_response: FleetResponse) -> pb::GatewaysResponse {
         mapping: fleet_response.mapping.into_iter().map(mapped).collect(),
         unauthenticated_peers: Vec::new(),
         rest_base_path: fleet_response.rest_base_path,
+        rest_tls: fleet_response.rest_tls,
     }
 }
 

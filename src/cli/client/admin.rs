@@ -113,7 +113,8 @@ impl AdminClient {
         let url = format!("{}{path}", self.endpoint.url());
         match self.http.json(method, &url, self.authorization.clone(), body).await {
             Err(error @ CallError::Status { status: StatusCode::UNAUTHORIZED, .. }) => {
-                let advice = "pass the admin token with --token-file";
+                let advice = "pass the admin token with --token-file or BEEGATE_ADMIN_TOKEN, or the \
+                              gateway's configuration with --config";
                 Err(CallError::NoAdminPort(format!("{error}\n{advice}")))
             }
             result => result,

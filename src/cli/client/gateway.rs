@@ -302,7 +302,7 @@ impl Client {
         Ok(rest.sibling(port.unwrap_or_else(|| Config::defaults().grpc.port)))
     }
 
-    /// Asks the gRPC port for the REST port and its base path, like [`Self::find_grpc`].
+    /// Asks the gRPC port for the REST port, its base path and its TLS, like [`Self::find_grpc`].
     async fn find_rest(&self, grpc: &Endpoint, usual: Endpoint) -> Result<Endpoint, CallError> {
         let metadata = Metadata::new(self.authorization().await?);
         let mut fleet = FleetClient::new(Transport::new(self.connect(grpc).await?, metadata));
@@ -319,6 +319,8 @@ impl Client {
         Ok(Endpoint {
             port: port.unwrap_or(usual.port),
             base_path: response.rest_base_path,
+            // A proxy may end TLS for a port that has none.
+            tls: usual.tls || response.rest_tls,
             ..usual
         })
     }

@@ -181,6 +181,7 @@ mod tests {
                 reason: "does not know fleet.secret".to_owned(),
             }],
             rest_base_path: String::new(),
+            rest_tls: false,
         };
         let fleet = Fleet::new("one:26500", response);
         insta::assert_snapshot!(fleet.tables(), @r"
