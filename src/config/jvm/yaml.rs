@@ -1,9 +1,10 @@
 //! A JVM gateway's YAML file as a list of settings.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_json::{Map, Value};
 use serde_saphyr::options::NonFiniteFloatPolicy;
 use serde_saphyr::{MergeKeyPolicy, Spanned, UserMessageFormatter};
 
@@ -16,11 +17,11 @@ const MERGE_KEY: &str = "<<";
 /// # Errors
 /// It is not YAML, is too large for a configuration, or Spring would read it differently.
 pub(crate) fn documents(text: &str) -> Result<Vec<Vec<(String, String)>>, String> {
-    let documents = parse::<Value>(text, MergeKeyPolicy::Merge)?;
+    let documents = parse::<Tree>(text, MergeKeyPolicy::Merge)?;
     if text.contains(MERGE_KEY) {
         parse(text, MergeKeyPolicy::AsOrdinary)?.iter().try_for_each(check_merge_order)?;
     }
-    Ok(documents.iter().map(spring::flat).collect())
+    Ok(documents.iter().map(|tree| spring::flat(&tree.0)).collect())
 }
 
 fn parse<T: DeserializeOwned>(text: &str, merge_keys: MergeKeyPolicy) -> Result<Vec<T>, String> {
@@ -47,11 +48,11 @@ fn parse<T: DeserializeOwned>(text: &str, merge_keys: MergeKeyPolicy) -> Result<
 }
 
 /// At the top of a document, Spring lets `<<` replace the keys before it, contrary to YAML's rule.
-fn check_merge_order(top: &BTreeMap<String, Spanned<Value>>) -> Result<(), String> {
+fn check_merge_order(top: &BTreeMap<String, Spanned<Tree>>) -> Result<(), String> {
     let Some(merged) = top.get(MERGE_KEY) else { return Ok(()) };
-    let position = |value: &Spanned<Value>| (value.referenced.line(), value.referenced.column());
+    let position = |value: &Spanned<Tree>| (value.referenced.line(), value.referenced.column());
     for (key, value) in top {
-        if position(value) < position(merged) && sets(&merged.value, key) {
+        if position(value) < position(merged) && sets(&merged.value.0, key) {
             return Err(format!("`<<` also sets `{key}`; put `<<` first"));
         }
     }
@@ -63,6 +64,64 @@ fn sets(merged: &Value, key: &str) -> bool {
     match merged {
         Value::Array(mappings) => mappings.iter().any(|mapping| sets(mapping, key)),
         _ => merged.get(key).is_some() || merged.get(MERGE_KEY).is_some_and(|it| sets(it, key)),
+    }
+}
+
+/// A document or a part of it. `Value` itself would refuse an integer beyond 64 bits.
+struct Tree(Value);
+
+impl<'de> Deserialize<'de> for Tree {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_any(TreeVisitor).map(Self)
+    }
+}
+
+struct TreeVisitor;
+
+macro_rules! visit_as_text {
+    ($($method:ident($scalar:ty)),*) => {$(
+        fn $method<E>(self, value: $scalar) -> Result<Value, E> {
+            Ok(value.to_string().into())
+        }
+    )*};
+}
+
+impl<'de> Visitor<'de> for TreeVisitor {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a scalar, a list or a mapping")
+    }
+
+    visit_as_text!(visit_bool(bool), visit_str(&str));
+    visit_as_text!(visit_i64(i64), visit_u64(u64), visit_i128(i128), visit_u128(u128));
+
+    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
+        Ok(value.into())
+    }
+
+    fn visit_unit<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_none<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
+        let mut list = Vec::new();
+        while let Some(Tree(item)) = items.next_element()? {
+            list.push(item);
+        }
+        Ok(list.into())
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
+        let mut mapping = Map::new();
+        while let Some((key, Tree(value))) = entries.next_entry()? {
+            mapping.insert(key, value);
+        }
+        Ok(mapping.into())
     }
 }
 
@@ -139,7 +198,7 @@ mod tests {
 
     #[test]
     fn unquoted_text_stays_as_it_is_written() {
-        for text in ["007", "026600", "on", "no", ".inf", "2024-01-01"] {
+        for text in ["007", "026600", "on", "no", ".inf", "2024-01-01", "-99999999999999999999"] {
             let read = documents(&format!("null: {text}")).expect(text).concat();
             assert_eq!(read, [("null".to_owned(), text.to_owned())]);
         }
