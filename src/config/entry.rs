@@ -1,4 +1,4 @@
-//! An entry of a list that is parsed when the configuration is loaded.
+//! A value, or an entry of a list, that is parsed when the configuration is loaded.
 
 use std::ops::Deref;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// The parsed value, with the text that messages and the printed configuration show.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Entry<T> {
     text: String,
     value: T,
@@ -27,6 +27,14 @@ impl<T> Entry<T> {
         Ok(Self { text: text.to_owned(), value })
     }
 }
+
+impl<T> PartialEq for Entry<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl<T> Eq for Entry<T> {}
 
 impl<T> Deref for Entry<T> {
     type Target = T;

@@ -52,7 +52,9 @@ pub use sections::compatibility::Compatibility;
 pub use sections::documents::{DocumentStore, Documents};
 pub use sections::drain::Drain;
 pub use sections::extensions::Extensions;
-pub use sections::fleet::{Advertised, BrokerRacks, Fleet, TopologyAddresses};
+pub use sections::fleet::{
+    Advertised, BrokerRacks, Fleet, OptionalAddress, RackRule, TopologyAddresses,
+};
 pub use sections::grpc::{Grpc, PingPolicy};
 pub use sections::idempotency::Idempotency;
 pub use sections::limits::Limits;

@@ -72,8 +72,8 @@ async fn a_single_gateway_maps_every_partition_to_itself() {
 async fn behind_a_balancer_only_its_address_is_advertised() {
     let fixture = start(|config| {
         config.fleet.internal_load_balancing = false;
-        config.fleet.advertised_listener = "lb.example:443".to_owned();
-        config.fleet.advertised_rest = "lb.example:8443".to_owned();
+        config.fleet.advertised_listener = "lb.example:443".parse().expect("valid");
+        config.fleet.advertised_rest = "lb.example:8443".parse().expect("valid");
         config.fleet.topology_addresses = TopologyAddresses::Gateways;
     })
     .await;
@@ -138,7 +138,7 @@ async fn two_members(mut config: Config) -> (Fixture, Fixture, BrokerHandle) {
 async fn behind_a_balancer_a_gateway_names_no_other_member() {
     let mut config = config();
     config.fleet.internal_load_balancing = false;
-    config.fleet.advertised_listener = "lb.example:443".to_owned();
+    config.fleet.advertised_listener = "lb.example:443".parse().expect("valid");
     config.fleet.topology_addresses = TopologyAddresses::Gateways;
     let members = two_members(config).await;
     for (member, other) in [(&members.0, "g1"), (&members.1, "g0")] {

@@ -1,12 +1,14 @@
 //! `[fleet]`: fleet membership, advertised addresses, and the rules that assign brokers to racks.
 
 use std::net::IpAddr;
+use std::str::FromStr;
 use std::time::Duration;
 
 use ipnet::IpNet;
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 
+use crate::entry::Entry;
 use crate::value;
 
 /// Maximum length of ids, in bytes; they are sent through gossip.
@@ -29,10 +31,10 @@ pub struct Fleet {
     pub member_id: String,
     pub rack_id: String,
     pub internal_load_balancing: bool,
-    pub advertised_listener: String,
-    pub advertised_grpc: String,
-    pub advertised_rest: String,
-    pub broker_racks: Vec<String>,
+    pub advertised_listener: Entry<OptionalAddress>,
+    pub advertised_grpc: Entry<OptionalAddress>,
+    pub advertised_rest: Entry<OptionalAddress>,
+    pub broker_racks: Vec<Entry<RackRule>>,
     pub topology_addresses: TopologyAddresses,
     #[serde(with = "value::duration")]
     pub load_interval: Duration,
@@ -78,7 +80,7 @@ impl Advertised {
             Some(rest) => {
                 let (host, port) = rest.split_once(']')?;
                 host.parse::<std::net::Ipv6Addr>().ok()?;
-                (host, (!port.is_empty()).then(|| port.strip_prefix(':')).flatten())
+                (host, if port.is_empty() { None } else { Some(port.strip_prefix(':')?) })
             }
             None if text.parse::<std::net::Ipv6Addr>().is_ok() => (text, None),
             None => match text.rsplit_once(':') {
@@ -102,26 +104,43 @@ impl Advertised {
     }
 }
 
+/// An advertised address, or none if the setting is empty.
+#[derive(Clone, Debug)]
+pub struct OptionalAddress(Option<Advertised>);
+
+impl FromStr for OptionalAddress {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text.is_empty() {
+            return Ok(Self(None));
+        }
+        let address = Advertised::parse(text).ok_or("it is not host or host:port")?;
+        if address.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
+            return Err("it is a wildcard; clients need an address they can reach".to_owned());
+        }
+        Ok(Self(Some(address)))
+    }
+}
+
 impl Fleet {
     /// The address advertised to gRPC clients, if configured.
     pub fn advertised_grpc(&self) -> Option<Advertised> {
-        Advertised::parse(&self.advertised_grpc)
-            .or_else(|| Advertised::parse(&self.advertised_listener))
+        self.advertised_grpc.0.clone().or_else(|| self.advertised_listener.0.clone())
     }
 
     /// The address advertised to REST clients, if configured. A port in `advertised_listener`
     /// applies to gRPC only.
     pub fn advertised_rest(&self) -> Option<Advertised> {
-        Advertised::parse(&self.advertised_rest).or_else(|| {
-            let both = Advertised::parse(&self.advertised_listener)?;
+        self.advertised_rest.0.clone().or_else(|| {
+            let both = self.advertised_listener.0.clone()?;
             Some(Advertised { port: None, ..both })
         })
     }
 
-    /// The parsed `broker_racks`. Validation has already rejected invalid rules.
+    /// The rules of `broker_racks`.
     pub fn racks(&self) -> BrokerRacks {
-        let rules = self.broker_racks.iter().filter_map(|rule| Rule::parse(rule).ok());
-        BrokerRacks { rules: rules.collect() }
+        BrokerRacks { rules: self.broker_racks.clone() }
     }
 
     pub(crate) fn validate(&self, errors: &mut Vec<String>) {
@@ -148,32 +167,8 @@ impl Fleet {
             errors
                 .push("`fleet.previous_secret` needs a `fleet.secret` that replaces it".to_owned());
         }
-        for (key, text) in [
-            ("advertised_listener", &self.advertised_listener),
-            ("advertised_grpc", &self.advertised_grpc),
-            ("advertised_rest", &self.advertised_rest),
-        ] {
-            let host = Advertised::parse(text).map(|advertised| advertised.host);
-            let wildcard =
-                |host: &String| host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
-            if text.is_empty() {
-                continue;
-            }
-            match host {
-                None => errors.push(format!("`fleet.{key}` = `{text}` is not host or host:port")),
-                Some(host) if wildcard(&host) => errors.push(format!(
-                    "`fleet.{key}` = `{text}` is a wildcard; clients need an address they can reach"
-                )),
-                Some(_) => {}
-            }
-        }
         if self.broker_racks.len() > RULES_MAX {
             errors.push(format!("`fleet.broker_racks` has more than {RULES_MAX} rules"));
-        }
-        for rule in &self.broker_racks {
-            if let Err(cause) = Rule::parse(rule) {
-                errors.push(format!("`fleet.broker_racks` has `{rule}`, {cause}"));
-            }
         }
         let named = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
         if self.xds_name.is_empty()
@@ -202,11 +197,12 @@ impl Fleet {
 /// Rules that assign brokers to racks; the first match applies.
 #[derive(Clone, Debug, Default)]
 pub struct BrokerRacks {
-    rules: Vec<Rule>,
+    rules: Vec<Entry<RackRule>>,
 }
 
+/// An entry of `fleet.broker_racks`.
 #[derive(Clone, Debug)]
-struct Rule {
+pub struct RackRule {
     brokers: Brokers,
     rack: String,
 }
@@ -229,13 +225,15 @@ impl BrokerRacks {
     }
 }
 
-impl Rule {
-    fn parse(text: &str) -> Result<Self, &'static str> {
-        let (brokers, rack) = text.split_once('=').ok_or("which is not broker=rack")?;
+impl FromStr for RackRule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (brokers, rack) = text.split_once('=').ok_or("it is not broker=rack")?;
         let brokers = brokers.trim();
         let rack = rack.trim();
         if rack.is_empty() || rack.len() > RACK_MAX || rack.contains(char::is_whitespace) {
-            return Err("whose rack is not 1 to 64 bytes without spaces");
+            return Err("its rack is not 1 to 64 bytes without spaces".to_owned());
         }
         let rack = rack.to_owned();
         Ok(Self { brokers: Brokers::parse(brokers)?, rack })
@@ -245,21 +243,18 @@ impl Rule {
 impl Brokers {
     fn parse(text: &str) -> Result<Self, &'static str> {
         if text.is_empty() || text.len() > 253 {
-            return Err("which names no broker");
+            return Err("it names no broker");
         }
         if text.bytes().all(|b| b.is_ascii_digit()) {
-            return text.parse().map(Self::Id).map_err(|_| "whose node id is too large");
+            return text.parse().map(Self::Id).map_err(|_| "its node id is too large");
         }
         if text.contains('/') {
-            return text
-                .parse()
-                .map(Self::Network)
-                .map_err(|_| "whose network is not address/bits");
+            return text.parse().map(Self::Network).map_err(|_| "its network is not address/bits");
         }
         // Only `*` is special. A glob would also interpret the brackets of an IPv6 address.
         let literals = Vec::from_iter(text.split('*').map(regex_lite::escape));
         let pattern = Regex::new(&format!("(?i)^{}$", literals.join(".*")));
-        pattern.map(Self::Host).map_err(|_| "whose pattern is too complex")
+        pattern.map(Self::Host).map_err(|_| "its pattern is too complex")
     }
 
     fn include(&self, id: i32, host: &str) -> bool {
@@ -277,7 +272,7 @@ impl Brokers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Config;
+    use crate::{Config, Layers};
 
     fn fleet(change: impl FnOnce(&mut Fleet)) -> Fleet {
         let mut fleet = Config::defaults().fleet;
@@ -289,7 +284,7 @@ mod tests {
     fn the_first_matching_rule_decides_the_rack() {
         let racks = fleet(|fleet| {
             let rules = ["3=three", "10.1.0.0/16=b", "fd00::/8=c", "zeebe-*.Zone-A.local=a", "*=d"];
-            fleet.broker_racks = rules.map(str::to_owned).to_vec();
+            fleet.broker_racks = rules.map(|rule| rule.parse().expect(rule)).to_vec();
         });
         let mut errors = Vec::new();
         racks.validate(&mut errors);
@@ -307,8 +302,9 @@ mod tests {
 
     #[test]
     fn networks_of_all_sizes() {
-        let one =
-            |rule: &str, host| Rule::parse(rule).is_ok_and(|rule| rule.brokers.include(0, host));
+        let one = |rule: &str, host| {
+            RackRule::from_str(rule).is_ok_and(|rule| rule.brokers.include(0, host))
+        };
         assert!(one("0.0.0.0/0=a", "255.1.1.1"));
         assert!(!one("0.0.0.0/0=a", "::1"));
         assert!(one("::/0=a", "fe80::1"));
@@ -321,23 +317,25 @@ mod tests {
     #[test]
     fn invalid_rules_and_addresses_are_refused() {
         for bad in ["", "a", "=a", "1=", "1=a b", "10.0.0.0/33=a", "x/8=a", "99999999999=a"] {
-            assert!(Rule::parse(bad).is_err(), "{bad}");
+            assert!(RackRule::from_str(bad).is_err(), "{bad}");
+        }
+        for bad in ["advertised_grpc = 'a:0'", "advertised_rest = '::'", "broker_racks = ['a']"] {
+            let file = Some(("gate.toml".to_owned(), format!("[fleet]\n{bad}")));
+            let error = Layers { file, ..Layers::default() }.load().expect_err(bad).to_string();
+            assert!(error.starts_with("gate.toml:2: `fleet."), "{error}");
         }
         let mut errors = Vec::new();
         fleet(|fleet| {
             fleet.cluster_id = "a b".to_owned();
             fleet.rack_id = "r".repeat(65);
             fleet.secret = "short".to_owned();
-            fleet.advertised_grpc = "host:0".to_owned();
-            fleet.advertised_rest = "0.0.0.0:80".to_owned();
-            fleet.broker_racks = vec!["nonsense".to_owned()];
             fleet.load_interval = Duration::ZERO;
             fleet.shedding_interval = Duration::ZERO;
             fleet.shedding_margin = f64::NAN;
             fleet.xds_name = "a/b".to_owned();
         })
         .validate(&mut errors);
-        assert_eq!(errors.len(), 10, "{errors:#?}");
+        assert_eq!(errors.len(), 7, "{errors:#?}");
     }
 
     #[test]
@@ -352,10 +350,10 @@ mod tests {
         ] {
             assert_eq!(read(text).as_deref(), Some(expected), "{text}");
         }
-        for bad in ["", ":1", "a:b", "a:70000", "a:1:2", "http://a", "[a]:1", "a b"] {
+        for bad in ["", ":1", "a:b", "a:70000", "a:1:2", "http://a", "[a]:1", "[::1]5", "a b"] {
             assert_eq!(read(bad), None, "{bad}");
         }
-        let both = fleet(|fleet| fleet.advertised_listener = "lb:443".to_owned());
+        let both = fleet(|fleet| fleet.advertised_listener = "lb:443".parse().expect("valid"));
         let ports = |one: Option<Advertised>| one.map(|one| one.with_port(8080));
         assert_eq!(ports(both.advertised_grpc()).as_deref(), Some("lb:443"));
         assert_eq!(ports(both.advertised_rest()).as_deref(), Some("lb:8080"));
@@ -368,9 +366,9 @@ mod tests {
         assert_eq!(config.cautions(), Vec::<String>::new());
         config.fleet.internal_load_balancing = false;
         assert_eq!(config.cautions().len(), 1);
-        config.fleet.advertised_listener = "lb.example".to_owned();
+        config.fleet.advertised_listener = "lb.example".parse().expect("valid");
         assert_eq!(config.cautions(), Vec::<String>::new());
-        config.fleet.advertised_listener.clear();
+        config.fleet.advertised_listener = "".parse().expect("valid");
         config.grpc.host = "127.0.0.1".to_owned();
         config.rest.host = "localhost".to_owned();
         assert_eq!(config.cautions(), Vec::<String>::new());

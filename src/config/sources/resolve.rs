@@ -31,7 +31,7 @@ pub(super) enum Purpose {
 
 /// What the configuration depends on besides the settings.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Context {
+pub(crate) struct Context {
     pub(super) purpose: Purpose,
     /// The control address of the `beegate dev` that has started this gateway for its cluster.
     pub(super) dev_control: Option<SocketAddr>,
@@ -85,20 +85,27 @@ pub(super) fn resolve(mut settings: Merge, context: Context) -> Result<Loaded, C
     settings.warn_of_bare_numbers();
     let mut config = settings.config().expect("every setting was checked when it was applied");
     let chosen = settings.choose_mode(&mut config);
-    if context.purpose == Purpose::Gateway {
-        settings.imply_mode(&mut config);
-    }
-    config.default_hosts(WILDCARD);
-    resolve_broker_callers(&mut config);
-    resolve_dev_cluster(&mut config, context.dev_control);
-    resolve_defaults(&mut config, &settings, context);
-    config.tracing.is_traces_endpoint = settings.has_traces_endpoint();
+    derive(&mut config, &settings, context);
     let refusal = chosen.err().or(settings.refusals(&config).into_iter().next());
     if let (Some(error), Purpose::Gateway) = (refusal, context.purpose) {
         return Err(error);
     }
     settings.warnings.extend(config.cautions());
     Ok(Loaded { config, sources: settings.sources, warnings: settings.warnings })
+}
+
+/// Sets every value that depends on others, once a mode has been chosen or left open.
+pub(crate) fn derive(config: &mut Config, settings: &Merge, context: Context) {
+    if context.purpose == Purpose::Gateway {
+        settings.imply_mode(config);
+    }
+    config.default_hosts(WILDCARD);
+    resolve_broker_callers(config);
+    resolve_dev_cluster(config, context.dev_control);
+    resolve_defaults(config, settings, context);
+    config.tracing.is_traces_endpoint = settings.has_traces_endpoint();
+    // A broker's response may be as large as the largest request.
+    config.limits.frame_size = config.limits.frame_size.max(config.grpc.max_message_size);
 }
 
 /// Describes the callers to the embedded broker. If they are its stored users, it verifies their
