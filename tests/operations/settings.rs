@@ -62,6 +62,9 @@ fn the_advice_for_an_unread_file_applies_every_such_file() {
     let advice = advice.trim_end_matches('.').replace('\'', "");
     let (_, text) = command(&folder, "--print-config", &[BROKERS, NONE, &advice]);
     assert!(text.contains("\nport = 8099 ") && text.contains("\nport = 9099 "), "{text}");
+    assert!(!error.contains("SPRING_PROFILES_ACTIVE"), "{error}");
+    folder.write("application-prod.yaml", "");
+    check(&folder, &[BROKERS, NONE], 78, &["application-prod.yaml", "SPRING_PROFILES_ACTIVE"]);
 }
 
 #[test]
@@ -95,11 +98,41 @@ fn the_environment_decides_that_springs_files_apply() {
 #[test]
 fn any_unknown_variable_stops_a_replacement_without_a_mode() {
     let folder = Folder::new();
-    for unknown in ["BEEGATE_LOGIN=oidc", "BEEGATE_AUTHOR=me", "ZEEBE_GATEWAY_LOGIN=oidc"] {
+    for unknown in [
+        "BEEGATE_LOGIN=oidc",
+        "BEEGATE_AUTHOR=me",
+        "ZEEBE_GATEWAY_LOGIN=oidc",
+        "ZEEBE_GATEWY_SECURITY_ENABLED=true",
+        "SPRING_PROFILE_ACTIVE=identity-auth",
+        "SPRING_PROFILES_ACTIV=identity-auth",
+        "SPRING_CONFIG_LOCATIONS=file:///etc/gateway.yaml",
+        "CAMUNDA_SECURTY_AUTHENTICATION_METHOD=oidc",
+        "SERVER_SLL_ENABLED=true",
+        "MANAGEMENT_SERVER_SLL_ENABLED=true",
+    ] {
         let (name, _) = unknown.split_once('=').expect("NAME=value");
         check(&folder, &[OLD_BROKERS, unknown], 78, &[name, "`authentication.mode`"]);
         check(&folder, &[OLD_BROKERS, unknown, NONE], 0, &[name]);
     }
+    folder.write("application.yaml", "spring.profile.active: identity-auth");
+    check(&folder, &[OLD_BROKERS], 78, &["spring.profile.active", "`authentication.mode`"]);
+}
+
+#[test]
+fn known_variables_of_other_programs_are_not_reported() {
+    let variables = [
+        OLD_BROKERS,
+        "CAMUNDA_CLIENT_ID=worker",
+        "ZEEBE_ADDRESS=gateway:26500",
+        "ZEEBE_HOME=/usr/local/zeebe",
+        "CAMUNDA_OPERATE_PORT=tcp://10.0.0.1:80",
+        "SERVER_SERVICE_HOST=10.0.0.2",
+        "SERVERLESS=true",
+        "SPRING_APPLICATION_JSON={}",
+        "SPRING_PROFILES_GROUP_ALL_0=gateway",
+    ];
+    let folder = Folder::new();
+    assert_eq!(command(&folder, "check", &variables), command(&folder, "check", &[OLD_BROKERS]));
 }
 
 #[test]
@@ -111,6 +144,7 @@ fn dev_ignores_the_variables_of_an_application() {
         "MANAGEMENT_SERVER_PORT=2",
         "SPRING_CONFIG_LOCATION=classpath:/",
         "JAVA_TOOL_OPTIONS=-Dserver.port=3",
+        "CAMUNDA_WORKER_THREADS=4",
     ];
     let (_, plain) = command(&folder, "--print-config dev", &[]);
     assert_eq!(command(&folder, "--print-config dev", &variables), (0, plain));

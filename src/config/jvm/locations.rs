@@ -117,6 +117,9 @@ pub(super) fn beginning_with(location: &str, stems: &[String]) -> Result<Vec<Pat
     for folder in folders(Path::new(location))?.iter().filter(|folder| folder.is_dir()) {
         match folder.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>) {
             Ok(entries) => paths.extend(entries.iter().map(std::fs::DirEntry::path)),
+            Err(error) if !folder.join(".").exists() => {
+                return Err(format!("{}: {error}", folder.display()));
+            }
             // A folder that cannot be listed may still let its files be opened.
             Err(_) => {
                 let names = stems.iter().flat_map(|stem| Name::all(stem));
