@@ -26,12 +26,6 @@ pub fn decode(bytes: &[u8]) -> Result<String, String> {
     Ok(text.into_owned())
 }
 
-/// The text without the bytes that [`decode`] refuses, for callers that look only for ASCII: the
-/// blocks of PEM, or the words that show whether a broken file is meant for beegate.
-pub fn legible(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).replace(['\0', '\u{feff}', char::REPLACEMENT_CHARACTER], "")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -59,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn other_encodings_are_refused_with_the_line_and_stay_legible() {
+    fn other_encodings_are_refused_with_the_line() {
         let appended = [b"a = 1\n", &utf16("port = 1", u16::to_le_bytes)[..]].concat();
         for (bytes, line) in [
             (b"a = 1\nport = \"\xfc\"\n".to_vec(), 2),
@@ -69,7 +63,6 @@ mod tests {
             (b"\xff\xfep\0o\0r\0t".to_vec(), 1),
         ] {
             assert_eq!(decode(&bytes), Err(format!("line {line} is not UTF-8: save it as UTF-8")));
-            assert!(legible(&bytes).contains("port"), "{bytes:x?}");
         }
     }
 }

@@ -31,7 +31,7 @@ pub use beegate_model::CamundaVersion;
 pub use claim_path::ClaimPath;
 pub use config::{Config, DEFAULTS};
 pub use convert::{Converted, convert};
-pub use encoding::{decode, legible};
+pub use encoding::decode;
 pub use entry::Entry;
 pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;

@@ -11,7 +11,7 @@ const V8_9: &str = "[broker]\ncamunda_version = '8.9'";
 const V8_10: &str = "[broker]\ncamunda_version = '8.10'";
 const ORDERED: &str = "broker.output_mappings = 'ordered'";
 const SITE: &str = "title = 'Site'\n[params]\ncamunda_version = '7.20'";
-const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data', new_key = 1 }
+const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data' }
     cluster.initial_contact_points = '127.0.0.1:1'\nauthentication.mode = 'basic'";
 const CASES: &str = r#"{"testCases": [{"name": "starts", "instructions": [{
     "type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": {"processDefinitionId": "p"}
@@ -30,7 +30,8 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", V8_8)], ".", ".", Ok(("8.8", "in a/config.toml:2"))),
     (&[("a", V8_8), (".", V8_9)], ".", "a/models/p.bpmn a/models", Ok(("8.8", "in a/config.toml"))),
     (&[("a", V8_8), ("b", "camunda_version = 1")], "b", "../a", Ok(("8.8", "repo/a/config.toml"))),
-    (&[("b", V8_8)], "b", "../a", Ok(("8.10", ""))),
+    (&[("b", V8_8)], "b", "../a --camunda 8.9", Ok(("8.9", ""))),
+    (&[("b", V8_10)], "b", "../a", Ok(("8.10", ""))),
     (&[("a", "[grpc]\nport = 1"), (".", V8_8)], "a/models", ".", Ok(("8.8", "repo/config.toml:2"))),
     (&[("..", V8_8)], "a", ".", Ok(("8.10", ""))),
     (&[("a", V8_8), (".", SITE)], "a", ".", Ok(("8.8", "in config.toml:2"))),
@@ -45,17 +46,19 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "broker.camunda_version = '8.8.3'")], "a", ".", Ok(("8.8", "in config.toml:1"))),
     // What it refuses.
     (&[("a", ORDERED), (".", V8_8)], ".", "a", Err("needs its own `camunda_version`")),
+    (&[("b", V8_8)], "b", "../a", Err("outside the project of config.toml:2")),
     (&[(".", SITE)], "a", ".", Err("--config /dev/null")),
+    (&[(".", "[test]\nport = 1")], "a", ".", Err("--config /dev/null")),
+    (&[(".", "not TOML")], "a", ".", Err("--config /dev/null")),
     (&[("a", "[broker]\ncamunda_version = 8.1")], "a", ".", Err("config.toml:2")),
     (&[("a", "[broker]\ncamunda_version = 8")], "a", ".", Err("config.toml:2")),
     (&[("a", "[broker]\ncamunda_version = '8.88'")], "a", ".", Err("config.toml:2")),
     (&[("a", "[broker]\ncamunda_version = '8.8")], "a", ".", Err("config.toml:2")),
-    (&[("a", "camunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
-    (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
-    (&[("a", "broker.camunda_version = 8.8\n[dev]\ncamunda_version = 8.9")], "a", ".", Err("below `[broker]`")),
-    (&[("a", "[brokers]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
-    (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("below `[broker]`")),
-    (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("write `camunda_version`")),
+    (&[("a", "camunda_version = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
+    (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
+    (&[("a", "[brokers]\ncamunda_version = '8.8'")], "a", ".", Err("mean `broker`")),
+    (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("config.toml:1")),
+    (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
     (&[("a", "[broker]\noutput_mapping = 'ordered'")], "a", ".", Err("output_mappings")),
     (&[("a", "\nbroker.output_mappings = 1"), (".", V8_8)], ".", "a", Err("a/config.toml:2")),
 ];
@@ -182,6 +185,18 @@ fn a_submodule_follows_the_folder_around_it() {
     }
 }
 
+#[test]
+fn a_worktree_does_not_follow_the_folder_around_it() {
+    let folder = services(&[(".", V8_8)]);
+    folder.write("a/.git", "gitdir: ../.git/worktrees/a\n");
+    folder.write(".git/worktrees/a/commondir", "../..\n");
+    for command in ["check", "test"] {
+        let inside = Path::new(folder.path()).join("a");
+        let (code, out, err) = run(beegate().current_dir(inside).args([command, "."]));
+        assert!(code == 0 && out.contains("for Camunda 8.10"), "{command}: {out}{err}");
+    }
+}
+
 #[cfg(unix)]
 #[test]
 fn a_linked_model_belongs_to_the_project_that_has_the_link() {
@@ -239,6 +254,9 @@ fn dev_follows_the_project_that_it_watches() {
             run_in(&[("a", V8_8), ("b", V8_9)], directory, &Vec::from_iter(line.split(' ')));
         assert!(output.contains(expected), "`{line}` in {directory}: {output}");
     }
+    let line = ["--print-config", "dev", "--ephemeral", "--watch=../a"];
+    let (_, output) = run_in(&[("b", V8_9)], "b", &line);
+    assert!(output.contains("camunda_version = \"8.9\""), "{output}");
     let folder = services(&[("a", V8_8), ("b", V8_9)]);
     let line = "--print-config dev --watch a --watch b";
     expect(&folder, line, 78, "b/config.toml:2 differs from a/config.toml:2");
@@ -254,8 +272,8 @@ fn the_release_comes_with_its_exceptions_and_nothing_else() {
         ("rest.reject_unknown_fields", "false"),
     ];
     let folder = Folder::new();
-    let file = Some(folder.write("config.toml", CONFIG).into());
-    let release = beegate::config::Loader { file, ..Default::default() }.project_release(&[]);
+    let file = folder.write("config.toml", CONFIG);
+    let release = beegate::config::Loader::default().project_release(file.as_ref());
     assert_eq!(release.unwrap().settings, settings.map(|(key, value)| (key.into(), value.into())));
 
     for (directory, option) in [("a", "--ephemeral"), ("a/models", "--json")] {
@@ -265,6 +283,15 @@ fn the_release_comes_with_its_exceptions_and_nothing_else() {
         assert!(!printed.contains("partitions = 77"), "{printed}");
         assert!(!printed.contains("using the release"), "only the JSON is expected: {printed}");
     }
+}
+
+#[test]
+fn dev_takes_its_settings_from_one_file() {
+    const OUTER: &str = "broker.camunda_version = 8.8\nbroker.input_mappings = 'ordered'";
+    let line = ["--print-config", "dev", "--ephemeral"];
+    let (_, printed) = run_in(&[("a", V8_9), (".", OUTER)], "a/models", &line);
+    assert!(printed.contains("camunda_version = \"8.9\""), "{printed}");
+    assert!(printed.contains("input_mappings = \"combined\""), "{printed}");
 }
 
 #[test]

@@ -200,6 +200,7 @@ fn by_version(
     let mut by_default = Vec::new();
     for (at, model) in models.iter().enumerate() {
         let found = releases.of(&model.path)?;
+        releases.refuse_ambiguous(&model.path, &found)?;
         groups.entry(found.version.release()).or_insert((found.version, Vec::new())).1.push(at);
         if found.source == Source::Default {
             by_default.push(&model.path);

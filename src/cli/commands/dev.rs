@@ -175,14 +175,13 @@ impl DevArguments {
             defaults,
             fixed,
             member: self.member.clone(),
-            ignores_default_file: self.ephemeral,
             is_ephemeral: self.ephemeral,
             dev_control: self.control,
         }
     }
 
-    /// The release of the watched models or the working directory, with its settings, unless the
-    /// loader finds it by itself.
+    /// The release of the watched models, or else of the working directory, with its settings. It is
+    /// empty if the loader reads that file anyway.
     pub(crate) fn project_settings(
         &self,
         loader: &Loader,
@@ -191,11 +190,15 @@ impl DevArguments {
         let found = models::find(&self.watch).unwrap_or_default();
         let files = found.iter().map(|(path, _)| path.as_path());
         let otherwise = self.watch.first().map_or(Path::new("."), PathBuf::as_path);
-        let release = Releases::new(loader).common(files, otherwise)?;
+        let mut releases = Releases::new(loader);
+        let mut release = releases.common(files, otherwise)?;
+        if release.file.is_none() {
+            release = releases.of(".".as_ref())?;
+        }
         // A test harness may take the first line of both outputs for the JSON.
         let is_quiet = self.is_member() || self.prints_json();
         let Some(name) = &release.file else { return Ok(Vec::new()) };
-        if loader.path() == Path::new(name) {
+        if !self.ephemeral && loader.path() == Path::new(name) {
             return Ok(Vec::new());
         }
         if !is_quiet && matches!(release.source, Source::File { .. }) {

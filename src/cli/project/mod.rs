@@ -17,13 +17,22 @@ pub(crate) const CONFIG_FILE: &str = "config.toml";
 /// The real path of the project that has this file or folder.
 #[cfg(feature = "broker")]
 pub(crate) fn root_of(path: &Path) -> Option<PathBuf> {
-    let is_root = |folder: &&Path| is_declared(folder) || folder.join(".git").exists();
+    let is_root = |folder: &&Path| is_declared(folder) || is_repository(folder);
     absolute(path).ancestors().find(is_root).map(resolved)
 }
 
 /// Whether the folder has a `config.toml`. A broken link shows that it is meant to have one.
 pub(crate) fn is_declared(folder: &Path) -> bool {
     folder.join(CONFIG_FILE).symlink_metadata().is_ok_and(|entry| !entry.is_dir())
+}
+
+/// Whether the folder is the root of a Git repository, or of one of its worktrees. A submodule is
+/// part of the repository around it.
+fn is_repository(folder: &Path) -> bool {
+    let git = folder.join(".git");
+    let Ok(link) = std::fs::read_to_string(&git) else { return git.exists() };
+    // Both have a file that names their Git directory, but only a worktree's has `commondir`.
+    folder.join(link.trim().trim_prefix("gitdir: ")).join("commondir").exists()
 }
 
 /// The path without `..`. Its links stay, so that a file belongs to the project that links to it.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::{CONFIG_FILE, absolute, is_declared};
+use super::{CONFIG_FILE, absolute, is_declared, is_repository};
 use crate::output::{print, printable, warn};
 use beegate_config::{ConfigError, Loader, ProjectRelease, Source};
 use beegate_runtime::os::NULL_DEVICE;
@@ -76,12 +76,33 @@ impl<'a> Releases<'a> {
         Err(ConfigError::Unreadable { name: file.display().to_string(), cause })
     }
 
+    /// Refuses the default release for a path if the working directory names another one. The user
+    /// may mean either.
+    pub(crate) fn refuse_ambiguous(
+        &mut self,
+        path: &Path,
+        release: &ProjectRelease,
+    ) -> Result<(), ConfigError> {
+        // An invalid file there is no error, because it is not this path's.
+        if release.source == Source::Default
+            && let Ok(here) = self.of(".".as_ref())
+            && here.version != release.version
+        {
+            let cause = format!(
+                "it names no release, and is outside the project of {}; choose one with --camunda \
+                 or --config, or in a {CONFIG_FILE} above it",
+                here.source
+            );
+            return Err(ConfigError::Unreadable { name: path.display().to_string(), cause });
+        }
+        Ok(())
+    }
+
     fn read(&mut self, file: &Path) -> Result<ProjectRelease, ConfigError> {
         if let Some(release) = self.read.get(file) {
             return Ok(release.clone());
         }
-        let loader = Loader { file: Some(file.to_owned()), ..self.loader.clone() };
-        let release = loader.project_release(&[])?;
+        let release = self.loader.project_release(file)?;
         self.read.insert(file.to_owned(), release.clone());
         Ok(release)
     }
@@ -95,8 +116,7 @@ fn files_above(path: &Path) -> Vec<PathBuf> {
         if is_declared(folder) {
             files.push(folder.strip_prefix(&here).unwrap_or(folder).join(CONFIG_FILE));
         }
-        // In a submodule, `.git` is a file.
-        if folder.join(".git").is_dir() {
+        if is_repository(folder) {
             break;
         }
     }

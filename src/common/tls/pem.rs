@@ -149,11 +149,11 @@ pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
 /// Every block of a file that is not commented out with `#`.
 fn blocks(bytes: &[u8]) -> Result<Vec<Pem>, PemError> {
     // Not `decode`: a chain that was joined from several files may have several encodings.
-    let mut legible = beegate_config::legible(bytes);
-    // Text that was copied from a web page may have invisible characters.
-    legible.retain(|c| c.is_ascii());
+    // Text that was copied from a web page may also have invisible characters.
+    let is_kept = |byte: &&u8| byte.is_ascii() && **byte != 0;
+    let ascii = String::from_iter(bytes.iter().filter(is_kept).map(|byte| char::from(*byte)));
     let mut text = String::new();
-    for line in legible.split(['\r', '\n']).map(str::trim) {
+    for line in ascii.split(['\r', '\n']).map(str::trim) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }

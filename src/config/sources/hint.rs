@@ -32,6 +32,12 @@ pub(super) fn nearest<'a>(path: &str, keys: &'a [String]) -> Option<&'a str> {
     if let Some(key) = similar(path, namesakes.copied()) {
         return Some(key);
     }
+    // A key whose table's header is missing.
+    if table.is_empty()
+        && let [key] = Vec::from_iter(keys.iter().filter(|key| split(key).1 == name))[..]
+    {
+        return Some(key);
+    }
     if MODE_SYNONYMS.contains(&name) {
         return siblings.clone().find(|key| split(key).1 == "mode");
     }
@@ -83,6 +89,7 @@ mod tests {
             ("authentication.type", Some("authentication.mode")),
             ("broker.partition_count", Some("broker.partitions")),
             ("rest.tls.certificate_file", Some("rest.tls.certificate_chain_file")),
+            ("camunda_version", Some("broker.camunda_version")),
             ("authentication.enabled", None),
             ("log.type", None),
             ("port", None),

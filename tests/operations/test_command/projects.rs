@@ -125,6 +125,16 @@ fn a_copy_adds_no_coverage() {
 }
 
 #[test]
+fn a_copy_in_another_project_has_its_own_coverage() {
+    let folder = project("10");
+    folder.write("twin/config.toml", "");
+    folder.write("twin/p.bpmn", &script("p", "10"));
+    let (code, all) = report(folder.path(), &[]);
+    assert_eq!(code, 0, "{all:#}");
+    assert_has(&all["coverage"].to_string(), &["src/p.bpmn", "twin/p.bpmn"]);
+}
+
+#[test]
 fn a_mock_takes_exponents_and_a_failure_names_a_binding_that_bypasses_it() {
     let folder = project("0");
     folder.write("src/q.bpmn", &script("q", "1"));
@@ -175,6 +185,7 @@ fn a_folder_with_a_config_toml_is_a_project_of_its_own() {
     folder.write("test/config.toml", "");
     let (code, out, _) = run(&mut test_in(folder.path(), &["test"]));
     assert!(code == 1 && out.contains("no model for it is in"), "{out}");
+    assert_has(&out, &["put a config.toml at the project's root"]);
     folder.write("test/p.bpmn", &script("p", "10"));
     assert_eq!(report(folder.path(), &["--strict", "test"]).0, 0);
     let (code, all) = report(folder.path(), &["--strict"]);
@@ -207,6 +218,9 @@ fn ignored_files_count_only_if_they_are_named() {
     folder.write("gen/more/q.bpmn", &script("q", "1"));
     let (code, all) = report(folder.path(), &["--strict"]);
     assert_eq!((code, &all["passed"]), (0, &json!(1)), "{all:#}");
+    folder.write("gen/p.json", &case("a build's copy", &[create("p")]));
+    let (_, _, err) = run(&mut test_in(folder.path(), &[]));
+    assert!(err.contains("q.json is skipped") && !err.contains("p.json"), "{err}");
     assert_eq!(report(folder.path(), &[".", "gen/more"]).1["passed"], 2);
     assert_eq!(run(&mut test_in(folder.path(), &[".", "gen"])).0, 2);
 }

@@ -87,8 +87,9 @@ impl CaseFile {
     /// `None` if it is some other JSON file.
     pub(super) fn parse(path: PathBuf, content: &[u8], is_named: bool) -> Option<Self> {
         let text = beegate_config::decode(content);
-        let legible = text.clone().unwrap_or_else(|_| beegate_config::legible(content));
-        let is_case_file = looks_like_cases(&path, &legible, is_named);
+        // Cases in an unsupported encoding must fail the run, instead of being skipped.
+        let lossy = |_| String::from_utf8_lossy(content).replace('\0', "");
+        let is_case_file = looks_like_cases(&path, &text.clone().unwrap_or_else(lossy), is_named);
         is_case_file.then(|| Self { path, cases: text.and_then(|text| parse_cases(&text)) })
     }
 }

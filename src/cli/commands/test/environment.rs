@@ -84,7 +84,7 @@ fn names_a_saas_cluster() -> bool {
             && [".properties", ".yaml", ".yml"].iter().any(|end| name.ends_with(end))
     });
     settings.flat_map(|entry| std::fs::read(entry.path())).any(|content| {
-        let text = beegate_config::legible(&content).to_lowercase().replace(['-', '_'], "");
+        let text = String::from_utf8_lossy(&content).to_lowercase().replace(['-', '_'], "");
         ["zeebe", "cloud", "clusterid"].iter().all(|word| text.contains(word))
     })
 }

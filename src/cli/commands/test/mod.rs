@@ -42,7 +42,7 @@ use crate::error::{CallError, execute, optional};
 use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::releases::{Releases, print_source};
-use beegate_config::Loader;
+use beegate_config::{ConfigError, Loader};
 use beegate_runtime::os::NULL_DEVICE;
 use broker::Broker;
 use cases::Case;
@@ -158,8 +158,11 @@ fn start(arguments: &TestArguments, loader: &Loader) -> Result<(Broker, Project)
     let project = arguments.project()?;
     let mut loader = loader.clone();
     if loader.file.is_none() {
-        let release = Releases::new(&loader).common(project.own_files(), &arguments.paths[0]);
-        let release = release.map_err(|error| CallError::Failed(error.to_string()))?;
+        let failed = |error: ConfigError| CallError::Failed(error.to_string());
+        let first = project.own_files().next().unwrap_or(&arguments.paths[0]);
+        let mut releases = Releases::new(&loader);
+        let release = releases.common(project.own_files(), first).map_err(failed)?;
+        releases.refuse_ambiguous(first, &release).map_err(failed)?;
         print_source(&release, arguments.json);
         loader.overrides.extend(release.settings);
         // The broker would look in the working directory, which may be another project's.

@@ -8,7 +8,7 @@ use ignore::gitignore::Gitignore;
 use super::cases::CaseFile;
 use super::failure::listed;
 use crate::error::CallError;
-use crate::output::warn;
+use crate::output::{printable, warn};
 use crate::project::models::{self, Model, resolved};
 use crate::project::watch::Stamps;
 use crate::project::{is_declared, root_of};
@@ -75,6 +75,7 @@ impl Project {
                 .files
                 .extend(file.filter(|file| file.cases.is_ok() || !matches(excluded, &file.path)));
         }
+        project.report_ignored_cases(paths, excluded);
         project.add_models(excluded, |_| true)?;
         let named = project.models.len();
         project.add_surroundings(paths, excluded);
@@ -82,6 +83,24 @@ impl Project {
         let conflict =
             project.models[..named].iter().find_map(|file| project.conflicts(file).next());
         conflict.map_or(Ok(project), |conflict| Err(CallError::Failed(conflict)))
+    }
+
+    /// Names the files of cases that `.gitignore` hides, except a build's copies of those that run.
+    fn report_ignored_cases(&self, paths: &[PathBuf], excluded: &Gitignore) {
+        let found = BTreeSet::from_iter(self.files.iter().filter_map(|file| file.path.file_name()));
+        // What is ignored need not be readable.
+        for entry in paths.iter().flat_map(|root| models::walker(root).build().flatten()) {
+            let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
+            if is_json(path)
+                && !found.contains(entry.file_name())
+                && !matches(excluded, path)
+                && let Ok(content) = std::fs::read(path)
+                && CaseFile::parse(path.to_owned(), &content, false).is_some()
+            {
+                let file = printable(&path.display().to_string());
+                warn(format!("{file} is skipped, because .gitignore lists it; name it to run it"));
+            }
+        }
     }
 
     /// Adds the rest of the paths' projects, without the projects inside them.
@@ -117,11 +136,12 @@ impl Project {
         self.definitions.get(id).into_iter().flatten().map(|index| &self.models[*index])
     }
 
-    /// Whether a file only repeats a model that was found before it.
+    /// Whether a file only repeats a model of its project that was found before it.
     pub(super) fn is_repetition(&self, file: &ModelFile) -> bool {
         let Some(id) = file.outline.ids.first() else { return false };
         let mut earlier = self.defining(id).take_while(|other| other.location != file.location);
-        earlier.any(|other| !other.is_excluded && !other.differs_from(file))
+        earlier
+            .any(|other| other.root == file.root && !other.is_excluded && !other.differs_from(file))
     }
 
     /// The files that define an id, or would without an error. That must not let an older copy

@@ -165,7 +165,8 @@ impl<'a> Suite<'a> {
         if plan.models.is_empty() {
             let places = self.project.places();
             cause.push(format!(
-                "no model for it is in {places}; name its file or folder if it is ignored or elsewhere"
+                "no model for it is in {places}; name its file or folder if it is ignored or \
+                 elsewhere, or put a config.toml at the project's root"
             ));
         }
         cause.extend(plan.models.iter().copied().filter(is_rejected).map(rejection));
