@@ -22,7 +22,7 @@ async fn the_first_requests_get_string_keys_and_the_newest_version() {
 #[tokio::test]
 async fn ephemeral_brokers_are_isolated_and_end_with_their_input() {
     let folder = Folder::new();
-    folder.write("config.toml", "[another_program]");
+    folder.write("config.toml", "authentication.mode = 'oidc'");
     let start = || {
         let mut command = beegate();
         command.env("BEEGATE_GRPC_PORT", "1").env("BEEGATE_BROKER_DATA", folder.path());
