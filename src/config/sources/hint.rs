@@ -32,8 +32,9 @@ pub(super) fn nearest<'a>(path: &str, keys: &'a [String]) -> Option<&'a str> {
     if let Some(key) = similar(path, namesakes.copied()) {
         return Some(key);
     }
-    // A key whose table's header is missing.
+    // A key whose table's header is missing. A single word, such as `http`, may mean anything.
     if table.is_empty()
+        && name.contains('_')
         && let [key] = Vec::from_iter(keys.iter().filter(|key| split(key).1 == name))[..]
     {
         return Some(key);
