@@ -61,6 +61,11 @@ impl Entry {
         Reverse((JobTimeouts::is_recent((now - self.last).0, self.timeout.0), self.count))
     }
 
+    /// Whether `doctor` would name it, so that it matters if another gateway has finished it.
+    fn is_hanging(&self, now: Millis) -> bool {
+        self.count > 1 && JobTimeouts::is_recent((now - self.last).0, self.timeout.0)
+    }
+
     fn report(&self, key: Key, now: Millis) -> JobTimeouts {
         JobTimeouts {
             job_key: key.to_string(),
@@ -119,14 +124,14 @@ impl Timeouts {
         self.0.retain(|(_, own), _| *own != physical_tenant);
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+    pub(super) fn any_hangs(&self, now: Millis) -> bool {
+        self.0.values().any(|entry| entry.is_hanging(now))
     }
 
-    /// The jobs that are closest to a warning or a limit.
-    pub(super) fn counted(&self, now: Millis) -> Vec<CountedJob> {
-        let mut entries = Vec::from_iter(&self.0);
-        entries.sort_by_key(|(_, entry)| (entry.rank(now), Reverse(entry.last)));
+    /// The jobs that keep timing out, those with the most timeouts first.
+    pub(super) fn hanging(&self, now: Millis) -> Vec<CountedJob> {
+        let mut entries = Vec::from_iter(self.0.iter().filter(|(_, entry)| entry.is_hanging(now)));
+        entries.sort_by_key(|(_, entry)| Reverse((entry.count, entry.last)));
         let job = |(&(key, physical_tenant), entry): (&(Key, TenantId), &Entry)| CountedJob {
             key,
             physical_tenant,

@@ -46,14 +46,14 @@ impl Ledger {
         (self.timeouts.of(key, physical_tenant, failure_state, now), traced)
     }
 
-    /// Whether any job has a count of timeouts.
-    pub fn has_counts(&self) -> bool {
-        !self.timeouts.is_empty()
+    /// Whether there are any [`Self::counted_jobs`].
+    pub fn has_hanging_jobs(&self, now: Millis) -> bool {
+        self.timeouts.any_hangs(now)
     }
 
     /// The jobs to ask the other gateways about.
     pub fn counted_jobs(&self, now: Millis) -> Vec<CountedJob> {
-        self.timeouts.counted(now)
+        self.timeouts.hanging(now)
     }
 
     /// Ends the counts of jobs that have had a result at another gateway.
