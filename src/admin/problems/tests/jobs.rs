@@ -181,6 +181,9 @@ fn a_hanging_job_is_named_beside_the_other_problem_of_its_type() {
             &["breaker_open", "jobs_timing_out"],
         ),
     ];
+    let beside_standstill = Gateway::new().after(60, scenarios[0].0);
+    let named = beside_standstill.iter().find(|it| it.kind == "jobs_timing_out");
+    assert_eq!(named.map(|it| it.severity), Some(Severity::Notice));
     for (scenario, expected) in scenarios {
         let mut problems = Gateway::new().after(60, scenario);
         problems.sort_by(|a, b| a.kind.cmp(&b.kind));
