@@ -11,7 +11,7 @@ use http::Method;
 use serde_json::Value;
 
 use super::event_stream;
-use super::instance_choice::{self, Among};
+use super::instance_choice::{Among, default_tenant, find};
 use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
 use crate::output::{escaped, printable};
@@ -87,7 +87,7 @@ async fn with_keys(
 ) -> Result<EventsArguments, CallError> {
     for id in &arguments.business_id {
         let client = arguments.admin.rest_client(arguments.rest_address.as_deref(), loader)?;
-        arguments.instance.push(instance_choice::find(id, Among::All, None, &client).await?.0);
+        arguments.instance.push(find(id, Among::All, default_tenant(), &client).await?.0);
     }
     Ok(arguments)
 }

@@ -70,7 +70,7 @@ impl SomeInstances {
 }
 
 /// The tenant of the environment. Another tenant may use the same business id.
-fn default_tenant() -> Option<String> {
+pub(super) fn default_tenant() -> Option<String> {
     TenantOption::default().named()
 }
 
