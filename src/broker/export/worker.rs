@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
@@ -20,6 +20,8 @@ use beegate_runtime::os;
 
 /// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
+/// How often a lasting failure is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of queued engine records that are exported together.
 const BATCH: usize = 1000;
 /// Size of the records that are converted to JSON at a time. In the queue they share their variables.
@@ -161,6 +163,7 @@ impl Worker {
 
     /// Retries until the records are accepted or the broker shuts down.
     fn deliver(&mut self, mut records: &[Exported]) -> bool {
+        let mut logged: Option<Instant> = None;
         while !records.is_empty() {
             let closing = self.shared.closing.load(Ordering::Relaxed);
             if !self.mode.is_paused() {
@@ -171,13 +174,16 @@ impl Worker {
                             .skipped
                             .fetch_add(self.target.take_skipped(), Ordering::Relaxed);
                         if self.shared.failure().take().is_some() {
+                            logged = None;
                             event!(Info, "export_goes_on", to = self.name.origin());
                         }
                         continue;
                     }
                     Err(failure) => {
-                        let summary = failure.summary();
-                        if self.shared.failure().replace(summary.clone()) != Some(summary) {
+                        *self.shared.failure() = Some(failure.summary());
+                        // Only the log has a server's response, which may change.
+                        if logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
+                            logged = Some(Instant::now());
                             event!(
                                 Warn,
                                 "export_failed",

@@ -15,8 +15,8 @@ const KEY_MAX: usize = 255;
 pub struct IdempotencyKey([u8; 32]);
 
 impl IdempotencyKey {
-    /// Derives the key of a principal's command. That of a message or signal also covers its
-    /// content, so that one order number can serve for a creation and for all its messages.
+    /// Derives the key of a principal's command. Except for a creation, it also covers
+    /// the content, so that one order number can serve for a creation and for all its messages.
     ///
     /// # Errors
     /// [`GatewayError::InvalidArgument`] for a key that is empty, too long or not visible ASCII.
