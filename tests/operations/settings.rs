@@ -113,6 +113,8 @@ fn any_unknown_variable_stops_a_replacement_without_a_mode() {
         let (name, _) = unknown.split_once('=').expect("NAME=value");
         check(&folder, &[OLD_BROKERS, unknown], 78, &[name, "`authentication.mode`"]);
         check(&folder, &[OLD_BROKERS, unknown, NONE], 0, &[name]);
+        let api = "BEEGATE_REST_READS_FROM=http://camunda:8080";
+        check(&folder, &[OLD_BROKERS, unknown, api], 0, &[name, "mode: cluster"]);
     }
     folder.write("application.yaml", "spring.profile.active: identity-auth");
     check(&folder, &[OLD_BROKERS], 78, &["spring.profile.active", "`authentication.mode`"]);
@@ -128,6 +130,10 @@ fn known_variables_of_other_programs_are_not_reported() {
         "CAMUNDA_OPERATE_PORT=tcp://10.0.0.1:80",
         "SERVER_SERVICE_HOST=10.0.0.2",
         "SERVERLESS=true",
+        "CAMUNDA_OPERATE_BASE_URL=http://operate",
+        "CAMUNDA_OPTIMIZE_BASE_URL=http://optimize",
+        "CAMUNDA_MONITORING_API_ADDRESS=http://gateway:9600",
+        "ZEEBE_GATEWAY_URL=http://gateway:26500",
         "SPRING_APPLICATION_JSON={}",
         "SPRING_PROFILES_GROUP_ALL_0=gateway",
     ];
