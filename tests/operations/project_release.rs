@@ -47,6 +47,7 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     // What it refuses.
     (&[("a", ORDERED), (".", V8_8)], ".", "a", Err("needs its own `camunda_version`")),
     (&[("b", V8_8)], "b", "../a", Err("outside the project of config.toml:2")),
+    (&[("b", ORDERED)], "b", "../a", Err("outside the project of config.toml")),
     (&[(".", SITE)], "a", ".", Err("--config /dev/null")),
     (&[(".", "[test]\nport = 1")], "a", ".", Err("--config /dev/null")),
     (&[(".", "not TOML")], "a", ".", Err("--config /dev/null")),
@@ -189,7 +190,6 @@ fn a_submodule_follows_the_folder_around_it() {
 fn a_worktree_does_not_follow_the_folder_around_it() {
     let folder = services(&[(".", V8_8)]);
     folder.write("a/.git", "gitdir: ../.git/worktrees/a\n");
-    folder.write(".git/worktrees/a/commondir", "../..\n");
     for command in ["check", "test"] {
         let inside = Path::new(folder.path()).join("a");
         let (code, out, err) = run(beegate().current_dir(inside).args([command, "."]));

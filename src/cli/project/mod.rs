@@ -26,13 +26,9 @@ pub(crate) fn is_declared(folder: &Path) -> bool {
     folder.join(CONFIG_FILE).symlink_metadata().is_ok_and(|entry| !entry.is_dir())
 }
 
-/// Whether the folder is the root of a Git repository, or of one of its worktrees. A submodule is
-/// part of the repository around it.
+/// Whether the folder is the root of a Git repository, a worktree or a submodule.
 fn is_repository(folder: &Path) -> bool {
-    let git = folder.join(".git");
-    let Ok(link) = std::fs::read_to_string(&git) else { return git.exists() };
-    // Both have a file that names their Git directory, but only a worktree's has `commondir`.
-    folder.join(link.trim().trim_prefix("gitdir: ")).join("commondir").exists()
+    folder.join(".git").exists()
 }
 
 /// The path without `..`. Its links stay, so that a file belongs to the project that links to it.

@@ -76,7 +76,7 @@ impl<'a> Releases<'a> {
         Err(ConfigError::Unreadable { name: file.display().to_string(), cause })
     }
 
-    /// Refuses the default release for a path if the working directory names another one. The user
+    /// Refuses the default release for a path if the working directory has other settings. The user
     /// may mean either.
     pub(crate) fn refuse_ambiguous(
         &mut self,
@@ -86,12 +86,13 @@ impl<'a> Releases<'a> {
         // An invalid file there is no error, because it is not this path's.
         if release.source == Source::Default
             && let Ok(here) = self.of(".".as_ref())
-            && here.version != release.version
+            && (here.version != release.version
+                || (release.file.is_none() && !here.agrees_with(release)))
         {
             let cause = format!(
-                "it names no release, and is outside the project of {}; choose one with --camunda \
-                 or --config, or in a {CONFIG_FILE} above it",
-                here.source
+                "it names no release, and is outside the project of {}; choose its settings with \
+                 --config, or in a {CONFIG_FILE} above it, or only its release with --camunda",
+                origin(&here)
             );
             return Err(ConfigError::Unreadable { name: path.display().to_string(), cause });
         }
@@ -116,11 +117,16 @@ fn files_above(path: &Path) -> Vec<PathBuf> {
         if is_declared(folder) {
             files.push(folder.strip_prefix(&here).unwrap_or(folder).join(CONFIG_FILE));
         }
-        if is_repository(folder) {
+        if is_repository(folder) && !is_submodule(folder) {
             break;
         }
     }
     files
+}
+
+/// A submodule's `.git` is a file that names a folder below `modules` in the repository around it.
+fn is_submodule(folder: &Path) -> bool {
+    std::fs::read_to_string(folder.join(".git")).is_ok_and(|link| link.contains("/modules/"))
 }
 
 fn unknown_release(path: &Path, error: &ConfigError) -> ConfigError {
