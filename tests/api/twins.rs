@@ -102,12 +102,14 @@ async fn compare(authentication: fn(&mut Config), expected_statuses: &[u16]) {
 
 /// Whether a key applies to the call. The brokers themselves refuse the copy of a message with an id.
 fn takes_claim(pair: &Pair) -> bool {
-    let has = |field| {
-        pair.message.get(field).is_some_and(|it| !["0", "\"\""].contains(&&*it.to_string()))
-    };
+    let has_id = pair.message.get("messageId").is_some_and(|id| id != "");
+    let time_to_live = pair.message.get("timeToLive").and_then(Value::as_i64);
     match pair.rpc {
-        "PublishMessage" => !(has("messageId") && has("timeToLive")),
-        rpc => rpc.starts_with("Create") || rpc == "BroadcastSignal",
+        // The default of `idempotency.ttl`.
+        "PublishMessage" => !has_id || time_to_live < Some(600_000),
+        rpc => {
+            rpc.starts_with("Create") || ["BroadcastSignal", "EvaluateConditional"].contains(&rpc)
+        }
     }
 }
 
