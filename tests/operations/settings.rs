@@ -121,6 +121,16 @@ fn any_unknown_variable_stops_a_replacement_without_a_mode() {
 }
 
 #[test]
+fn an_empty_list_of_apis_does_not_open_a_replacement() {
+    let folder = Folder::new();
+    folder.write("config.toml", "rest.reads_from = ['http://camunda:8080']");
+    for empty in ["", ",", "[]"] {
+        let variable = format!("BEEGATE_REST_READS_FROM={empty}");
+        check(&folder, &[OLD_BROKERS, &variable], 78, &["BEEGATE_REST_READS_FROM", "is empty"]);
+    }
+}
+
+#[test]
 fn known_variables_of_other_programs_are_not_reported() {
     let variables = [
         OLD_BROKERS,
@@ -133,7 +143,7 @@ fn known_variables_of_other_programs_are_not_reported() {
         "CAMUNDA_OPERATE_BASE_URL=http://operate",
         "CAMUNDA_OPTIMIZE_BASE_URL=http://optimize",
         "CAMUNDA_MONITORING_API_ADDRESS=http://gateway:9600",
-        "ZEEBE_GATEWAY_URL=http://gateway:26500",
+        "ZEEBE_GATEWAY_URL=gateway:26500",
         "SPRING_APPLICATION_JSON={}",
         "SPRING_PROFILES_GROUP_ALL_0=gateway",
     ];
