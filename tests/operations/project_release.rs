@@ -187,9 +187,17 @@ fn a_submodule_follows_the_folder_around_it() {
 }
 
 #[test]
+fn a_stale_model_in_a_submodule_is_not_tested_silently() {
+    let folder = services(&[("a", V8_8)]);
+    folder.write("a/tests/fixtures/.git", "gitdir: ../../../.git/modules/fixtures");
+    folder.write("a/tests/fixtures/p.bpmn", &script("a", "2"));
+    expect(&folder, "test a/tests", 2, "--exclude");
+}
+
+#[test]
 fn a_worktree_does_not_follow_the_folder_around_it() {
     let folder = services(&[(".", V8_8)]);
-    folder.write("a/.git", "gitdir: ../.git/worktrees/a\n");
+    folder.write("a/.git", "gitdir: /modules/app/.git/worktrees/a\n");
     for command in ["check", "test"] {
         let inside = Path::new(folder.path()).join("a");
         let (code, out, err) = run(beegate().current_dir(inside).args([command, "."]));

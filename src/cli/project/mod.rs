@@ -26,9 +26,13 @@ pub(crate) fn is_declared(folder: &Path) -> bool {
     folder.join(CONFIG_FILE).symlink_metadata().is_ok_and(|entry| !entry.is_dir())
 }
 
-/// Whether the folder is the root of a Git repository, a worktree or a submodule.
+/// Whether the folder is the root of a Git repository, or of one of its worktrees. A submodule is
+/// part of the repository around it.
 fn is_repository(folder: &Path) -> bool {
-    folder.join(".git").exists()
+    let git = folder.join(".git");
+    // Both have a file that names their Git directory: `…/worktrees/NAME` or `…/modules/NAME`.
+    let is_submodule = |link: String| link.contains("/modules/") && !link.contains("/worktrees/");
+    git.exists() && !std::fs::read_to_string(&git).is_ok_and(is_submodule)
 }
 
 /// The path without `..`. Its links stay, so that a file belongs to the project that links to it.

@@ -117,16 +117,11 @@ fn files_above(path: &Path) -> Vec<PathBuf> {
         if is_declared(folder) {
             files.push(folder.strip_prefix(&here).unwrap_or(folder).join(CONFIG_FILE));
         }
-        if is_repository(folder) && !is_submodule(folder) {
+        if is_repository(folder) {
             break;
         }
     }
     files
-}
-
-/// A submodule's `.git` is a file that names a folder below `modules` in the repository around it.
-fn is_submodule(folder: &Path) -> bool {
-    std::fs::read_to_string(folder.join(".git")).is_ok_and(|link| link.contains("/modules/"))
 }
 
 fn unknown_release(path: &Path, error: &ConfigError) -> ConfigError {
