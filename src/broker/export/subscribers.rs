@@ -18,8 +18,8 @@ use beegate_runtime::clock::Clock;
 
 /// Records buffered per subscriber. A slower one misses some and receives their count.
 const WAITING_MAX: usize = 10_000;
-/// Their total size.
-const WAITING_BYTES: usize = 32 << 20;
+/// Their total size. A healthy reader can be far behind while an instance maps large variables.
+const WAITING_BYTES: usize = 256 << 20;
 /// The largest output collection that is sent after each result. Partitions wait for its conversion.
 const COLLECTION_BYTES: usize = 64 << 10;
 
@@ -140,7 +140,7 @@ mod tests {
         let subscribers = Subscribers::default();
         let stalled = subscribers.lines();
         let mut reading = Box::pin(subscribers.lines());
-        let line: Arc<str> = "x".repeat(1 << 20).into();
+        let line: Arc<str> = "x".repeat(WAITING_BYTES / 32).into();
         for _ in 0..40 {
             subscribers.send(&line);
             assert_eq!(reading.next().await.as_deref(), Some(&*line));

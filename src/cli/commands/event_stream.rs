@@ -44,13 +44,16 @@ pub(super) async fn of_broker(client: &AdminClient) -> Result<Option<Events<'sta
 }
 
 async fn next_line(body: &mut Incoming, buffer: &mut Vec<u8>) -> Result<Vec<u8>, String> {
+    let mut searched = 0;
     loop {
-        while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = buffer.drain(..=end).collect();
+        while let Some(end) = buffer[searched..].iter().position(|byte| *byte == b'\n') {
+            let line: Vec<u8> = buffer.drain(..=searched + end).collect();
+            searched = 0;
             if !line.trim_ascii().is_empty() {
                 return Ok(line);
             }
         }
+        searched = buffer.len();
         if buffer.len() > RECORD_MAX {
             return Err("an event is too large".to_owned());
         }
