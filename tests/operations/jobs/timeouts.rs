@@ -132,7 +132,6 @@ async fn a_count_ends_when_the_job_runs_at_another_gateway() {
     // The failure changes nothing that the job's next offer would show.
     for (result, body) in [("failure", json!({"retries": 3})), ("completion", json!({}))] {
         take(counting, "alpha").await;
-        take(counting, "alpha").await;
         let key = hold(other).await;
         counts(counting, 1).await;
         assert_eq!(post(other, &format!("jobs/{key}/{result}"), body).await.0, 204);

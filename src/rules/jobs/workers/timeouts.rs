@@ -61,9 +61,10 @@ impl Entry {
         Reverse((JobTimeouts::is_recent((now - self.last).0, self.timeout.0), self.count))
     }
 
-    /// Whether `doctor` would name it, so that it matters if another gateway has finished it.
+    /// Whether `doctor` may name it, so that it matters if another gateway has finished it. One
+    /// timeout is enough, because it adds up the counts of the fleet.
     fn is_hanging(&self, now: Millis) -> bool {
-        self.count > 1 && JobTimeouts::is_recent((now - self.last).0, self.timeout.0)
+        JobTimeouts::is_recent((now - self.last).0, self.timeout.0)
     }
 
     fn report(&self, key: Key, now: Millis) -> JobTimeouts {
@@ -128,7 +129,7 @@ impl Timeouts {
         self.0.values().any(|entry| entry.is_hanging(now))
     }
 
-    /// The jobs that keep timing out, those with the most timeouts first.
+    /// The jobs that have recently timed out, those with the most timeouts first.
     pub(super) fn hanging(&self, now: Millis) -> Vec<CountedJob> {
         let mut entries = Vec::from_iter(self.0.iter().filter(|(_, entry)| entry.is_hanging(now)));
         entries.sort_by_key(|(_, entry)| Reverse((entry.count, entry.last)));

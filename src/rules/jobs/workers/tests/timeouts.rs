@@ -206,14 +206,12 @@ fn the_result_of_another_gateways_own_attempt_ends_only_a_count_that_began_befor
 }
 
 #[test]
-fn other_gateways_are_asked_only_about_jobs_that_keep_timing_out() {
+fn other_gateways_are_asked_only_about_recent_timeouts() {
     let mut gateway = Gateway::new(false);
     gateway.attempt("w", 3, 0);
     gateway.report(15_000);
-    assert!(!gateway.ledger.has_hanging_jobs(Millis(15_000)));
-    assert_eq!(gateway.attempt("w", 3, 20_000), 1);
-    gateway.report(35_000);
-    assert_eq!(gateway.ledger.counted_jobs(Millis(35_000)).len(), 1);
+    assert!(gateway.ledger.has_hanging_jobs(Millis(15_000)));
+    assert_eq!(gateway.ledger.counted_jobs(Millis(15_000)).len(), 1);
     assert!(!gateway.ledger.has_hanging_jobs(Millis(100_000)));
 }
 
