@@ -71,7 +71,7 @@ def main() -> None:
     options = parser.parse_args()
     broker, unexplained = Broker(options.port), 0
     announced = broker.request("GET", "topology")[1]["brokers"][0]["version"]
-    if announced != f"{options.release}.0":
+    if not announced.startswith(f"{options.release}."):
         sys.exit(f"the broker announces {announced}")
     for kind in options.kinds:
         generated = {"models": models, "expressions": expressions, "decisions": decisions}[kind].cases()
