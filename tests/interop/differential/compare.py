@@ -19,6 +19,8 @@ from broker import Broker
 
 # Without --all, one case in this many runs.
 SAMPLE = 5
+# The releases for which the embedded broker announces a later patch than 0.
+ANNOUNCED = {"8.10": "8.10.9"}
 
 
 def reference(java: str, built: Path, cases: list[Case]) -> list[Json]:
@@ -71,7 +73,7 @@ def main() -> None:
     options = parser.parse_args()
     broker, unexplained = Broker(options.port), 0
     announced = broker.request("GET", "topology")[1]["brokers"][0]["version"]
-    if not announced.startswith(f"{options.release}."):
+    if announced != ANNOUNCED.get(options.release, f"{options.release}.0"):
         sys.exit(f"the broker announces {announced}")
     for kind in options.kinds:
         generated = {"models": models, "expressions": expressions, "decisions": decisions}[kind].cases()
