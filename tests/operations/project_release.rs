@@ -10,7 +10,8 @@ const V8_8: &str = "[broker]\ncamunda_version = '8.8'";
 const V8_9: &str = "[broker]\ncamunda_version = '8.9'";
 const V8_10: &str = "[broker]\ncamunda_version = '8.10'";
 const ORDERED: &str = "broker.output_mappings = 'ordered'";
-const SITE: &str = "title = 'Site'\n[params]\ncamunda_version = '7.20'";
+const SITE: &str = "title = 'Site'\nbroker = 'mqtt'\n[rest]\nport = 'any'\n[[menu]]\nname = 'Home'";
+const MISPLACED: &str = "[[params.products]]\ncamunda_version = '8.8'";
 const PRODUCTION: &str = "broker = { camunda_version = '8.8', data = 'data' }
     cluster.initial_contact_points = '127.0.0.1:1'\nauthentication.mode = 'basic'";
 const CASES: &str = r#"{"testCases": [{"name": "starts", "instructions": [{
@@ -31,25 +32,30 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", V8_8), (".", V8_9)], ".", "a/models/p.bpmn a/models", Ok(("8.8", "in a/config.toml"))),
     (&[("a", V8_8), ("b", "camunda_version = 1")], "b", "../a", Ok(("8.8", "repo/a/config.toml"))),
     (&[("b", V8_8)], "b", "../a --camunda 8.9", Ok(("8.9", ""))),
-    (&[("b", V8_10)], "b", "../a", Ok(("8.10", ""))),
+    (&[("b", V8_8)], "b", "../a", Ok(("8.8", "in config.toml:2"))),
+    (&[("b", V8_8)], ".", "b a", Ok(("8.8", "in b/config.toml:2"))),
+    (&[("b", V8_8), ("c", V8_9)], "c", "../a ../b", Ok(("8.8", "b/config.toml:2"))),
+    (&[("b", ORDERED)], "b", "../a", Ok(("8.10", ""))),
     (&[("a", "[grpc]\nport = 1"), (".", V8_8)], "a/models", ".", Ok(("8.8", "repo/config.toml:2"))),
     (&[("..", V8_8)], "a", ".", Ok(("8.10", ""))),
-    (&[("a", V8_8), (".", SITE)], "a", ".", Ok(("8.8", "in config.toml:2"))),
-    (&[("a", SITE)], "a", ". --config /dev/null", Ok(("8.10", ""))),
+    (&[("a", V8_8), (".", MISPLACED)], "a", ".", Ok(("8.8", "in config.toml:2"))),
+    (&[("a", MISPLACED)], "a", ". --config /dev/null", Ok(("8.10", ""))),
     (&[("a", V8_8), (".", V8_9)], ".", ".", Ok(("8.8", "in a/config.toml"))),
     (&[("a", V8_8)], ".", "a --set broker.camunda_version=8.7", Ok(("8.7", ""))),
     (&[("a", ORDERED)], ".", "a", Ok(("8.10", ""))),
     // What it reads.
+    (&[(".", SITE)], "a", ".", Ok(("8.10", ""))),
+    (&[("a", SITE), (".", V8_8)], "a", ".", Ok(("8.8", "repo/config.toml:2"))),
+    (&[("a", "[broker]\ncamunda_version = 8.8\npartitions = 'x'")], "a", ".", Ok(("8.8", "in config.toml:2"))),
     (&[("a", PRODUCTION)], "a", ".", Ok(("8.8", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = 8.8")], "a", ".", Ok(("8.8", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = 8.10")], "a", ".", Ok(("8.10", "in config.toml:1"))),
     (&[("a", "broker.camunda_version = '8.8.3'")], "a", ".", Ok(("8.8", "in config.toml:1"))),
     // What it refuses.
     (&[("a", ORDERED), (".", V8_8)], ".", "a", Err("needs its own `camunda_version`")),
-    (&[("b", V8_8)], "b", "../a", Err("outside the project of config.toml:2")),
-    (&[("b", ORDERED)], "b", "../a", Err("outside the project of config.toml")),
-    (&[(".", SITE)], "a", ".", Err("--config /dev/null")),
-    (&[(".", "[test]\nport = 1")], "a", ".", Err("--config /dev/null")),
+    (&[(".", MISPLACED)], "a", ".", Err("`params` has a `camunda_version`")),
+    (&[("b", MISPLACED)], "b", "../a", Err("--config /dev/null")),
+    (&[("b", SITE)], ".", "a --config b/config.toml", Err("unknown key `title`")),
     (&[(".", "not TOML")], "a", ".", Err("--config /dev/null")),
     (&[("a", "[broker]\ncamunda_version = 8.1")], "a", ".", Err("config.toml:2")),
     (&[("a", "[broker]\ncamunda_version = 8")], "a", ".", Err("config.toml:2")),
@@ -57,7 +63,7 @@ const TABLE: &[(Files, &str, &str, Outcome)] = &[
     (&[("a", "[broker]\ncamunda_version = '8.8")], "a", ".", Err("config.toml:2")),
     (&[("a", "camunda_version = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
     (&[("a", "[rest]\ncamunda_version = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
-    (&[("a", "[brokers]\ncamunda_version = '8.8'")], "a", ".", Err("mean `broker`")),
+    (&[("a", "[brokers]\ncamunda_version = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
     (&[("a", "[[broker]]\ncamunda_version = '8.8'")], "a", ".", Err("config.toml:1")),
     (&[("a", "[broker]\ncamunda-verison = '8.8'")], "a", ".", Err("mean `broker.camunda_version`")),
     (&[("a", "[broker]\noutput_mapping = 'ordered'")], "a", ".", Err("output_mappings")),
@@ -132,7 +138,10 @@ fn check_judges_each_model_by_its_own_release() {
     let folder = services(&[("a", V8_8)]);
     folder.write("b/newer.bpmn", &newer);
     expect(&folder, "check . --strict", 0, "8.8: 1 file\nchecked for Camunda 8.10: 2 files");
-    expect(&folder, "check a b", 0, "no config.toml names a release for 2 files, such as b/");
+    expect(&folder, "check .", 0, "no config.toml names a release for 2 files, such as ./b/");
+    expect(&folder, "check a b --strict", 1, "b/newer.bpmn:");
+    folder.write("c/config.toml", V8_9);
+    expect(&folder, "check a b c --strict", 0, "checked for Camunda 8.10: 2 files");
     folder.write("b/config.toml", V8_9);
     expect(&folder, "check . --strict", 0, "checked for Camunda 8.9: 2 files");
     expect(&folder, "check . --json", 0, r#""camundaVersion": "8.8""#);
@@ -153,10 +162,10 @@ fn check_deploys_a_bound_model_with_its_caller() {
 }
 
 #[test]
-fn test_runs_no_folder_on_the_release_of_another() {
+fn only_two_stated_settings_conflict_in_a_test() {
     let folder = services(&[("a", V8_8)]);
-    for line in ["test", "test a b", "test a b/tests", "test -- true"] {
-        expect(&folder, line, 2, "a/config.toml:2 differs from the default release");
+    for line in ["test", "test b a", "test a b/tests"] {
+        expect(&folder, line, 0, "for Camunda 8.8");
     }
     folder.write("b/config.toml", V8_9);
     expect(&folder, "test", 2, "b/config.toml:2 differs from a/config.toml:2");
@@ -169,12 +178,17 @@ fn test_runs_no_folder_on_the_release_of_another() {
 }
 
 #[test]
-fn a_path_without_models_or_cases_chooses_no_release() {
+fn a_path_without_models_or_cases_chooses_only_for_files_without_settings() {
     let folder = services(&[("deploy", V8_8), ("b", V8_9)]);
     for command in ["check", "test"] {
-        expect(&folder, &format!("{command} deploy a"), 0, "for Camunda 8.10");
+        expect(&folder, &format!("{command} deploy a"), 0, "for Camunda 8.8");
         expect(&folder, &format!("{command} deploy b"), 0, "for Camunda 8.9");
     }
+    // The command never calls the broker.
+    expect(&folder, "test deploy a/models -- /usr/bin/env", 1, "tested for Camunda 8.8");
+    expect(&folder, "--print-config dev --watch deploy --watch a", 0, "version = \"8.8\"");
+    folder.write("other/config.toml", V8_9);
+    expect(&folder, "test deploy other a", 2, "other/config.toml:2 differs from deploy/");
 }
 
 #[test]
@@ -191,7 +205,8 @@ fn a_stale_model_in_a_submodule_is_not_tested_silently() {
     let folder = services(&[("a", V8_8)]);
     folder.write("a/tests/fixtures/.git", "gitdir: ../../../.git/modules/fixtures");
     folder.write("a/tests/fixtures/p.bpmn", &script("a", "2"));
-    expect(&folder, "test a/tests", 2, "--exclude");
+    expect(&folder, "test a", 2, "--exclude");
+    expect(&folder, "test a/tests", 0, "a/models/p.bpmn");
 }
 
 #[test]
@@ -265,8 +280,11 @@ fn dev_follows_the_project_that_it_watches() {
     let line = ["--print-config", "dev", "--ephemeral", "--watch=../a"];
     let (_, output) = run_in(&[("b", V8_9)], "b", &line);
     assert!(output.contains("camunda_version = \"8.9\""), "{output}");
-    let folder = services(&[("a", V8_8), ("b", V8_9)]);
+    let (code, output) = run_in(&[(".", SITE)], "a", &["--print-config", "dev", "--watch=."]);
+    assert_eq!(code, 0, "{output}");
     let line = "--print-config dev --watch a --watch b";
+    expect(&services(&[("b", V8_9)]), line, 0, "camunda_version = \"8.9\"");
+    let folder = services(&[("a", V8_8), ("b", V8_9)]);
     expect(&folder, line, 78, "b/config.toml:2 differs from a/config.toml:2");
 }
 

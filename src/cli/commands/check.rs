@@ -198,9 +198,13 @@ fn by_version(
     let mut groups = BTreeMap::new();
     let mut sources = Vec::new();
     let mut by_default = Vec::new();
+    let mut followed = None;
     for (at, model) in models.iter().enumerate() {
-        let found = releases.of(&model.path)?;
-        releases.refuse_ambiguous(&model.path, &found)?;
+        let mut found = releases.of(&model.path)?;
+        if found.file.is_none() {
+            found = followed.take().map_or_else(|| releases.followed(&arguments.files), Ok)?;
+            followed = Some(found.clone());
+        }
         groups.entry(found.version.release()).or_insert((found.version, Vec::new())).1.push(at);
         if found.source == Source::Default {
             by_default.push(&model.path);

@@ -189,12 +189,7 @@ impl DevArguments {
         // The watcher reports a path that it cannot read.
         let found = models::find(&self.watch).unwrap_or_default();
         let files = found.iter().map(|(path, _)| path.as_path());
-        let otherwise = self.watch.first().map_or(Path::new("."), PathBuf::as_path);
-        let mut releases = Releases::new(loader);
-        let mut release = releases.common(files, otherwise)?;
-        if release.file.is_none() {
-            release = releases.of(".".as_ref())?;
-        }
+        let release = Releases::new(loader).common(files, &self.watch)?;
         // A test harness may take the first line of both outputs for the JSON.
         let is_quiet = self.is_member() || self.prints_json();
         let Some(name) = &release.file else { return Ok(Vec::new()) };

@@ -126,22 +126,34 @@ pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, ModelErr
     find_by(paths, has_model_ending, walker)
 }
 
-/// Like [`find`], for any kind of file, and without what `.gitignore` lists. A deployment, in
-/// contrast, must include generated models.
-#[cfg_attr(not(feature = "broker"), allow(dead_code, reason = "only `beegate test` uses it"))]
+/// Which of Git's rules hide a file.
+#[cfg(feature = "broker")]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ignored {
+    /// Those in a `.gitignore`.
+    ByProject,
+    /// Also the user's own, in `.git/info/exclude` and in Git's global file.
+    ByAnybody,
+}
+
+/// Like [`find`], for any kind of file, and without what Git ignores. A deployment, in contrast,
+/// must include generated models.
+#[cfg(feature = "broker")]
 pub(crate) fn find_sources(
     paths: &[PathBuf],
     is_of_kind: fn(&Path) -> bool,
+    ignored: Ignored,
 ) -> Result<Vec<(PathBuf, String)>, ModelError> {
     find_by(paths, is_of_kind, |root| {
         // The rules apply without a repository too, but not from above one.
         let is_in_git = resolved(root).ancestors().any(|folder| folder.join(".git").exists());
         let mut sources = walker(root);
         sources.git_ignore(true).require_git(is_in_git).parents(true);
+        let has_own_rules = is_in_git && ignored == Ignored::ByAnybody;
+        sources.git_exclude(has_own_rules).git_global(has_own_rules);
         // A rule from above must not hide all of a folder that was named.
         let has_files = sources.build().flatten().any(|entry| is_file(&entry));
-        sources.parents(has_files).git_ignore(has_files);
-        sources
+        if has_files { sources } else { walker(root) }
     })
 }
 
@@ -149,7 +161,7 @@ pub(crate) fn find_sources(
 fn find_by(
     paths: &[PathBuf],
     is_of_kind: fn(&Path) -> bool,
-    walk: fn(&Path) -> WalkBuilder,
+    walk: impl Fn(&Path) -> WalkBuilder,
 ) -> Result<Vec<(PathBuf, String)>, ModelError> {
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();

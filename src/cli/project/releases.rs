@@ -47,20 +47,21 @@ impl<'a> Releases<'a> {
         Ok(nearest.unwrap_or(default))
     }
 
-    /// The release of files that share one broker, or else of `otherwise`.
+    /// The release of files that share one broker. Those without settings follow the others, or else
+    /// the paths of the command line, or else the working directory.
     pub(crate) fn common<'p>(
         &mut self,
         files: impl IntoIterator<Item = &'p Path>,
-        otherwise: &Path,
+        named: &'p [PathBuf],
     ) -> Result<ProjectRelease, ConfigError> {
-        let mut all = Vec::new();
-        for file in files {
-            all.push((file, self.of(file)?));
+        let mut stated = self.stated(files)?;
+        if stated.is_empty() {
+            stated = self.stated(named.iter().map(PathBuf::as_path))?;
         }
         // The default comes first, because naming the same release would also refuse unknown fields.
-        all.sort_by_key(|(_, release)| release.source != Source::Default);
-        let Some((first, chosen)) = all.first() else { return self.of(otherwise) };
-        let Some((file, other)) = all.iter().find(|(_, other)| !other.agrees_with(chosen)) else {
+        stated.sort_by_key(|(_, release)| release.source != Source::Default);
+        let Some((first, chosen)) = stated.first() else { return self.of(".".as_ref()) };
+        let Some((file, other)) = stated.iter().find(|(_, it)| !it.agrees_with(chosen)) else {
             return Ok(chosen.clone());
         };
         // `--camunda` does not replace the other settings.
@@ -76,27 +77,30 @@ impl<'a> Releases<'a> {
         Err(ConfigError::Unreadable { name: file.display().to_string(), cause })
     }
 
-    /// Refuses the default release for a path if the working directory has other settings. The user
-    /// may mean either.
-    pub(crate) fn refuse_ambiguous(
-        &mut self,
-        path: &Path,
-        release: &ProjectRelease,
-    ) -> Result<(), ConfigError> {
-        // An invalid file there is no error, because it is not this path's.
-        if release.source == Source::Default
-            && let Ok(here) = self.of(".".as_ref())
-            && (here.version != release.version
-                || (release.file.is_none() && !here.agrees_with(release)))
-        {
-            let cause = format!(
-                "it names no release, and is outside the project of {}; choose its settings with \
-                 --config, or in a {CONFIG_FILE} above it, or only its release with --camunda",
-                origin(&here)
-            );
-            return Err(ConfigError::Unreadable { name: path.display().to_string(), cause });
+    /// The release of the files without settings, where each release has its own broker: that of the
+    /// paths of the command line if they state just one, or else that of the working directory.
+    pub(crate) fn followed(&mut self, named: &[PathBuf]) -> Result<ProjectRelease, ConfigError> {
+        let mut stated = self.stated(named.iter().map(PathBuf::as_path))?;
+        stated.dedup_by_key(|(_, release)| release.version);
+        match &stated[..] {
+            [(_, only)] => Ok(only.clone()),
+            _ => self.of(".".as_ref()),
         }
-        Ok(())
+    }
+
+    /// The paths that have settings, with their releases.
+    fn stated<'p>(
+        &mut self,
+        paths: impl IntoIterator<Item = &'p Path>,
+    ) -> Result<Vec<(&'p Path, ProjectRelease)>, ConfigError> {
+        let mut stated = Vec::new();
+        for path in paths {
+            let release = self.of(path)?;
+            if release.file.is_some() {
+                stated.push((path, release));
+            }
+        }
+        Ok(stated)
     }
 
     fn read(&mut self, file: &Path) -> Result<ProjectRelease, ConfigError> {
@@ -132,12 +136,11 @@ fn unknown_release(path: &Path, error: &ConfigError) -> ConfigError {
     ConfigError::Unreadable { name: path.display().to_string(), cause }
 }
 
+/// The place of a release that has settings.
 fn origin(release: &ProjectRelease) -> String {
     match (&release.source, &release.file) {
-        (Source::File { .. }, _) => release.source.to_string(),
+        (Source::File { .. }, _) | (_, None) => release.source.to_string(),
         (_, Some(file)) => file.clone(),
-        (Source::Default, None) => "the default release".to_owned(),
-        (source, None) => source.to_string(),
     }
 }
 

@@ -57,13 +57,16 @@ fn a_failing_project_never_turns_green() {
             pick(&[&root, &format!("{}/", folder.path())]) + &pick(&["", "test", "src/../test"]);
         let (code, out, err) = run(&mut test_in(&format!("{}/{here}", folder.path()), &[&path]));
         let has_failed = code == 1 && out.contains("1 passed, 1 failed");
-        assert!(has_failed || (code == 2 && err.contains("--exclude")), "seed {seed}: {out}{err}");
+        let is_refused = code == 2 && err.contains("--exclude");
+        let is_named =
+            path.ends_with("test") && old.starts_with("test") && err.contains("wins over");
+        assert!(has_failed || is_refused || is_named, "seed {seed}: {out}{err}");
     }
 }
 
 #[test]
 #[ignore = "it runs `beegate test` for each of many layouts; .ci/run includes it"]
-fn a_stale_copy_passes_in_no_mode() {
+fn a_stale_copy_passes_silently_in_no_mode() {
     let right = script("p", "10");
     let wrong = script("p", "99");
     let edits =
@@ -93,7 +96,8 @@ fn a_stale_copy_passes_in_no_mode() {
             folder.write("src/p.bpmn", model);
             let mut command = test_in(&format!("{}/{here}", folder.path()), &["--strict"]);
             let (code, out, err) = run(command.args(mode));
-            assert_eq!(code == 0, passes, "seed {seed}: {out}{err}");
+            let is_named = here == "test" && err.contains("wins over");
+            assert_eq!(code == 0 && !is_named, passes, "seed {seed}: {out}{err}");
         }
     }
 }
@@ -156,13 +160,73 @@ fn two_different_files_with_one_id_are_an_error() {
     for content in [&other, &other.replace("true", "false"), &other[..other.len() - 9]] {
         let folder = project("10");
         folder.write("dist/p.bpmn", content);
-        for arguments in [&[][..], &["src", "test/p.json"], &["--", "true"]] {
+        for arguments in [&[][..], &["src", "dist", "test/p.json"], &["--", "true"]] {
             let (code, _, err) = run(&mut test_in(folder.path(), arguments));
             assert_eq!(code, 2, "{arguments:?}: {err}");
             assert_has(&err, &["dist/p.bpmn and src/p.bpmn differ", "--exclude"]);
         }
         let (code, all) = report(folder.path(), &["--strict", "--exclude", "dist/"]);
         assert_eq!((code, &all["coverage"]["percent"]), (0, &json!(100.0)), "{all:#}");
+    }
+}
+
+/// A repository whose modules `shop` and `kiosk` each have a model `p` and a case for it.
+fn modules() -> Folder {
+    let folder = Folder::new();
+    folder.write(".git/HEAD", "");
+    for (module, result) in [("shop", 10), ("kiosk", 1)] {
+        folder.write(&format!("{module}/src/p.bpmn"), &script("p", &result.to_string()));
+        let case = case("fee", &[create("p"), has_result(result)]);
+        folder.write(&format!("{module}/test/p.json"), &case);
+    }
+    folder
+}
+
+#[test]
+fn a_model_in_the_paths_wins_and_the_other_one_is_named() {
+    let folder = modules();
+    folder.write("docs/copy.bpmn", &script("p", "10"));
+    let shop = format!("{}/shop", folder.path());
+    let (code, out, err) = run(&mut test_in(&shop, &["--strict"]));
+    assert_eq!(code, 0, "{out}{err}");
+    assert_has(&err, &["the process `p`, src/p.bpmn wins over ", "kiosk/src/p.bpmn"]);
+    assert_eq!(run(&mut test_in(&shop, &[".", "../kiosk"])).0, 2);
+
+    // A command may still deploy the other one.
+    for (model, expected) in [("src/p.bpmn", 0), ("../kiosk/src/p.bpmn", 1)] {
+        let command = ["--strict", "--", env!("CARGO_BIN_EXE_beegate"), "run", model];
+        let (code, _, err) = run(test_in(&shop, &command).args(["--timeout", "90s"]));
+        assert_eq!((code, err.contains("--exclude")), (expected, expected == 1), "{err}");
+    }
+}
+
+#[test]
+fn a_path_outside_the_working_directory_can_be_excluded() {
+    let folder = modules();
+    let shop = format!("{}/shop", folder.path());
+    let absolute = format!("{}/kiosk/", folder.path());
+    for excluded in ["../kiosk", "../k*/src/*.bpmn", "../shop/../kiosk/src/p.bpmn", &absolute] {
+        let (code, out, err) = run(&mut test_in(&shop, &["test", "--exclude", excluded]));
+        assert_eq!(code, 0, "{excluded}: {out}{err}");
+    }
+    assert_eq!(report(&shop, &["test", "--exclude", "../kio"]).0, 1);
+    assert_eq!(report(&shop, &[".", "../kiosk/src", "--exclude", &absolute]).0, 0);
+    assert_eq!(report(folder.path(), &["shop/test", "--exclude", "/kiosk"]).0, 0);
+}
+
+#[test]
+fn a_users_own_rules_for_git_hide_models_but_no_cases() {
+    for rules in [".git/info/exclude", ".home/.config/git/ignore"] {
+        let folder = modules();
+        folder.write(rules, "bin/\nmine.json");
+        folder.write("shop/bin/p.bpmn", &script("p", "99"));
+        folder.write("shop/test/mine.json", &case("mine", &[create("p"), has_result(10)]));
+        let run_in_shop = |arguments| {
+            let mut command = test_in(&format!("{}/shop", folder.path()), arguments);
+            run(command.env("HOME", format!("{}/.home", folder.path())))
+        };
+        assert_has(&run_in_shop(&["--strict"]).1, &["2 passed, 0 failed"]);
+        assert_eq!(run_in_shop(&[".", "bin"]).0, 2, "{rules}");
     }
 }
 

@@ -136,7 +136,10 @@ impl<'a> Hits<'a> {
             |file: &&ModelFile| xml == file.model.content || file.outline.is_same_as(&text);
         let (sources, others): (Vec<_>, Vec<_>) =
             project.claimants(id).into_iter().partition(is_source);
-        self.warnings.extend(sources.iter().flat_map(|file| project.conflicts(file)));
+        // If a named file has run, its copies elsewhere have not.
+        let is_outside = sources.iter().all(|file| file.is_outside);
+        let ran = sources.iter().filter(|file| file.is_outside == is_outside);
+        self.warnings.extend(ran.flat_map(|file| project.conflicts(file)));
         if sources.is_empty() && !mocks::is_mock(name, &text) {
             let others =
                 others.iter().filter(|file| !file.is_excluded).map(|file| file.model.file());

@@ -13,6 +13,7 @@ mod command;
 mod coverage;
 mod diagnosis;
 mod environment;
+mod exclusions;
 mod failure;
 mod html;
 mod instruction;
@@ -34,7 +35,6 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use ignore::gitignore::GitignoreBuilder;
 use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
@@ -42,11 +42,12 @@ use crate::error::{CallError, execute, optional};
 use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::releases::{Releases, print_source};
-use beegate_config::{ConfigError, Loader};
+use beegate_config::Loader;
 use beegate_runtime::os::NULL_DEVICE;
 use broker::Broker;
 use cases::Case;
 use coverage::Coverage;
+use exclusions::Exclusions;
 use project::Project;
 use report::{Explained, Outcome};
 use suite::Suite;
@@ -83,8 +84,8 @@ pub struct TestArguments {
     #[arg(long, value_name = "DURATION", value_parser = duration_option, default_value = "60s")]
     worker_timeout: Duration,
 
-    /// Leaves models out of the coverage, and prefers others with their ids, by a pattern as in
-    /// .gitignore. Can be repeated.
+    /// Leaves models out of the coverage, and prefers others with their ids, by their path or a
+    /// pattern as in .gitignore. Can be repeated.
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 
@@ -158,11 +159,8 @@ fn start(arguments: &TestArguments, loader: &Loader) -> Result<(Broker, Project)
     let project = arguments.project()?;
     let mut loader = loader.clone();
     if loader.file.is_none() {
-        let failed = |error: ConfigError| CallError::Failed(error.to_string());
-        let first = project.own_files().next().unwrap_or(&arguments.paths[0]);
-        let mut releases = Releases::new(&loader);
-        let release = releases.common(project.own_files(), first).map_err(failed)?;
-        releases.refuse_ambiguous(first, &release).map_err(failed)?;
+        let release = Releases::new(&loader).common(project.own_files(), &arguments.paths);
+        let release = release.map_err(|error| CallError::Failed(error.to_string()))?;
         print_source(&release, arguments.json);
         loader.overrides.extend(release.settings);
         // The broker would look in the working directory, which may be another project's.
@@ -315,12 +313,7 @@ impl TestArguments {
             let cause = "there is no such folder; a command follows `--`: beegate test -- mvn test";
             return Err(CallError::file(first, cause));
         }
-        let invalid = |error| CallError::Failed(format!("--exclude: {error}"));
-        let mut patterns = GitignoreBuilder::new(std::env::current_dir()?);
-        for pattern in &self.exclude {
-            patterns.add_line(None, pattern.trim_start_matches("./")).map_err(invalid)?;
-        }
-        Project::read(&self.paths, &patterns.build().map_err(invalid)?)
+        Project::read(&self.paths, &Exclusions::new(&self.exclude)?)
     }
 
     fn selects(&self, case: &Case) -> bool {

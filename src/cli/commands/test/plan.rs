@@ -116,7 +116,7 @@ impl<'a> Planner<'a> {
             files.retain(|file| file.differs_from(best));
             let rival = files
                 .iter()
-                .find(|file| claim(file, from) == claim(best, from) || file.conflicts_with(best));
+                .find(|file| claim(file, from) == claim(best, from) || best.conflicts_with(file));
             if let Some(rival) = rival {
                 let tie = project::conflict_notice(&need.id, [best, rival]);
                 if need.is_certain && !mocked.contains(&need.id) {

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ignore::gitignore::Gitignore;
-
 use super::cases::CaseFile;
+use super::exclusions::Exclusions;
 use super::failure::listed;
 use crate::error::CallError;
 use crate::output::{printable, warn};
-use crate::project::models::{self, Model, resolved};
+use crate::project::models::{self, Ignored, Model, resolved};
 use crate::project::watch::Stamps;
 use crate::project::{is_declared, root_of};
 use beegate_operations::outline::Outline;
@@ -44,6 +43,11 @@ pub(super) struct ModelFile {
 }
 
 impl ModelFile {
+    /// Its ids, without that of its requirements, which files from one template share.
+    fn own_ids(&self) -> impl Iterator<Item = &Id> {
+        self.outline.ids.iter().filter(|id| id.0 != "decision requirements")
+    }
+
     /// Whether they differ in more than their formatting.
     pub(super) fn differs_from(&self, other: &Self) -> bool {
         let [own, others] =
@@ -52,9 +56,11 @@ impl ModelFile {
     }
 
     /// For two files with one id: whether they are in one project, and no version tag separates them.
+    /// A file in the named paths wins over one outside them, so it has no conflict with that.
     pub(super) fn conflicts_with(&self, other: &Self) -> bool {
         let is_damaged = self.outline.ids.is_empty() || other.outline.ids.is_empty();
         self.root == other.root
+            && (self.is_outside || !other.is_outside)
             && !(self.is_excluded || other.is_excluded)
             && (is_damaged || self.outline.version_tags == other.outline.version_tags)
             && self.differs_from(other)
@@ -63,22 +69,23 @@ impl ModelFile {
 
 impl Project {
     /// Reads the cases and models in `paths`, and the other models of their projects.
-    pub(super) fn read(paths: &[PathBuf], excluded: &Gitignore) -> Result<Self, CallError> {
+    pub(super) fn read(paths: &[PathBuf], excluded: &Exclusions) -> Result<Self, CallError> {
         let mut project = Self { searched: paths.to_vec(), ..Self::default() };
         // This also has the named files, whatever their endings.
-        let found = models::find_sources(paths, is_json)?;
+        let found = models::find_sources(paths, is_json, Ignored::ByProject)?;
         for file in found.into_iter().filter(|file| !models::has_model_ending(&file.0)) {
             let is_named = is_json(&file.0) && paths.contains(&file.0);
             let Model { path, content, .. } = read(file)?;
             let file = CaseFile::parse(path, &content, is_named);
             project
                 .files
-                .extend(file.filter(|file| file.cases.is_ok() || !matches(excluded, &file.path)));
+                .extend(file.filter(|file| file.cases.is_ok() || !excluded.contains(&file.path)));
         }
         project.report_ignored_cases(paths, excluded);
         project.add_models(excluded, |_| true)?;
         let named = project.models.len();
         project.add_surroundings(paths, excluded);
+        project.models[..named].iter().for_each(|file| project.report_overruled(file));
         // A conflict among the others fails only the cases that need them.
         let conflict =
             project.models[..named].iter().find_map(|file| project.conflicts(file).next());
@@ -86,14 +93,14 @@ impl Project {
     }
 
     /// Names the files of cases that `.gitignore` hides, except a build's copies of those that run.
-    fn report_ignored_cases(&self, paths: &[PathBuf], excluded: &Gitignore) {
+    fn report_ignored_cases(&self, paths: &[PathBuf], excluded: &Exclusions) {
         let found = BTreeSet::from_iter(self.files.iter().filter_map(|file| file.path.file_name()));
         // What is ignored need not be readable.
         for entry in paths.iter().flat_map(|root| models::walker(root).build().flatten()) {
             let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
             if is_json(path)
                 && !found.contains(entry.file_name())
-                && !matches(excluded, path)
+                && !excluded.contains(path)
                 && let Ok(content) = std::fs::read(path)
                 && CaseFile::parse(path.to_owned(), &content, false).is_some()
             {
@@ -103,8 +110,25 @@ impl Project {
         }
     }
 
+    /// Names the files outside the paths that lose an id to this one, which may be a stale copy.
+    fn report_overruled(&self, file: &ModelFile) {
+        let mut reported = BTreeSet::new();
+        for id @ (kind, name) in file.own_ids().filter(|_| !file.is_excluded) {
+            for other in self.claimants(id).into_iter().filter(|it| it.is_outside) {
+                if !other.is_excluded
+                    && file.differs_from(other)
+                    && reported.insert(&other.location)
+                {
+                    let [file, other] = [file, other].map(|file| file.model.file());
+                    let note = format!("note: for the {kind} `{name}`, {file} wins over {other}");
+                    warn(printable(&note));
+                }
+            }
+        }
+    }
+
     /// Adds the rest of the paths' projects, without the projects inside them.
-    fn add_surroundings(&mut self, paths: &[PathBuf], excluded: &Gitignore) {
+    fn add_surroundings(&mut self, paths: &[PathBuf], excluded: &Exclusions) {
         let here = resolved(".".as_ref());
         let mut roots = BTreeSet::from_iter(paths.iter().filter_map(|path| root_of(path)));
         if roots.is_empty() && self.models.is_empty() {
@@ -122,13 +146,11 @@ impl Project {
         }
     }
 
-    /// The files that decide the release. Cases outside every project follow the models.
+    /// The files that decide the release.
     pub(super) fn own_files(&self) -> impl Iterator<Item = &Path> {
         let cases = self.files.iter().map(|file| file.path.as_path());
         let models = self.models.iter().filter(|file| !file.is_outside && !file.is_excluded);
-        models
-            .map(|file| file.model.path.as_path())
-            .chain(cases.filter(|path| root_of(path).is_some()))
+        models.map(|file| file.model.path.as_path()).chain(cases)
     }
 
     /// The files that define an id.
@@ -162,9 +184,7 @@ impl Project {
 
     /// A sentence for each file that conflicts with this one.
     pub(super) fn conflicts(&self, file: &ModelFile) -> impl Iterator<Item = String> {
-        // Files that were made from one template share the id of their requirements.
-        let ids = file.outline.ids.iter().filter(|id| id.0 != "decision requirements");
-        ids.flat_map(move |id| {
+        file.own_ids().flat_map(move |id| {
             let others = self.claimants(id).into_iter().filter(|other| file.conflicts_with(other));
             others.map(move |other| conflict_notice(id, [file, other]))
         })
@@ -178,13 +198,15 @@ impl Project {
     /// Adds the models in the searched paths that are new, and in a wanted project or in none.
     fn add_models(
         &mut self,
-        excluded: &Gitignore,
+        excluded: &Exclusions,
         is_wanted: impl Fn(&Path) -> bool,
     ) -> Result<(), CallError> {
         let known = BTreeSet::from_iter(self.models.iter().map(|file| file.location.clone()));
         let with_cases = BTreeSet::from_iter(self.files.iter().map(|file| resolved(&file.path)));
         // One search of all paths gives each file a resource name of its own.
-        for file in models::find_sources(&self.searched, models::has_model_ending)? {
+        for file in
+            models::find_sources(&self.searched, models::has_model_ending, Ignored::ByAnybody)?
+        {
             let location = resolved(&file.0);
             if is_json(&file.0) || known.contains(&location) || with_cases.contains(&location) {
                 continue;
@@ -195,7 +217,7 @@ impl Project {
             }
             let model = read(file)?;
             let outline = model.outline();
-            let is_excluded = matches(excluded, &model.path);
+            let is_excluded = excluded.contains(&model.path);
             if outline.ids.is_empty() {
                 self.damaged.push(self.models.len());
             }
@@ -227,17 +249,14 @@ pub(super) fn definition((field, name): (&'static str, String)) -> Option<Id> {
 
 /// Changes when a file is added, changed or removed.
 pub(super) fn stamps(paths: &[PathBuf]) -> Stamps {
-    let files = models::find_sources(paths, |path| is_json(path) || models::has_model_ending(path));
+    let is_source = |path: &Path| is_json(path) || models::has_model_ending(path);
+    let files = models::find_sources(paths, is_source, Ignored::ByProject);
     // The next run reports what cannot be read.
     Stamps::of(&files.unwrap_or_default())
 }
 
 fn read((path, name): (PathBuf, String)) -> Result<Model, CallError> {
     Ok(Model::read((path.strip_prefix(".").unwrap_or(&path).to_owned(), name))?)
-}
-
-fn matches(patterns: &Gitignore, file: &Path) -> bool {
-    file.ancestors().any(|path| patterns.matched(path, path != file).is_ignore())
 }
 
 fn is_json(path: &Path) -> bool {
