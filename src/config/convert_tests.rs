@@ -109,3 +109,17 @@ fn an_override_settles_what_a_placeholder_leaves_open() {
     assert_eq!(converted.refused, [""; 0]);
     assert!(converted.toml.ends_with("mode = \"none\"\n"), "{}", converted.toml);
 }
+
+#[test]
+fn a_properties_file_is_converted_like_its_yaml() {
+    let properties = "# Ports\nserver.port = 8081\nzeebe.gateway.cluster.initialContactPoints[0]=a:1\n\
+                      #---\nspring.config.activate.on-profile=prod\nserver.port=1";
+    let yaml = "server.port: 8081\nzeebe.gateway.cluster.initialContactPoints: ['a:1']\n\
+                ---\nspring.config.activate.on-profile: prod\nserver.port: 1";
+    let expected = convert("a.yaml", yaml, &[]).expect("YAML");
+    assert!(expected.toml.contains("port = 8081") && expected.left_out.len() == 1, "{expected:?}");
+    for name in ["a.properties", "A.PROPERTIES"] {
+        let converted = convert(name, properties, &[]).expect("properties");
+        assert_eq!(converted.toml.replace(name, "a.yaml"), expected.toml);
+    }
+}

@@ -53,6 +53,17 @@ fn an_unread_file_of_springs_stops_a_start_whatever_its_content() {
 }
 
 #[test]
+fn a_file_that_spring_would_not_read_stops_no_start() {
+    let folder = Folder::new();
+    for name in ["applicationset.yaml", "application.old.yml", "config/applications.properties"] {
+        folder.write(name, "");
+    }
+    check(&folder, &[BROKERS, NONE], 0, &[]);
+    folder.write("application.yaml", "");
+    check(&folder, &[BROKERS, NONE, "SPRING_CONFIG_NAME=gate"], 0, &[]);
+}
+
+#[test]
 fn the_advice_for_an_unread_file_applies_every_such_file() {
     let folder = Folder::new();
     folder.write("application.yaml", "server.port: 8099");
@@ -111,13 +122,13 @@ fn any_unknown_variable_stops_a_replacement_without_a_mode() {
         "MANAGEMENT_SERVER_SLL_ENABLED=true",
     ] {
         let (name, _) = unknown.split_once('=').expect("NAME=value");
-        check(&folder, &[OLD_BROKERS, unknown], 78, &[name, "`authentication.mode`"]);
+        check(&folder, &[OLD_BROKERS, unknown], 78, &[name, "correct or remove it"]);
         check(&folder, &[OLD_BROKERS, unknown, NONE], 0, &[name]);
         let api = "BEEGATE_REST_READS_FROM=http://camunda:8080";
         check(&folder, &[OLD_BROKERS, unknown, api], 0, &[name, "mode: cluster"]);
     }
     folder.write("application.yaml", "spring.profile.active: identity-auth");
-    check(&folder, &[OLD_BROKERS], 78, &["spring.profile.active", "`authentication.mode`"]);
+    check(&folder, &[OLD_BROKERS], 78, &["spring.profile.active", "correct or remove it"]);
 }
 
 #[test]
@@ -137,6 +148,7 @@ fn known_variables_of_other_programs_are_not_reported() {
         "CAMUNDA_CLIENT_ID=worker",
         "ZEEBE_ADDRESS=gateway:26500",
         "ZEEBE_HOME=/usr/local/zeebe",
+        "ZEEBE_RESTORE=false",
         "CAMUNDA_OPERATE_PORT=tcp://10.0.0.1:80",
         "SERVER_SERVICE_HOST=10.0.0.2",
         "SERVERLESS=true",
@@ -164,6 +176,9 @@ fn dev_ignores_the_variables_of_an_application() {
     ];
     let (_, plain) = command(&folder, "--print-config dev", &[]);
     assert_eq!(command(&folder, "--print-config dev", &variables), (0, plain));
+    for mode in ["CAMUNDA_MODE=simple", "CAMUNDA_MODE=gateway"] {
+        assert_eq!(command(&folder, "--print-config dev", &[mode]).0, 0, "{mode}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

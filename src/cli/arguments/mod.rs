@@ -178,9 +178,9 @@ pub enum Task {
     Health(health::HealthArguments),
     /// Reads a password from standard input and prints its hash for `authentication.users`.
     HashPassword,
-    /// Converts a JVM gateway's YAML file and prints it as a config.toml.
+    /// Converts a JVM gateway's YAML or .properties file and prints it as a config.toml.
     Convert {
-        /// The file, for example application.yaml; `-` reads standard input.
+        /// The file, for example application.yaml; `-` reads YAML from standard input.
         file: PathBuf,
     },
     /// Prints the completion script for a shell.

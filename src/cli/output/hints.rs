@@ -106,7 +106,7 @@ fn for_shell(word: &str) -> String {
 /// The hint for a configuration file that was passed as a positional argument.
 pub(crate) fn file_hint(name: &str) -> Option<String> {
     let word = for_shell(name);
-    if [".yaml", ".yml"].iter().any(|end| name.ends_with(end)) {
+    if [".yaml", ".yml", ".properties"].iter().any(|end| name.ends_with(end)) {
         return Some(format!("`beegate convert {word}` prints a JVM gateway's file as TOML"));
     }
     name.ends_with(".toml").then(|| format!("pass a configuration file with --config {word}"))

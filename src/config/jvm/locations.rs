@@ -111,8 +111,8 @@ impl Name {
     }
 }
 
-/// The YAML and `.properties` files of a location whose names begin with one of the stems.
-pub(super) fn beginning_with(location: &str, stems: &[String]) -> Result<Vec<PathBuf>, String> {
+/// The YAML and `.properties` files of a location that have one of the stems, with any profile or none.
+pub(super) fn with_any_profile(location: &str, stems: &[String]) -> Result<Vec<PathBuf>, String> {
     let mut paths = Vec::new();
     for folder in folders(Path::new(location))?.iter().filter(|folder| folder.is_dir()) {
         match folder.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>) {
@@ -130,8 +130,10 @@ pub(super) fn beginning_with(location: &str, stems: &[String]) -> Result<Vec<Pat
     }
     paths.retain(|path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        matches!(name.rsplit_once('.'), Some((_, "yaml" | "yml" | "properties")))
-            && stems.iter().any(|stem| name.starts_with(stem))
+        let Some((name, "yaml" | "yml" | "properties")) = name.rsplit_once('.') else {
+            return false;
+        };
+        stems.iter().any(|stem| name == stem || name.starts_with(&format!("{stem}-")))
     });
     paths.sort();
     Ok(paths)

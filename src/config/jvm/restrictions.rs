@@ -65,6 +65,8 @@ pub(crate) const REFUSED: &[(&str, &[&str], Rule)] = &[
     ("document.default.store.id", IN_MEMORY, Rule::Documents),
     ("camunda.document.default-store-id", IN_MEMORY, Rule::Documents),
     ("zeebe.broker.gateway.enable", ON, Rule::Rest),
+    // The mode `broker` turns the gateway off, like the option above.
+    ("camunda.mode", &["", "gateway", "all-in-one"], Rule::Rest),
 ];
 
 /// Whether a value, or an element of a list, is one of those that restrict nothing.

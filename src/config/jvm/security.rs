@@ -32,6 +32,7 @@ impl SecuritySettings {
             // Every member needs it to join, so it does not show that a JVM gateway is replaced.
             "camundaclustercompressionalgorithm" if value == "gzip" || value == "snappy" => return,
             "springprofilesactive" if value.contains("consolidated-auth") => {}
+            "camundamode" if !value.is_empty() => {}
             _ if name.starts_with("camundaapi") || name.starts_with("camundacluster") => {
                 self.of_gateway.get_or_insert(setting.clone());
             }

@@ -155,3 +155,58 @@ fn the_message_size_of_the_cluster_only_raises_the_limit() {
         assert_eq!(warnings.concat().contains("SIZE has no effect"), warns, "{layers:?}");
     }
 }
+
+const OLD_BROKERS: (&str, &str) = ("ZEEBE_GATEWAY_CLUSTER_INITIALCONTACTPOINTS", "a:26502");
+
+#[test]
+fn harmless_settings_stop_neither_a_replacement_nor_a_conversion() {
+    for (name, value) in [
+        ("management.metrics.tags.application", "gateway"),
+        ("management.otlp.metrics.export.enabled", "false"),
+        ("zeebe.restore", "false"),
+        ("camunda.expression.timeout", "5s"),
+        ("camunda.monitoring.jfr", "true"),
+        ("camunda.monitoring.metrics.job-metrics.enabled", "true"),
+        ("camunda.operate.elasticsearch.url", "http://search"),
+        ("camunda.process-instance-creation.business-id-uniqueness-enabled", "true"),
+        ("camunda.rest.job-metrics.max-unique-keys", "10"),
+        ("camunda.rest.max-cluster-variable-metadata-size", "1000"),
+        ("camunda.webapp.enterprise", "true"),
+        ("camunda.webapps.operate.ui-enabled", "false"),
+    ] {
+        load(&[OLD_BROKERS, (&variable(name), value)]).expect(name);
+        let converted = crate::convert("a.yaml", &format!("{name}: {value}"), &[]).expect("YAML");
+        assert_eq!(converted.left_out, [""; 0]);
+        assert!(converted.without_effect.concat().contains(name), "{converted:?}");
+    }
+    let empty_section = crate::convert("a.yaml", "zeebe.gateway.network:", &[]).expect("YAML");
+    assert_eq!(empty_section.left_out, [""; 0]);
+}
+
+#[test]
+fn an_unknown_name_stops_a_replacement_without_advising_a_mode() {
+    for (name, value) in [
+        ("ZEEBE_RESTORE", "true"),
+        ("CAMUNDA_REST_ENABELD", "false"),
+        ("CAMUNDA_REST_MAXNAMELENGTH", "1"),
+        ("CAMUNDA_MODES", "gateway"),
+    ] {
+        let error = load(&[OLD_BROKERS, (name, value)]).expect_err(name).to_string();
+        assert!(error.contains(name) && error.ends_with("correct or remove it"), "{error}");
+    }
+}
+
+#[test]
+fn a_launch_mode_shows_a_secured_cluster_and_may_turn_the_gateway_off() {
+    let api = ("BEEGATE_REST_READS_FROM", "http://a:8080");
+    let mode = |value| ("CAMUNDA_MODE", value);
+    for value in ["gateway", "All-In-One"] {
+        let error = load(&[OLD_BROKERS, mode(value)]).expect_err(value).to_string();
+        assert!(error.contains("requires credentials"), "{error}");
+        assert_eq!(load(&[OLD_BROKERS, mode(value), api]).expect(value).warnings, [""; 0]);
+    }
+    load(&[OLD_BROKERS, mode("")]).expect("no mode");
+    let error = load(&[OLD_BROKERS, mode("broker"), api]).expect_err("no gateway").to_string();
+    assert!(error.contains("`rest.enabled`"), "{error}");
+    assert!(!load(&[mode("gateway"), api]).expect("valid").config.embedded_broker());
+}
