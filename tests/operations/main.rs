@@ -41,6 +41,7 @@ mod signals;
 mod stand_in;
 mod starting;
 mod subsystems;
+mod targets;
 mod test_command;
 mod trees;
 mod variables;

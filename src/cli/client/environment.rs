@@ -59,8 +59,13 @@ impl Environment {
 
     /// The value of the first variable that is set. An empty one counts as unset.
     pub(super) fn get(&self, names: Names) -> Option<&str> {
-        let values = names.iter().filter_map(|name| self.0.get(*name));
-        values.map(String::as_str).find(|value| !value.is_empty())
+        self.find(names).map(|(_, value)| value)
+    }
+
+    /// Like [`Self::get`], with the variable's name.
+    pub(super) fn find(&self, names: Names) -> Option<(&'static str, &str)> {
+        let mut set = names.iter().filter_map(|name| Some((*name, self.0.get(*name)?.as_str())));
+        set.find(|(_, value)| !value.is_empty())
     }
 
     /// Whether the setting has this value, ignoring case.

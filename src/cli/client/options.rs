@@ -7,6 +7,7 @@ use clap::Args;
 
 use super::environment::{Environment, TENANT};
 use crate::output::hints::duration_option;
+use beegate_model::DEFAULT_TENANT;
 
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -148,6 +149,12 @@ impl TenantOption {
     pub(crate) fn named(&self) -> Option<String> {
         let variable = || Environment::of_process().get(TENANT).map(str::to_owned);
         self.tenant.clone().or_else(variable).filter(|id| !id.is_empty())
+    }
+
+    /// The one tenant in which a command may change something: that of the option, or else of the
+    /// variable, or else the default tenant.
+    pub(crate) fn or_default(&self) -> String {
+        self.named().unwrap_or_else(|| DEFAULT_TENANT.to_owned())
     }
 
     /// Whether the option is given with an empty value.

@@ -1,7 +1,8 @@
 //! Finds a gateway's addresses: from flags, else from the environment, else from the configuration.
 //!
 //! All addresses come from the same one of these sources, so that a command never mixes two
-//! gateways. An address that this source lacks is derived from one that it has.
+//! gateways. An address that this source lacks is derived from one that it has. A variable that
+//! contradicts the file of `--config` is an error, because the user may mean either gateway.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -66,9 +67,13 @@ impl Endpoint {
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        let is_local = |host: &str| matches!(host, "localhost" | "127.0.0.1" | "[::1]" | "0.0.0.0");
-        let same_host = self.host == other.host || (is_local(&self.host) && is_local(&other.host));
-        same_host && self.port == other.port
+        self.has_host_of(other) && self.port == other.port
+    }
+
+    fn has_host_of(&self, other: &Self) -> bool {
+        const LOCAL: [&str; 5] = ["localhost", "127.0.0.1", "[::1]", "0.0.0.0", "[::]"];
+        let [own, others] = [self, other].map(|endpoint| endpoint.host.to_ascii_lowercase());
+        own == others || (LOCAL.contains(&&*own) && LOCAL.contains(&&*others))
     }
 }
 
@@ -104,6 +109,45 @@ pub(super) struct Sources {
     has_offset: bool,
     /// Whether the REST port was set for this command, or the gateway advertises another one.
     knows_rest_port: bool,
+    /// What the file of `--config` states about the gateway's address.
+    stated: Option<Stated>,
+}
+
+/// The address of a gateway in a file.
+struct Stated {
+    /// A line that has a part of it.
+    at: Source,
+    /// Whether gRPC and REST each have a specific host.
+    has_host: [bool; 2],
+}
+
+impl Stated {
+    fn of(Loaded { config, sources, .. }: &Loaded) -> Option<Self> {
+        let line = |key: &str| {
+            let at = match sources.get(key)? {
+                Source::Offset(_, at) => at,
+                at => at,
+            };
+            matches!(at, Source::File { .. }).then_some(at)
+        };
+        let is_wildcard = |host: &str| {
+            host.is_empty() || host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
+        };
+        let hosts = [("grpc.host", &config.grpc.host), ("rest.host", &config.rest.host)]
+            .map(|(key, host)| line(key).filter(|_| !is_wildcard(host)));
+        let ports = ["port_offset", "grpc.port", "rest.port"].map(line);
+        let at = ports.into_iter().chain(hosts).flatten().next()?.clone();
+        Some(Self { at, has_host: hosts.map(|line| line.is_some()) })
+    }
+
+    /// Whether an address is that of the listener with this index among the gRPC and REST listeners.
+    fn allows(&self, address: &Endpoint, listeners: [&Endpoint; 2], index: usize) -> bool {
+        // A listener on every interface is on the machine of the other one.
+        let with_host = [index, 1 - index].into_iter().find(|index| self.has_host[*index]);
+        // The port 0 is any free one.
+        [0, address.port].contains(&listeners[index].port)
+            && with_host.is_none_or(|index| address.has_host_of(listeners[index]))
+    }
 }
 
 impl Sources {
@@ -117,13 +161,14 @@ impl Sources {
     /// Reads the environment and, unless the command has the address that it needs, the
     /// configuration.
     pub(super) fn load(loader: &Loader, has_address: bool) -> Result<Self, CallError> {
-        let Loaded { config, sources, .. } =
-            loader.load_own(has_address).map_err(CallError::Configuration)?;
+        let loaded = loader.load_own(has_address).map_err(CallError::Configuration)?;
+        let stated = loader.file.as_ref().and_then(|_| Stated::of(&loaded));
+        let Loaded { config, sources, .. } = loaded;
         let knows_rest_port =
             matches!(sources.get("rest.port"), Some(Source::CommandLine | Source::Environment(_)))
                 || config.fleet.advertised_rest().is_some_and(|rest| rest.port.is_some());
         let environment = Environment::of_process();
-        Ok(Self { environment, config, has_offset: has_offset(loader), knows_rest_port })
+        Ok(Self { environment, config, has_offset: has_offset(loader), knows_rest_port, stated })
     }
 
     /// An empty environment and the default configuration.
@@ -133,6 +178,7 @@ impl Sources {
             config: Config::defaults(),
             has_offset: false,
             knows_rest_port: false,
+            stated: None,
         }
     }
 
@@ -191,9 +237,25 @@ impl Sources {
         )))
     }
 
+    /// The gRPC and REST addresses in the environment.
     fn variables(&self, tls: &TlsOptions) -> Result<[Option<Endpoint>; 2], CallError> {
-        let named = |names| self.environment.get(names).filter(|_| !self.has_offset);
-        Ok([self.parse(named(GRPC_ADDRESS), tls)?, self.parse(named(REST_ADDRESS), tls)?])
+        let [grpc, rest, _] = self.configured(tls);
+        let mut addresses = [None, None];
+        for (index, names) in [GRPC_ADDRESS, REST_ADDRESS].into_iter().enumerate() {
+            let variable = self.environment.find(names).filter(|_| !self.has_offset);
+            let Some((name, text)) = variable else { continue };
+            addresses[index] = self.parse(Some(text), tls)?;
+            if let (Some(address), Some(stated)) = (&addresses[index], &self.stated)
+                && !stated.allows(address, [&grpc, &rest], index)
+            {
+                return Err(CallError::Failed(format!(
+                    "{name} names the gateway at {address}, but {} names another, with gRPC at \
+                     {grpc} and REST at {rest}; choose one with --address, or unset the variable",
+                    stated.at
+                )));
+            }
+        }
+        Ok(addresses)
     }
 
     fn parse(
@@ -243,12 +305,7 @@ mod tests {
     fn sources(variables: &str, file: &str) -> Sources {
         let file = Some(("config.toml".to_owned(), file.to_owned()));
         let config = Layers { file, ..Layers::default() }.load().expect("valid").config;
-        Sources {
-            environment: Environment::of(variables),
-            config,
-            has_offset: false,
-            knows_rest_port: false,
-        }
+        Sources { environment: Environment::of(variables), config, ..Sources::none() }
     }
 
     /// The gRPC and REST URLs; `?` for one that the gateway has to be asked for.
@@ -274,6 +331,52 @@ mod tests {
         assert_eq!(
             found(None, "ZEEBE_ADDRESS=", ""),
             "http://127.0.0.1:26500 http://127.0.0.1:8080"
+        );
+    }
+
+    /// The errors for the gateway's ports and for its admin port, if `--config` names the file.
+    fn refusals(variables: &str, text: &str) -> [Option<String>; 2] {
+        let file = Some(("staging.toml".to_owned(), text.to_owned()));
+        let loaded = Layers { file, ..Layers::default() }.load().expect("valid");
+        let sources = Sources { stated: Stated::of(&loaded), ..sources(variables, text) };
+        let admin = sources.admin(&AdminOptions::default()).err();
+        [sources.gateway(&GatewayOptions::default()).err(), admin]
+            .map(|error| error.filter(|it| !it.is_out_of_reach()).map(|it| it.to_string()))
+    }
+
+    #[test]
+    fn a_variable_must_not_name_another_gateway_than_the_named_file() {
+        for (file, variables, is_refused) in [
+            ("port_offset = 1", "ZEEBE_ADDRESS=localhost:26500", true),
+            ("port_offset = 1", "ZEEBE_ADDRESS=any:26510 CAMUNDA_BASE_URL=http://any:8090", false),
+            ("port_offset = 1", "ZEEBE_ADDRESS=any:26510 CAMUNDA_BASE_URL=http://any:8080", true),
+            ("port_offset = 0", "ZEEBE_ADDRESS=any:26510", true),
+            ("port_offset = 1\ngrpc.port = 1\nrest.port = 2", "ZEEBE_ADDRESS=any:11", false),
+            ("grpc.port = 1", "CAMUNDA_REST_ADDRESS=https://production", true),
+            ("rest.port = 1", "CAMUNDA_REST_ADDRESS=http://any:1", false),
+            ("grpc.port = 0", "ZEEBE_ADDRESS=any:1", false),
+            ("grpc.host = 'staging'", "ZEEBE_ADDRESS=production:26500", true),
+            ("grpc.host = 'staging'", "ZEEBE_ADDRESS=staging:1", true),
+            ("grpc.host = 'staging'", "ZEEBE_ADDRESS=Staging:26500", false),
+            ("grpc.host = 'staging'", "CAMUNDA_REST_ADDRESS=http://production:8080", true),
+            ("grpc.host = 'staging'", "CAMUNDA_REST_ADDRESS=http://staging:8080", false),
+            ("grpc.host = 'a'\nrest.host = 'b'", "CAMUNDA_REST_ADDRESS=http://b:8080", false),
+            ("grpc.host = '127.0.0.1'", "ZEEBE_ADDRESS=localhost:26500", false),
+            ("grpc.host = 'localhost'", "ZEEBE_ADDRESS=[::1]:26500", false),
+            ("grpc.host = '127.0.0.1'", "ZEEBE_ADDRESS=127.0.0.2:26500", true),
+            ("grpc.host = '::'\nrest.host = '0.0.0.0'", "ZEEBE_ADDRESS=any:1", false),
+            ("admin.port = 1\nadmin.host = '127.0.0.1'", "ZEEBE_ADDRESS=any:1", false),
+            ("grpc.tls.enabled = true", "ZEEBE_ADDRESS=any:1", false),
+        ] {
+            let refused = refusals(variables, file).map(|error| error.is_some());
+            assert_eq!(refused, [is_refused; 2], "{file} with {variables}");
+        }
+        let [error, _] = refusals("ZEEBE_ADDRESS=production:26500", "\nport_offset = 1");
+        assert_eq!(
+            error.expect("refused"),
+            "ZEEBE_ADDRESS names the gateway at production:26500, but staging.toml:2 names another, \
+             with gRPC at 127.0.0.1:26510 and REST at 127.0.0.1:8090; choose one with --address, or \
+             unset the variable"
         );
     }
 

@@ -39,15 +39,13 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     let tenant = arguments.tenant.id();
     if arguments.watch {
+        let unavailable = |error: CallError| DeployError::Unavailable(error.to_string());
         let deploy = async |models: &[Model]| match send(client, models, &tenant).await {
-            Ok(response) => {
-                report(client, &response);
-                Ok(())
-            }
+            Ok(response) => report_with_address(client, &response).await.map_err(unavailable),
             Err(CallError::Rejected { code: Code::InvalidArgument, message, .. }) => {
                 Err(DeployError::Rejected(message))
             }
-            Err(error) => Err(DeployError::Unavailable(error.to_string())),
+            Err(error) => Err(unavailable(error)),
         };
         Watcher::new(&arguments.files)?.run(deploy).await;
         return Ok(ExitCode::SUCCESS);
@@ -58,7 +56,7 @@ pub(crate) async fn run(
             Ok(ExitCode::FAILURE)
         }
         models => {
-            report(client, &deploy(client, &models?, &tenant).await?);
+            report_with_address(client, &deploy(client, &models?, &tenant).await?).await?;
             Ok(ExitCode::SUCCESS)
         }
     }
@@ -89,6 +87,17 @@ pub(crate) async fn send(
     let resources = models.iter().map(resource).collect();
     let request = DeployResourceRequest { resources, tenant_id: tenant.to_owned() };
     client.call(client.gateway().await?.deploy_resource(request)).await
+}
+
+/// Also says where it went, which a variable may have decided.
+async fn report_with_address(
+    client: &Client,
+    response: &DeployResourceResponse,
+) -> Result<(), CallError> {
+    report(client, response);
+    let (address, _) = client.grpc_address().await?;
+    warn(format!("deployed to {address}"));
+    Ok(())
 }
 
 /// Prints what a deployment contains. Its JSON is one line, because `--watch` prints many.

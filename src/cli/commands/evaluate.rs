@@ -45,7 +45,7 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     // Without the sign, a broker returns the text as it is.
     let expression = arguments.expression.trim_start();
-    let instance = arguments.instance.key(Among::Active, arguments.tenant.named(), client).await?;
+    let instance = arguments.instance.key(Among::Active, &arguments.tenant, client).await?;
     let request = object! {
         "expression": format!("={}", expression.trim_prefix('=')),
         "variables": variables::object(&arguments.variables)?,

@@ -11,8 +11,8 @@ use http::Method;
 use serde_json::Value;
 
 use super::event_stream;
-use super::instance_choice::{Among, default_tenant, find};
-use crate::client::{AdminClient, AdminOptions};
+use super::instance_choice::{Among, TENANT_HELP, find};
+use crate::client::{AdminClient, AdminOptions, TenantOption};
 use crate::error::CallError;
 use crate::output::{escaped, printable};
 use beegate_config::{DevCluster, Loader};
@@ -26,6 +26,7 @@ const DEFINITIONS: [&str; 6] =
 
 /// Arguments of `beegate events`.
 #[derive(Args, Clone, Debug, Default)]
+#[command(mut_arg("tenant", |tenant| tenant.help(TENANT_HELP).requires("business_id")))]
 pub struct EventsArguments {
     /// Only events of this process id. Each filter can be repeated.
     #[arg(long, value_name = "ID")]
@@ -38,6 +39,9 @@ pub struct EventsArguments {
     /// Like --instance, for the instance with this business id.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     business_id: Vec<String>,
+
+    #[command(flatten)]
+    tenant: TenantOption,
 
     /// Only this value type: job, incident, variable, user-task, process-instance and so on.
     #[arg(long, value_name = "TYPE", value_parser = value_type)]
@@ -87,7 +91,7 @@ async fn with_keys(
 ) -> Result<EventsArguments, CallError> {
     for id in &arguments.business_id {
         let client = arguments.admin.rest_client(arguments.rest_address.as_deref(), loader)?;
-        arguments.instance.push(find(id, Among::All, default_tenant(), &client).await?.0);
+        arguments.instance.push(find(id, Among::All, &arguments.tenant, &client).await?.0);
     }
     Ok(arguments)
 }

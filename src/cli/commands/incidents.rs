@@ -45,7 +45,7 @@ impl IncidentFilter {
         tenant: &TenantOption,
         client: &Client,
     ) -> Result<Value, CallError> {
-        let instance = self.instance.key(among, tenant.named(), client).await?;
+        let instance = self.instance.key(among, tenant, client).await?;
         Ok(json!({
             "processDefinitionId": process,
             "processInstanceKey": client.with_called(instance).await?,

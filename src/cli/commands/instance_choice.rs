@@ -1,12 +1,12 @@
 //! The arguments that name a process instance, by its key or by its business id.
 
-use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use clap::{ArgGroup, Args};
 use http::StatusCode;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::{Client, TenantOption, not_ended};
-use crate::error::CallError;
+use crate::error::{CallError, optional};
 use crate::output::{printable, table};
 use beegate_operations::{Failure as _, Rest as _};
 use beegate_rest_model::items::{Found, Instance};
@@ -14,18 +14,28 @@ use beegate_rest_model::{Key, Object, object};
 
 /// Maximum number of matches that are listed.
 const LISTED_MAX: usize = 20;
+pub(super) const TENANT_HELP: &str =
+    "The tenant of the business id [default: $CAMUNDA_DEFAULT_TENANT_ID]";
 
 /// The root instances that a business id can name. Called instances inherit their caller's id.
+///
+/// Tenants may use the same business id, so a command that changes something stays in one tenant.
+/// Any other does only if a tenant is named.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Among {
     All,
-    /// Those that have not ended, because the command changes its instance.
+    /// Those that have not ended.
     Active,
+    /// For a command that starts another instance.
+    AllOfTenant,
+    /// For a command that changes its instance.
+    ActiveOfTenant,
 }
 
 /// The instance of a command.
 #[derive(Args, Debug)]
-#[group(required = true, multiple = false)]
+#[command(group = ArgGroup::new("instance").args(["key", "business_id"]).required(true))]
+#[command(mut_arg("tenant", |tenant| tenant.help(TENANT_HELP).conflicts_with("key")))]
 pub(crate) struct OneInstance {
     /// The key of the process instance.
     key: Option<Key>,
@@ -33,6 +43,9 @@ pub(crate) struct OneInstance {
     /// The business id of the process instance, instead of its key.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     business_id: Option<String>,
+
+    #[command(flatten)]
+    tenant: TenantOption,
 }
 
 impl OneInstance {
@@ -41,7 +54,7 @@ impl OneInstance {
             Some(key) => Ok(key),
             None => {
                 let id = self.business_id.as_deref().unwrap_or_default();
-                find(id, among, default_tenant(), client).await
+                find(id, among, &self.tenant, client).await
             }
         }
     }
@@ -49,7 +62,8 @@ impl OneInstance {
 
 /// The instances that a command changes.
 #[derive(Args, Debug)]
-#[group(required = true, multiple = false)]
+#[command(group = ArgGroup::new("instances").args(["keys", "business_id"]).required(true))]
+#[command(mut_arg("tenant", |tenant| tenant.help(TENANT_HELP).conflicts_with("keys")))]
 pub(crate) struct SomeInstances {
     /// The keys of the process instances.
     #[arg(value_name = "KEY")]
@@ -58,20 +72,18 @@ pub(crate) struct SomeInstances {
     /// The business id of one process instance, instead of keys.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     business_id: Option<String>,
+
+    #[command(flatten)]
+    tenant: TenantOption,
 }
 
 impl SomeInstances {
     pub(crate) async fn keys(&self, client: &Client) -> Result<Vec<Key>, CallError> {
         match &self.business_id {
-            Some(id) => Ok(vec![find(id, Among::Active, default_tenant(), client).await?]),
+            Some(id) => Ok(vec![find(id, Among::ActiveOfTenant, &self.tenant, client).await?]),
             None => Ok(self.keys.clone()),
         }
     }
-}
-
-/// The tenant of the environment. Another tenant may use the same business id.
-pub(super) fn default_tenant() -> Option<String> {
-    TenantOption::default().named()
 }
 
 /// The instance to which a command may be limited.
@@ -96,7 +108,7 @@ impl InstanceFilter {
     pub(crate) async fn key(
         &self,
         among: Among,
-        tenant: Option<String>,
+        tenant: &TenantOption,
         client: &Client,
     ) -> Result<Option<Key>, CallError> {
         match &self.business_id {
@@ -110,13 +122,18 @@ impl InstanceFilter {
 pub(super) async fn find(
     id: &str,
     among: Among,
-    tenant: Option<String>,
+    tenant: &TenantOption,
     client: &Client,
 ) -> Result<Key, CallError> {
+    let is_active = matches!(among, Among::Active | Among::ActiveOfTenant);
+    let tenant = match among {
+        Among::All | Among::Active => tenant.named(),
+        Among::AllOfTenant | Among::ActiveOfTenant => Some(tenant.or_default()),
+    };
     let filter = json!({
         "businessId": id,
         "parentProcessInstanceKey": {"$exists": false},
-        "endDate": (among == Among::Active).then(not_ended),
+        "endDate": is_active.then(not_ended),
         "tenantId": tenant,
     });
     let search = async || client.search::<Instance>(filter.clone(), "-startDate", LISTED_MAX).await;
@@ -128,18 +145,33 @@ pub(super) async fn find(
         }
         found => found?,
     };
-    let what = if among == Among::Active { "active instance" } else { "instance" };
+    let what = if is_active { "active instance" } else { "instance" };
     let shown = printable(id);
     match &found.items[..] {
         // Some databases compare without regard to case.
         [only] if only.business_id.as_deref() == Some(id) => Ok(only.process_instance_key),
-        [] | [_] => Err(CallError::Failed(format!("no {what} has the business id {shown}"))),
+        [] | [_] => {
+            let advice = advise_tenant(id, filter, client).await.unwrap_or_default();
+            Err(CallError::Failed(format!("no {what} has the business id {shown}{advice}")))
+        }
         several => Err(CallError::Ambiguous(format!(
             "{} {what}s have the business id {shown}; name one by its key{}",
             found.total(),
             table(several.iter().map(row))
         ))),
     }
+}
+
+/// The end of the error for a filter without a match, if only its tenant has prevented one.
+async fn advise_tenant(id: &str, mut filter: Value, client: &Client) -> Option<String> {
+    let Value::String(tenant) = filter["tenantId"].take() else { return None };
+    let found = client.search::<Instance>(filter, "-startDate", LISTED_MAX).await;
+    let mut found = optional(found, "cannot search the other tenants")?.items.into_iter();
+    let other = found.find(|it| it.business_id.as_deref() == Some(id) && it.tenant_id != tenant)?;
+    let other = other.tenant_id;
+    Some(printable(&format!(
+        " in the tenant {tenant}; for that of {other}, pass --tenant '{other}'"
+    )))
 }
 
 fn row(instance: &Instance) -> Object {

@@ -215,7 +215,7 @@ async fn filter_of(
     among: Among,
     client: &Client,
 ) -> Result<Value, CallError> {
-    let instance = arguments.instance.key(among, arguments.tenant.named(), client).await?;
+    let instance = arguments.instance.key(among, &arguments.tenant, client).await?;
     Ok(json!({
         "type": job_type,
         "jobKey": arguments.key,
@@ -254,7 +254,7 @@ async fn work_on_selected(
     let limit = arguments.max.unsigned_abs() as usize;
     let is_by_type = arguments.key.is_none() && arguments.instance.name().is_none();
     let search = async || {
-        let filter = filter_of(arguments, job_type, Among::Active, client).await?;
+        let filter = filter_of(arguments, job_type, Among::ActiveOfTenant, client).await?;
         if is_by_type {
             let found = oldest_without_incident(filter.clone(), limit, client).await?;
             // If all have an incident, the broker's rejections say so.

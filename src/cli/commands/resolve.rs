@@ -137,7 +137,8 @@ async fn confirmed_matches(
     if tenant.is_empty() {
         return Err(CallError::Failed("--tenant is empty; name a tenant".to_owned()));
     }
-    let search = filter.for_search(Among::Active, process.as_deref(), tenant, client).await?;
+    let search =
+        filter.for_search(Among::ActiveOfTenant, process.as_deref(), tenant, client).await?;
     let mut incidents = all_open(client, search).await?;
     if let Some(id) = process
         && incidents.is_empty()

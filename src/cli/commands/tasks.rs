@@ -77,7 +77,7 @@ pub(crate) fn run(arguments: &TasksArguments, loader: &Loader) -> ExitCode {
 async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
     let ListArguments { instance, assignee, all, list } = arguments;
     client.backoff.enable();
-    let instance = instance.key(Among::All, list.tenant.named(), client).await?;
+    let instance = instance.key(Among::All, &list.tenant, client).await?;
     let instances = client.with_called(instance).await?;
     let filter = json!({
         "state": (!all).then(open_tasks),

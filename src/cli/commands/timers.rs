@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &TimersArguments, loader: &Loader) -> ExitCode {
 
 async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
     let ListArguments { instance, list } = arguments;
-    let instance = instance.key(Among::All, list.tenant.named(), client).await?;
+    let instance = instance.key(Among::All, &list.tenant, client).await?;
     let filter = json!({
         "processDefinitionId": list.process,
         "processInstanceKey": client.with_called(instance).await?,

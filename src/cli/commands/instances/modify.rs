@@ -60,7 +60,7 @@ pub struct MoveArguments {
 
 pub(crate) async fn set(arguments: &SetArguments, client: &Client) -> Result<ExitCode, CallError> {
     let variables = variables::object(&arguments.variables)?;
-    let key = arguments.instance.key(Among::Active, client).await?;
+    let key = arguments.instance.key(Among::ActiveOfTenant, client).await?;
     let request = object! {"variables": variables, "local": arguments.local};
     let path = format!("element-instances/{key}/variables");
     client.command(("active instance or element", key), Method::PUT, &path, &request).await?;
@@ -74,7 +74,7 @@ pub(crate) async fn move_token(
     client: &Client,
 ) -> Result<ExitCode, CallError> {
     let MoveArguments { instance, from, to, .. } = arguments;
-    let key = instance.key(Among::Active, client).await?;
+    let key = instance.key(Among::ActiveOfTenant, client).await?;
     let mut request = json!({"activateInstructions": [{"elementId": to}]});
     if let Some(from) = from {
         client.backoff.enable();

@@ -34,7 +34,7 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     let given = variables::object(&arguments.variables)?;
     let given_names = Vec::from_iter(given.0.keys().cloned());
-    let key = arguments.instance.key(Among::All, client).await?;
+    let key = arguments.instance.key(Among::AllOfTenant, client).await?;
     let instance = client.find_instance(key).await?.known;
     let plan = plans::rerun(client, &instance, given).await?;
     let mut values = variables::object(&plan.variables)?;
