@@ -36,9 +36,7 @@ impl OutgoingProxies {
         }
         let given = |name: &str| {
             let mut names = [name.to_owned(), name.to_lowercase()].into_iter();
-            names
-                .find_map(|name| Some((variable(&name)?, name)))
-                .filter(|(text, _)| !text.is_empty())
+            names.find_map(|name| Some((variable(&name).filter(|text| !text.is_empty())?, name)))
         };
         let proxy = |name| match given(name).or_else(|| given("ALL_PROXY")) {
             Some((text, name)) => normalized(&text)
@@ -72,6 +70,7 @@ mod tests {
         let read = |url: &str| {
             OutgoingProxies::read(|name| match name {
                 USE_PROXY => Some("true".to_owned()),
+                "HTTPS_PROXY" => Some(String::new()),
                 "https_proxy" => Some(url.to_owned()),
                 _ => None,
             })

@@ -111,3 +111,22 @@ async fn a_proxy_is_opt_in_and_honours_no_proxy() {
     let (_, _, errors) = status("ALL_PROXY", &format!("socks5://ann:secret@{closed}"));
     assert!(errors.contains("is not an http:// URL") && !errors.contains("secret"), "{errors}");
 }
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "other resolvers may reject 127.1")]
+fn a_command_does_not_connect_directly_if_its_proxy_is_refused_or_down() {
+    let server = TcpListener::bind(ports::address()).expect("a port");
+    server.set_nonblocking(true).expect("a socket");
+    let named = format!("127.1:{}", server.local_addr().expect("bound").port());
+    let closed = ports::address();
+    for (user, cause) in [(r"CORP\ann", "is not a valid URL"), ("ann", "cannot connect")] {
+        for command in ["doctor", "status"] {
+            let mut beegate = behind(&closed.to_string());
+            beegate.env("HTTP_PROXY", format!("http://{user}:secret@{closed}"));
+            let (code, _, errors) = run(beegate.args([command, "--address", &named]));
+            assert!(code == 2 && errors.contains(cause) && !errors.contains("secret"), "{errors}");
+            let direct = server.accept().map_err(|error| error.kind());
+            assert_eq!(direct.err(), Some(io::ErrorKind::WouldBlock), "{command} as {user}");
+        }
+    }
+}

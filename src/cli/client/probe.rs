@@ -1,12 +1,11 @@
-//! Finds out what a port speaks or requires, after a call has failed there.
+//! Finds out what a port speaks or requires, after a call has failed there. Like that call, a probe
+//! goes through the environment's proxy.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 
 use beegate_tls::USER_AGENT;
 use tokio_rustls::TlsConnector;
@@ -25,14 +24,15 @@ const SETTINGS: u8 = 4;
 /// Sends a request in HTTP/1.1, and recognizes the start of the response.
 pub(super) async fn protocol(address: &str) -> Option<Protocol> {
     let probe = async {
-        let mut stream = TcpStream::connect(address).await?;
+        let to = format!("http://{address}").parse().ok()?;
+        let mut stream = beegate_tls::connect(to).await.ok()?.into_inner();
         let headers = format!("Host: localhost\r\nUser-Agent: {USER_AGENT}\r\nConnection: close");
-        stream.write_all(format!("GET / HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes()).await?;
+        stream.write_all(format!("GET / HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes()).await.ok()?;
         let mut start = [0; 5];
-        stream.read_exact(&mut start).await?;
-        Ok::<_, io::Error>(start)
+        stream.read_exact(&mut start).await.ok()?;
+        Some(start)
     };
-    match &tokio::time::timeout(TIMEOUT, probe).await.ok()?.ok()? {
+    match &tokio::time::timeout(TIMEOUT, probe).await.ok()?? {
         b"HTTP/" => Some(Protocol::Http),
         [TLS_ALERT, 3, ..] => Some(Protocol::Tls),
         [0, _, _, SETTINGS, 0] => Some(Protocol::Grpc),

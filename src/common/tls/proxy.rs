@@ -27,9 +27,11 @@ use crate::write_timeout::WriteTimeout;
 use beegate_config::OutgoingProxies;
 
 static PROXIES: LazyLock<Result<Matcher, String>> = LazyLock::new(|| {
-    let proxies = OutgoingProxies::read(|name| std::env::var(name).ok());
+    let proxies =
+        OutgoingProxies::read(|name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()));
     let OutgoingProxies { http, https, exceptions } = proxies.map_err(|error| error.to_string())?;
-    Ok(Matcher::builder().http(http.expose()).https(https.expose()).no(exceptions).build_lossy())
+    let matcher = Matcher::builder().http(http.expose()).https(https.expose()).no(exceptions);
+    matcher.build_strict().map_err(|error| error.to_string())
 });
 
 /// How a client reaches its servers.
