@@ -5,7 +5,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, COOKIE, HeaderName, HeaderValue};
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
 
@@ -16,6 +16,8 @@ const BODY_MAX: usize = 1 << 20;
 const JSON: &str = "application/json";
 /// Kubernetes serves its keys only as the second type (RFC 7517).
 const ACCEPTED: &str = "application/json, application/jwk-set+json";
+/// Tells Camunda that a request is not its user's, so that it does not extend an idle session.
+const IS_POLLING: &str = "x-is-polling";
 
 /// A request that produced no usable response.
 #[derive(Debug, thiserror::Error)]
@@ -144,6 +146,9 @@ fn request(
     if let Some((name, value)) = credentials {
         let mut value = HeaderValue::from_bytes(value)?;
         value.set_sensitive(true);
+        if name == COOKIE {
+            request = request.header(IS_POLLING, "true");
+        }
         request = request.header(name, value);
     }
     match json {

@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use super::client::{Client, FetchError};
 use super::core::jwks::{self, Key};
 use super::core::keys::{KeyCache, Lookup};
+use super::core::rules::is_same_issuer;
 use super::core::tenants;
 use beegate_config::SecretUrl;
 use beegate_model::event;
@@ -57,7 +58,9 @@ impl Provider {
         let Discovery { issuer, jwks_uri } =
             self.fetch(&url, |document| serde_json::from_slice(document)).await?;
         let issuer = issuer.unwrap_or_default();
-        if let Some(required) = required.as_ref().filter(|required| **required != issuer) {
+        if let Some(required) =
+            required.as_ref().filter(|required| !is_same_issuer(required, &issuer))
+        {
             let url = SecretUrl::from(url);
             let required = SecretUrl::from(required);
             return Err(format!("{url} names the issuer '{issuer}', not '{required}'"));

@@ -57,7 +57,7 @@ impl Rules {
             return Err(Refusal::Claims("aud names another audience"));
         }
         if let Some(issuer) = &self.issuer
-            && claims.string("iss") != Some(issuer)
+            && !claims.string("iss").is_some_and(|found| is_same_issuer(found, issuer))
         {
             let found = shortened(claims.string("iss").unwrap_or_default());
             let found = found.escape_debug();
@@ -78,4 +78,9 @@ impl Rules {
         }
         Ok(Verified { expires, subject, tenants })
     }
+}
+
+/// Whether two issuers differ at most by a final slash, which Camunda ignores after 8.10.9.
+pub(crate) fn is_same_issuer(one: &str, other: &str) -> bool {
+    one.trim_suffix('/') == other.trim_suffix('/')
 }

@@ -262,9 +262,16 @@ fn audience_issuer_and_times_are_checked() {
 
     let strict = Rules { issuer: Some("https://idp".to_owned()), ..rules() };
     assert!(verify(&rsa().token(&claims()), &key(&rsa()), &strict).is_ok());
-    let other_issuer = Rules { issuer: Some("https://idp/".to_owned()), ..rules() };
+    let with_slash = Rules { issuer: Some("https://idp/".to_owned()), ..rules() };
+    assert!(verify(&rsa().token(&claims()), &key(&rsa()), &with_slash).is_ok());
+    for (issuer, is_same) in [("https://idp/", true), ("https://idp//", false), ("", false)] {
+        let mut claims = claims();
+        claims["iss"] = issuer.into();
+        assert_eq!(verify(&rsa().token(&claims), &key(&rsa()), &strict).is_ok(), is_same);
+    }
+    let other_issuer = Rules { issuer: Some("https://idp/a".to_owned()), ..rules() };
     let refused = verify(&rsa().token(&claims()), &key(&rsa()), &other_issuer);
-    let text = "the token's issuer is 'https://idp', but authentication.issuer is 'https://idp/'";
+    let text = "the token's issuer is 'https://idp', but authentication.issuer is 'https://idp/a'";
     assert_eq!(refused, Err(Refusal::Issuer(text.into())));
 }
 

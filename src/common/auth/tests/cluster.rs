@@ -306,3 +306,24 @@ async fn a_slow_search_for_groups_delays_only_the_first_check() {
     }
     assert_eq!(server.requests(GROUPS), 1);
 }
+
+#[tokio::test]
+async fn lookups_in_a_session_do_not_extend_it() {
+    let polling = Arc::<Mutex<Vec<bool>>>::default();
+    let seen = Arc::clone(&polling);
+    let url = mock::serve(move |request| {
+        if !request.headers.contains_key("cookie") {
+            return mock::Response::new(401);
+        }
+        seen.lock().push(request.headers.get("x-is-polling").is_some_and(|it| it == "true"));
+        mock::Response::new(200).set_body_string(r#"{"username": "ann"}"#)
+    });
+    let mut config = Config::defaults();
+    config.rest.reads_from = vec![url];
+    config.authentication.timeout = TEST_TIMEOUT;
+    let reader = crate::ClusterReader::new(&config).expect("an API");
+    let cookie = b"camunda-session=1";
+    reader.session(cookie, None).await.expect("a user");
+    reader.definition(1, Some((http::header::COOKIE, cookie)), None).await.expect("a definition");
+    assert_eq!(*polling.lock(), [true, true]);
+}

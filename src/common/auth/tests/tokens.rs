@@ -73,6 +73,7 @@ async fn a_cached_token_is_refused_each_time_its_key_is_withdrawn() {
 async fn discovered_keys_are_used_only_if_the_document_names_the_issuer() {
     for (issuer, refusal) in [
         (json!(ISSUER), None),
+        (json!(format!("{ISSUER}/")), None),
         (json!(format!("{ISSUER}/other")), Some(Refusal::NoKeys)),
         (json!(null), Some(Refusal::NoKeys)),
     ] {
