@@ -163,24 +163,29 @@ pub fn decode_groups(payload: &[u8]) -> Result<GroupTopologies, ConfigurationErr
     let global = grouped.global.unwrap_or_default();
     let topology = |group: GroupConfiguration| GroupTopology {
         availability: group.availability.unwrap_or_default(),
-        topology: topology_of(global.clone(), group),
+        // A sum increases when either part changes.
+        topology: topology_of(global.clone(), group, i64::saturating_add),
     };
     let others = grouped.groups.into_iter().filter(|(name, _)| name != DEFAULT_PHYSICAL_TENANT);
     Ok(others.take(GROUPS_MAX).map(|(name, group)| (name, topology(group))).collect())
 }
 
-/// The default group, for brokers that no longer write the format of 8.9.
+/// The default group, for brokers that no longer write the format of 8.9. Brokers of 8.10 write the
+/// greater of its two versions there, and a sum would make their configuration look older.
 fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
-    Some(topology_of(grouped.global?, grouped.groups.remove(DEFAULT_PHYSICAL_TENANT)?))
+    Some(topology_of(grouped.global?, grouped.groups.remove(DEFAULT_PHYSICAL_TENANT)?, i64::max))
 }
 
-/// A group in the format of 8.9. Versions are added up, so that they increase when either part
-/// changes.
-fn topology_of(global: GlobalConfiguration, group: GroupConfiguration) -> ClusterTopology {
+/// A group in the format of 8.9, in which `combine` makes one version of the global one and its own.
+fn topology_of(
+    global: GlobalConfiguration,
+    group: GroupConfiguration,
+    combine: fn(i64, i64) -> i64,
+) -> ClusterTopology {
     let mut members = global.members;
     for (id, replicas) in group.members {
         if let Some(member) = members.get_mut(&id) {
-            member.version = member.version.saturating_add(replicas.version);
+            member.version = combine(member.version, replicas.version);
             member.partitions = replicas.partitions;
             if replicas.mode == MODE_RECOVERING && member.state() == State::Active {
                 member.set_state(State::Recovering);
@@ -188,7 +193,7 @@ fn topology_of(global: GlobalConfiguration, group: GroupConfiguration) -> Cluste
         }
     }
     ClusterTopology {
-        version: global.version.saturating_add(group.version),
+        version: combine(global.version, group.version),
         members,
         routing_state: group.routing_state,
         cluster_id: global.cluster_id,

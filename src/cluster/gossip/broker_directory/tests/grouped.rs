@@ -69,3 +69,21 @@ fn the_configuration_gives_the_transition_of_a_replica() {
         assert_eq!(transition(PROCESSING, state, Inactive, Healthy), Some(expected));
     }
 }
+
+/// Brokers of 8.10 also send the format of 8.9, with the greater version. Those of 8.11 do not.
+#[test]
+fn the_grouped_configuration_is_no_newer_than_the_same_one_in_the_older_format() {
+    let version = |version| [0x08, version];
+    let global = field(2, &[&version(3), &entry("0", &[&version(4), &[0x18, ACTIVE]])]);
+    let default = entry("default", &[&version(2), &entry("0", &[&version(5)])]);
+    let grouped = Configuration::read(&field(2, &[&global, &default])).unwrap().unwrap();
+    assert_eq!((grouped.topology.version, grouped.topology.members["0"].version), (3, 5));
+
+    let older = configuration::ClusterTopology { version: 3, ..grouped.topology.clone() };
+    let older = Configuration::read(&configuration::encode(Some(&older))).unwrap().unwrap();
+    let mut directory = BrokerDirectory::new();
+    for configuration in [&older, &grouped, &older] {
+        directory.configure(NOW, Some(Arc::new(configuration.clone())));
+    }
+    assert_eq!(view(&directory).replaced_at, None);
+}
