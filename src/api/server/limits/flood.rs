@@ -6,6 +6,7 @@
 //! an open call, and the third strike closes the connection. Either way the count resets when the
 //! server sends headers or data, because clients then ping to estimate bandwidth.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::frames::{FrameHead, kind};
@@ -24,6 +25,13 @@ const BURST: u32 = 10;
 const OLD: Duration = Duration::from_secs(1);
 /// Below this length, a padded DATA frame may hold more padding than data.
 const MOSTLY_PADDING: usize = 512;
+/// Below this length, a buffered DATA frame takes several times the memory of its data.
+const TINY: usize = 64;
+/// How many tiny frames of one call count as one. A proxy sends many small bodies on one connection,
+/// and a slow client many pieces of one.
+const TINY_AS_ONE: u8 = 16;
+/// For how many calls of a connection they are counted. Each tiny frame of an older call counts fully.
+const TINY_CALLS_MAX: usize = 256;
 
 /// The frame rates that a connection may send.
 #[derive(Clone, Debug)]
@@ -34,9 +42,9 @@ pub struct Allowance {
     continuations: u32,
     window_updates: u32,
     others: u32,
-    /// Whether small padded DATA frames count as empty. h2 0.3, which REST uses, buffers padding
-    /// without charging the window for it. gRPC's library has its own limit.
-    counts_padded: bool,
+    /// Whether small DATA frames count. h2 0.3, which REST uses, buffers each frame apart, and
+    /// charges the window neither for that nor for padding. gRPC's library has its own limit.
+    counts_small: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,7 +70,7 @@ impl Allowance {
 
     /// The configured rates for REST. The JVM gateway has no ping rule there.
     pub fn of_rest(abuse: &Abuse) -> Self {
-        Self { counts_padded: true, ..Self::with(Pings::Rate(abuse.pings), abuse) }
+        Self { counts_small: true, ..Self::with(Pings::Rate(abuse.pings), abuse) }
     }
 
     fn with(pings: Pings, abuse: &Abuse) -> Self {
@@ -73,7 +81,7 @@ impl Allowance {
             continuations: abuse.continuations,
             window_updates: abuse.window_updates,
             others: abuse.other_frames,
-            counts_padded: false,
+            counts_small: false,
         }
     }
 }
@@ -142,7 +150,9 @@ pub struct FloodWatch {
     continuations: FrameLimit,
     window_updates: FrameLimit,
     others: FrameLimit,
-    counts_padded: bool,
+    counts_small: bool,
+    /// By stream, the tiny frames of each unfinished upload that are not counted yet.
+    tiny: BTreeMap<u32, u8>,
 }
 
 impl FloodWatch {
@@ -163,16 +173,20 @@ impl FloodWatch {
             continuations: FrameLimit::new(allowance.continuations),
             window_updates: FrameLimit::new(allowance.window_updates),
             others: FrameLimit::new(allowance.others),
-            counts_padded: allowance.counts_padded,
+            counts_small: allowance.counts_small,
+            tiny: BTreeMap::new(),
         }
     }
 
     /// Records a frame from the client, with `calls` open. Returns the limit that it exceeds, if
     /// any.
     pub fn received(&mut self, frame: FrameHead, calls: usize, now: Duration) -> Option<Reason> {
+        if frame.ends_stream() {
+            self.tiny.remove(&frame.stream);
+        }
         let (bucket, reason) = match frame.kind {
             // It uses no flow-control window, and h2 0.3, which REST uses, buffers each one.
-            kind::DATA if self.counts_as_empty(frame) && !frame.ends_stream() => {
+            kind::DATA if !frame.ends_stream() && self.counts_as_empty(frame) => {
                 (&self.others, Reason::TooManyFrames)
             }
             kind::DATA => return None,
@@ -194,8 +208,23 @@ impl FloodWatch {
         (!bucket.take(now)).then_some(reason)
     }
 
-    fn counts_as_empty(&self, data: FrameHead) -> bool {
-        data.length == 0 || (data.is_padded() && self.counts_padded && data.length < MOSTLY_PADDING)
+    fn counts_as_empty(&mut self, data: FrameHead) -> bool {
+        match data.length {
+            0 => true,
+            _ if !self.counts_small => false,
+            ..MOSTLY_PADDING if data.is_padded() => true,
+            ..TINY => self.count_tiny(data.stream),
+            _ => false,
+        }
+    }
+
+    /// Records a tiny frame, and returns whether it counts.
+    fn count_tiny(&mut self, stream: u32) -> bool {
+        let count = self.tiny.entry(stream).or_default();
+        *count = (*count + 1) % TINY_AS_ONE;
+        let is_due = *count == 0;
+        let forgotten = if self.tiny.len() > TINY_CALLS_MAX { self.tiny.pop_first() } else { None };
+        is_due || forgotten.is_some_and(|(oldest, _)| oldest == stream)
     }
 
     fn ping(&mut self, calls: usize, now: Duration) -> bool {
@@ -336,6 +365,35 @@ mod tests {
             assert_eq!(passed(rest, length, flags), over_rest, "{length} {flags}");
             assert_eq!(passed(watch(|_| ()), length, flags), None, "{length} {flags}");
         }
+    }
+
+    /// Sends DATA frames at this interval in microseconds, each with its stream, length and flags.
+    /// Returns how many pass before the close.
+    fn uploaded(every: u64, frames: impl Iterator<Item = (u32, usize, u8)>) -> Option<usize> {
+        let mut watch = FloodWatch::new(&Allowance::of_rest(&Config::defaults().abuse));
+        frames.zip(0..).position(|((stream, length, flags), n)| {
+            let data = FrameHead { length, kind: kind::DATA, flags, stream };
+            watch.received(data, 1, Duration::from_micros(n * every)).is_some()
+        })
+    }
+
+    #[test]
+    fn a_flood_of_tiny_frames_is_ended_over_rest() {
+        let frames = |calls, length| (0..200_000).map(move |n| (2 * (n % calls) + 1, length, 0));
+        assert_eq!(uploaded(0, frames(1, 1)), Some(16_015));
+        assert_eq!(uploaded(0, frames(1, 63)), Some(16_015));
+        assert_eq!(uploaded(0, frames(1, 64)), None);
+        for calls in [2, 256, 257, 10_000] {
+            let passed = uploaded(0, frames(calls, 1)).expect("closed");
+            assert!(passed < 16_016 + 15 * calls as usize, "{passed} frames of {calls} calls");
+        }
+    }
+
+    #[test]
+    fn a_slow_upload_and_many_small_bodies_are_no_flood() {
+        assert_eq!(uploaded(1000, std::iter::repeat_n((1, 1, 0), 200_000)), None);
+        let body = |call| std::iter::repeat_n((call, 2, 0), 15).chain([(call, 0, 1)]);
+        assert_eq!(uploaded(0, (1..40_000).step_by(2).flat_map(body)), None);
     }
 
     /// Opens calls and resets them after a delay. Fails with the round in which the limit is hit.
