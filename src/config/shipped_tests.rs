@@ -52,6 +52,19 @@ fn every_sample_is_valid_and_requires_credentials() {
     }
 }
 
+/// The test above supplies the variables of Kubernetes, which a service lacks.
+#[test]
+fn the_files_for_a_machine_form_a_fleet_and_warn_until_it_has_a_secret() {
+    let guide = include_str!("../../docs/guides/cluster.md");
+    let (_, block) = guide.split_once("<!-- save: gateway.toml -->\n```toml").expect("its file");
+    let (of_guide, _) = block.split_once("```").expect("its end");
+    for file in [include_str!("../../deploy/systemd/config.toml"), of_guide] {
+        let loaded = load(file);
+        assert!(!loaded.config.fleet.cluster_id.is_empty(), "{file}");
+        assert!(loaded.warnings.concat().contains("fleet.secret is empty"), "{file}");
+    }
+}
+
 /// The chart (deploy/helm/values.yaml) cannot change Kubernetes' grace period of 30 s.
 #[test]
 fn defaults_leave_time_to_stop_where_the_chart_runs_them() {
