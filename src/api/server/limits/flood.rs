@@ -209,13 +209,13 @@ impl FloodWatch {
     }
 
     fn counts_as_empty(&mut self, data: FrameHead) -> bool {
-        match data.length {
-            0 => true,
-            _ if !self.counts_small => false,
-            ..MOSTLY_PADDING if data.is_padded() => true,
-            ..TINY => self.count_tiny(data.stream),
-            _ => false,
+        if data.length == 0 || !self.counts_small {
+            return data.length == 0;
         }
+        if data.is_padded() {
+            return data.length < MOSTLY_PADDING;
+        }
+        data.length < TINY && self.count_tiny(data.stream)
     }
 
     /// Records a tiny frame, and returns whether it counts.
@@ -379,7 +379,8 @@ mod tests {
 
     #[test]
     fn a_flood_of_tiny_frames_is_ended_over_rest() {
-        let frames = |calls, length| (0..200_000).map(move |n| (2 * (n % calls) + 1, length, 0));
+        let frames =
+            |calls: u32, length| (0..200_000u32).map(move |n| (2 * (n % calls) + 1, length, 0));
         assert_eq!(uploaded(0, frames(1, 1)), Some(16_015));
         assert_eq!(uploaded(0, frames(1, 63)), Some(16_015));
         assert_eq!(uploaded(0, frames(1, 64)), None);
