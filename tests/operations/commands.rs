@@ -226,7 +226,9 @@ async fn a_process_runs_from_a_shell() {
             "--timeout",
             "30s",
         ]));
-        assert_eq!((code, err.as_str()), (0, ""), "{arguments:?}: {out}");
+        let note = format!("beegate: deployed to {}\n", address(&gateway.grpc));
+        let expected = if arguments[0] == "deploy" { &note } else { "" };
+        assert_eq!((code, err.as_str()), (0, expected), "{arguments:?}: {out}");
         out
     };
     let model = concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/arguments/order.bpmn");
