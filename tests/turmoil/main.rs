@@ -5,7 +5,8 @@
 //! broker with three partitions and two gateways under load. It injects faults, repairs the
 //! network, and then applies the checks in `scenario.rs`. A second simulation, in `jobs`, follows
 //! jobs through a fleet, `stalls` delays and stalls partitions, `keys` retries creations in a
-//! fleet, and `comparison` runs workloads against a plain gateway too.
+//! fleet, `comparison` runs workloads against a plain gateway too, and `orders` places the same
+//! orders with and without keys.
 //!
 //! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n in addition to the pinned ones, and
 //! `SIM_STEPS=n` sets the number of faults per run. A failure prints its seed; add it to
@@ -20,6 +21,7 @@ mod hosts;
 mod jobs;
 mod keys;
 mod ledger;
+mod orders;
 mod quiet;
 mod scenario;
 mod slots;
@@ -42,6 +44,8 @@ const STALL_EVENTS: u64 = 6;
 /// Two consecutive seeds give a run with one idempotency actor, and one with several.
 const KEY_SEEDS: u64 = 2;
 const KEY_EVENTS: u64 = 6;
+/// The first two seeds give runs with two data threads and with one.
+const ORDER_SEEDS: u64 = 2;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {
@@ -109,6 +113,11 @@ fn only_stalls_eject_a_partition_and_each_ejection_ends() {
 fn an_order_with_a_key_never_runs_twice() {
     let events = setting("SIM_STEPS").unwrap_or(KEY_EVENTS);
     run_all(seeds("", KEY_SEEDS), |seed| keys::run(seed, events));
+}
+
+#[test]
+fn orders_with_keys_start_as_reliably_as_those_without() {
+    orders::compare(&seeds("", ORDER_SEEDS));
 }
 
 #[test]
