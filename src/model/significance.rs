@@ -17,6 +17,8 @@ pub enum Significance {
     Reminder,
     /// A proxy sends a PROXY protocol header that the port does not accept.
     ProxyHeader,
+    /// Like [`Self::Ignored`], but a person must act on each line, so no rate limit drops one.
+    Individual,
 }
 
 impl Significance {
@@ -37,6 +39,7 @@ impl Significance {
             Self::Fault,
             Self::Reminder,
             Self::ProxyHeader,
+            Self::Individual,
         ];
         all.into_iter().find(|one| one.code() == code)
     }

@@ -99,7 +99,7 @@ impl fmt::Display for Example<'_> {
 pub(super) fn warning(failures: &Failures, warning: &Warning<'_>, now: Millis) {
     let Warning { is_error, significance, event, message } = *warning;
     let (cause, subject) = match significance {
-        Significance::Ignored => return,
+        Significance::Ignored | Significance::Individual => return,
         Significance::Handshake => (Cause::Handshake, ""),
         Significance::ProxyHeader => (Cause::ProxyHeader, ""),
         Significance::Reminder => (Cause::LoggedReminder, event),

@@ -14,8 +14,9 @@ use crate::format::{self, SUPPRESSED};
 use crate::levels::{LevelError, Levels, level};
 use crate::limit::RateLimit;
 use crate::output::Queue;
+use crate::warning::significance;
 use beegate_config::{self as config, LogFormat};
-use beegate_model::event;
+use beegate_model::{Significance, event};
 use beegate_runtime::clock::{Clock, wall};
 
 /// The target of `main`. It has no rate limit, because it logs each warning about a setting once.
@@ -183,6 +184,9 @@ impl Logger {
     fn admit(&self, record: &Record<'_>) -> Option<u64> {
         let max = self.errors_per_second.load(Relaxed);
         if max == 0 || record.level() > Level::Warn || record.target() == MAIN {
+            return Some(0);
+        }
+        if significance(record) == Significance::Individual {
             return Some(0);
         }
         let site = (record.file_static().unwrap_or_default(), record.line().unwrap_or_default());

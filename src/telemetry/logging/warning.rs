@@ -21,12 +21,17 @@ pub struct Warning<'a> {
 impl<'a> Warning<'a> {
     /// Reads a record with this message; `None` if it is no event of ours.
     pub fn of(record: &Record<'_>, message: &'a str) -> Option<Self> {
-        let code = record.key_values().get(Significance::KEY.into()).and_then(|code| code.to_u64());
         Some(Self {
             is_error: record.level() == Level::Error,
-            significance: code.and_then(Significance::from_code).unwrap_or_default(),
+            significance: significance(record),
             event: event_name(message)?,
             message,
         })
     }
+}
+
+/// What the log statement says about a record.
+pub(crate) fn significance(record: &Record<'_>) -> Significance {
+    let code = record.key_values().get(Significance::KEY.into()).and_then(|code| code.to_u64());
+    code.and_then(Significance::from_code).unwrap_or_default()
 }
