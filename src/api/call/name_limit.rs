@@ -13,6 +13,7 @@ use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Release};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
+use beegate_wire::record::INSTRUCTION_LISTS;
 
 /// MessagePack's markers of a string whose length takes two bytes, or four.
 const STR_16: u8 = 0xda;
@@ -79,10 +80,7 @@ impl NameLimit {
                     )
                 }),
                 "result" => self.violation(properties)?,
-                "activateElements"
-                | "activateInstructions"
-                | "moveInstructions"
-                | "variableInstructions" => (0..properties.array()?)
+                list if INSTRUCTION_LISTS.contains(&list) => (0..properties.array()?)
                     .find_map(|_| self.violation(properties).transpose())
                     .transpose()?,
                 _ => properties.skip().map(|()| None)?,

@@ -6,6 +6,10 @@ use super::property::Property;
 use crate::error::DecodeError;
 use crate::msgpack::{Reader, Writer, list_header_len, str_len};
 
+/// The lists of records in which a modification or an ad-hoc activation has its variables.
+pub const INSTRUCTION_LISTS: [&str; 4] =
+    ["activateElements", "activateInstructions", "moveInstructions", "variableInstructions"];
+
 /// Encodes the value of a property.
 pub fn property_bytes(value: &impl Property) -> Bytes {
     let mut out = Writer::with_capacity(value.encoded_len());

@@ -36,7 +36,7 @@ pub use deployment::{
     FetchedResource, FormMetadata, ProcessMetadata, ResourceDeletionRecord, ResourceMetadata,
 };
 pub use document::{Binary, Document, RawValue};
-pub use dynamic::{from_properties, property_bytes, with_properties};
+pub use dynamic::{INSTRUCTION_LISTS, from_properties, property_bytes, with_properties};
 pub use expression::{ExpressionRecord, SecretReference};
 pub use identity::{AuthorizationRecord, Permission, UserRecord};
 pub use incident::IncidentRecord;
