@@ -51,19 +51,18 @@ impl Submitter {
         self.dispatch(thread, self.ticket(command, permits, reply));
     }
 
-    /// Executes a command through this data thread, unless it cannot be sent by the given time.
+    /// Executes a command through this data thread, unless it cannot be sent by the given time. The
+    /// permits come back with the result.
     pub(super) async fn execute_by(
         &self,
         send_by: Millis,
         thread: usize,
         command: Command,
         permits: Permits,
-    ) -> CommandResult {
-        let (caller, response) = oneshot::channel();
-        let mut ticket = self.ticket(command, permits, ReplyTo::Caller(caller));
-        ticket.set_send_by(send_by);
-        self.dispatch(thread, ticket);
-        response.await.expect("a ticket responds even when it is dropped").0
+    ) -> (CommandResult, Permits) {
+        let (task, response) = oneshot::channel();
+        self.dispatch(thread, self.ticket(command, permits, ReplyTo::Attempt { send_by, task }));
+        response.await.expect("a ticket responds even when it is dropped")
     }
 
     /// Hands a ticket to the dispatcher of a data thread.

@@ -1,4 +1,4 @@
-//! Tests of creations, messages and signals with an idempotency key, on both frontends.
+//! Tests of calls with an idempotency key, on both frontends.
 
 use beegate_api::grpc::proto as pb;
 use futures::StreamExt as _;
@@ -12,6 +12,9 @@ use crate::fixture::{
     Fixture, creation, empty_process, poll, process_with, refused, take, task_process,
 };
 use crate::http::{Request, Response};
+use crate::setup::access_rules;
+
+mod instances;
 
 const VARIABLE: &str = "beegateIdempotencyKey";
 const REPLAYED: &str = "idempotent-replayed";
@@ -79,8 +82,8 @@ async fn the_same_request_over_rest_creates_once() {
     assert_eq!(
         refused.json()["detail"],
         "Expected every request with the same idempotency key to be the same, but the key was used \
-         for a different request; if this is a retry, search for the instance first, because a new \
-         key starts another one"
+         for a different request; if this is a retry, the first request may have been executed, so \
+         a new key could execute it twice"
     );
     let first = instance(&create("three", awaited).await);
     assert_eq!(instance(&create("three", awaited).await), first);
@@ -102,8 +105,8 @@ async fn a_retry_does_not_start_a_cancelled_instance_again() {
         assert_eq!(fixture.post(&path, b"{}").await.status, 204);
     };
     let (first, ()) = tokio::join!(create.send(fixture.rest), cancel);
-    for response in [first, create.send(fixture.rest).await] {
-        assert_eq!(response.status, 409, "{response:?}");
+    for (response, status) in [(first, 409), (create.send(fixture.rest).await, 500)] {
+        assert_eq!(response.status, status, "{response:?}");
         assert!(response.body.contains("but it was cancelled"), "{response:?}");
     }
     fixture.end().await;
@@ -156,7 +159,7 @@ async fn large_orders_keep_their_keys() {
     let newer = create("newer", true).await;
     assert_eq!((newer.status, create("newer", true).await.body), (200, newer.body));
     let refused = create("older", true).await;
-    assert_eq!(refused.status, 409, "{refused:?}");
+    assert_eq!((refused.status, &refused.json()["title"]), (500, &json!("OUTCOME_UNKNOWN")));
     assert!(refused.body.contains("no gateway has its response"), "{refused:?}");
     fixture.end().await;
 }
@@ -249,51 +252,77 @@ async fn one_key_serves_a_creation_and_each_message_and_signal_once() {
     for model in [
         task_process("order", "work"),
         started_by("by-message", &on_message("paid"), &start_message("paid")),
+        started_by("by-correlation", &on_message("shipped"), &start_message("shipped")),
         started_by("by-signal", &on_signal("paid"), &signal("paid")),
     ] {
         fixture.deploy(&model).await.expect("deployed");
     }
     assert_eq!(order(&fixture, None, json!("4711")).await.status, 200);
-    for (path, field) in [
-        ("/v2/messages/publication", "name"),
-        ("/v2/messages/correlation", "name"),
-        ("/v2/signals/broadcast", "signalName"),
+    for (path, field, name) in [
+        ("/v2/messages/publication", "name", "paid"),
+        ("/v2/messages/correlation", "name", "shipped"),
+        ("/v2/signals/broadcast", "signalName", "paid"),
     ] {
-        for part in [1, 2] {
-            let plain = json!({field: "paid", "variables": {"part": part}});
-            let first = post(&fixture, path, Some("4711"), plain).await;
-            assert_eq!((first.status, first.header(REPLAYED)), (200, None), "{first:?}");
-            let keyed = json!({field: "paid", "variables": {"part": part, VARIABLE: 4711}});
-            let retry = post(&fixture, path, None, keyed).await;
-            assert_eq!((retry.header(REPLAYED), &retry.body), (Some("true"), &first.body));
-        }
+        let plain = json!({field: name, "variables": {"at": 1}});
+        let first = post(&fixture, path, Some("4711"), plain).await;
+        assert_eq!((first.status, first.header(REPLAYED)), (200, None), "{first:?}");
+        let keyed = |at| json!({field: name, "variables": {"at": at, VARIABLE: 4711}});
+        let retry = post(&fixture, path, None, keyed(1)).await;
+        assert_eq!((retry.header(REPLAYED), &retry.body), (Some("true"), &first.body));
+        assert_eq!(post(&fixture, path, None, keyed(2)).await.status, 400);
     }
     let mut client = fixture.client().await;
-    let name = "paid".to_owned();
-    let variables = json!({"part": 1, VARIABLE: 4711}).to_string();
-    let message = pb::PublishMessageRequest { name, variables, ..Default::default() };
-    let retry = client.publish_message(message).await.expect("replayed");
+    let message = |name: &str, correlation_key: &str| pb::PublishMessageRequest {
+        name: name.to_owned(),
+        correlation_key: correlation_key.to_owned(),
+        variables: json!({"at": 1, VARIABLE: 4711}).to_string(),
+        ..Default::default()
+    };
+    let retry = client.publish_message(message("paid", "")).await.expect("replayed");
     assert!(retry.metadata().contains_key(REPLAYED));
+    // The second was correlated before.
+    for differs in [message("paid", "random"), message("shipped", "")] {
+        let (code, text) = refused(client.publish_message(differs).await);
+        assert!(code == Code::InvalidArgument && text.contains("a different request"), "{text}");
+    }
     let jobs = variables_of_jobs(&fixture).await;
-    assert!(jobs.len() == 7 && !jobs.concat().contains(VARIABLE), "{jobs:?}");
+    assert!(jobs.len() == 4 && !jobs.concat().contains(VARIABLE), "{jobs:?}");
     drop(client);
     fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_a_message_id_that_outlasts_the_key_spares_the_claim() {
+async fn a_key_applies_to_a_message_with_an_id() {
     let fixture = Fixture::start(|_| ()).await;
-    for (time_to_live, statuses) in [(600_000, [200, 409]), (599_999, [200, 200]), (0, [200, 200])]
-    {
-        let id = format!("id-{time_to_live}");
-        let body = json!({"name": "paid", "messageId": id, "timeToLive": time_to_live});
-        for status in statuses {
-            let response =
-                post(&fixture, "/v2/messages/publication", Some("k"), body.clone()).await;
-            assert_eq!(response.status, status, "{response:?}");
-        }
+    for (key, correlation_key, status) in [
+        (Some("k"), "a", 200),
+        (Some("k"), "a", 200),
+        (Some("k"), "b", 400),
+        (None, "a", 409),
+        (Some("other"), "a", 409),
+    ] {
+        let body = json!({"name": "paid", "messageId": "1", "correlationKey": correlation_key,
+            "timeToLive": 3_600_000});
+        let response = post(&fixture, "/v2/messages/publication", key, body).await;
+        assert_eq!(response.status, status, "{key:?} {response:?}");
     }
-    assert_eq!(fixture.observed("idempotency")["ran"], 2);
+    fixture.end().await;
+}
+
+/// Nobody is authenticated, so callers share their keys, but each header has its own names.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_creation_with_a_key_teaches_its_definitions_name_but_a_replay_does_not() {
+    let rule = "effect = 'deny', operations = ['start'], names = ['other']";
+    let fixture = Fixture::start(|config| config.access = access_rules(&[rule])).await;
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
+    for (caller, status) in [("Bearer first", 200), ("Bearer replayed", 403)] {
+        let create = Request::new("POST", "/v2/process-instances").header("Authorization", caller);
+        let by_id = create.clone().json(r#"{"processDefinitionId": "quick"}"#);
+        let created = by_id.header("Idempotency-Key", "k").send(fixture.rest).await;
+        let by_key = json!({"processDefinitionKey": created.json()["processDefinitionKey"]});
+        let response = create.json(&by_key.to_string()).send(fixture.rest).await;
+        assert_eq!((created.status, response.status), (200, status), "{response:?}");
+    }
     fixture.end().await;
 }
 

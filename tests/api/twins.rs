@@ -100,17 +100,10 @@ async fn compare(authentication: fn(&mut Config), expected_statuses: &[u16]) {
     assert_eq!(Vec::from_iter(statuses), expected_statuses);
 }
 
-/// Whether a key applies to the call. The brokers themselves refuse the copy of a message with an id.
+/// Whether a key applies to the call.
 fn takes_claim(pair: &Pair) -> bool {
-    let has_id = pair.message.get("messageId").is_some_and(|id| id != "");
-    let time_to_live = pair.message.get("timeToLive").and_then(Value::as_i64);
-    match pair.rpc {
-        // The default of `idempotency.ttl`.
-        "PublishMessage" => !has_id || time_to_live < Some(600_000),
-        rpc => {
-            rpc.starts_with("Create") || ["BroadcastSignal", "EvaluateConditional"].contains(&rpc)
-        }
-    }
+    let kinds = ["Create", "Publish", "Broadcast", "EvaluateConditional", "Modify", "Migrate"];
+    kinds.iter().any(|kind| pair.rpc.starts_with(kind))
 }
 
 fn remove_differences(rpc: &str, grpc: &mut Value, rest: &mut Value) {

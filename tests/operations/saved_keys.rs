@@ -1,10 +1,13 @@
-//! Idempotency keys across a restart of the only gateway, and in the file of release 0.2.0.
+//! Idempotency keys whose responses are lost: at a restart of the only gateway, for lack of memory,
+//! and in the file of release 0.2.0.
 
 use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use beegate_api::grpc::proto::PublishMessageRequest;
 use harness::process::{Broker, Process, creation};
+use serde_json::Value;
 use tonic::{Code, Status};
 
 use crate::jobs::fleet::fleet;
@@ -46,6 +49,44 @@ async fn a_retry_after_a_stop_or_a_kill_starts_no_second_instance() {
     }
     let mut files = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().file_name());
     assert!(!files.any(|name| name.to_string_lossy().starts_with("idempotency")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_unknown_outcome_is_counted_and_logged_and_doctor_reports_them() {
+    const CALLS: &str = "beegate_idempotent_creations_total";
+    // No response is stored, so each retry is in doubt.
+    let gateway = Process::start(&["idempotency.bytes=1", "log.errors_per_second=1"]).await;
+    gateway.deploy("work").await;
+    let mut client = gateway.client().await;
+    for id in ["o-1", "o-2", "o-3"] {
+        let mut order = creation("work", format!(r#"{{"beegateIdempotencyKey": "{id}"}}"#));
+        order.business_id = Some(id.to_owned());
+        client.create_process_instance(order.clone()).await.expect("created");
+        client.create_process_instance(order).await.expect_err("in doubt");
+        let fields = format!(r#"command=CreateProcessInstance name="work" business_id="{id}""#);
+        gateway.logged(&format!("event=outcome_unknown {fields}")).await;
+    }
+    let variables = r#"{"beegateIdempotencyKey": 1}"#.to_owned();
+    let message = PublishMessageRequest { name: "paid".into(), variables, ..Default::default() };
+    client.publish_message(message.clone()).await.expect("published");
+    client.publish_message(message).await.expect_err("in doubt");
+    gateway.logged(r#"event=outcome_unknown command=PublishMessage name="paid""#).await;
+    assert_eq!(order(&gateway, "o-1").await.expect_err("differs").code(), Code::InvalidArgument);
+    assert_eq!(gateway.metric(&format!(r#"{CALLS}{{outcome="unknown"}}"#)).await, 4);
+    assert_eq!(gateway.metric(&format!(r#"{CALLS}{{outcome="refused"}}"#)).await, 1);
+
+    let mut retry = harness::Retry::default();
+    let problem = loop {
+        let mut problems = gateway.admin_json("/problems").await["problems"].take();
+        let all = problems.as_array_mut().expect("a list");
+        let is_complete = |it: &&mut Value| it["evidence"].to_string().starts_with("\"4 so far");
+        match all.iter_mut().find(is_complete) {
+            Some(problem) => break problem.take(),
+            None => retry.pause("the problem").await,
+        }
+    };
+    assert_eq!(problem["kind"], "outcome_unknown");
+    assert!(problem["next_step"].to_string().contains("exporter has caught up"), "{problem}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

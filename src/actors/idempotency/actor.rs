@@ -68,7 +68,8 @@ struct Claimed {
 /// An attempt has ended.
 #[derive(Debug)]
 struct Ended {
-    query: Query,
+    /// It counts against the limits until its outcome is stored, so that a stop waits for that.
+    call: KeyedCall,
     claim: Option<Claim>,
     result: CommandResult,
     is_overdue: bool,
@@ -141,18 +142,24 @@ impl Keys {
             parts.gauges.running.fetch_sub(1, Relaxed);
             let is_overdue =
                 result.is_err() && parts.shared.clock().now() >= call.deadlines.send_by;
-            mailbox.send(Ended { query: call.query, claim, result, is_overdue });
+            mailbox.send(Ended { call, claim, result, is_overdue });
         });
     }
 
     /// Counts and wraps the result of a call that has executed nothing.
     fn answer_without_claim(&self, result: CommandResult) -> Answer {
         let gauges = &self.parts.gauges;
-        let counter = if result.is_ok() { &gauges.repeated } else { &gauges.refused };
-        counter.fetch_add(1, Relaxed);
         match result {
-            Ok(_) | Err(GatewayError::OutcomeUnknown { .. }) => Answer::Replayed(result),
-            Err(_) => Answer::Own(result),
+            Ok(_) => {
+                gauges.repeated.fetch_add(1, Relaxed);
+                Answer::Replayed(result)
+            }
+            // Its caller reports it.
+            Err(GatewayError::OutcomeUnknown { .. }) => Answer::Replayed(result),
+            Err(_) => {
+                gauges.refused.fetch_add(1, Relaxed);
+                Answer::Own(result)
+            }
         }
     }
 
@@ -204,6 +211,7 @@ impl Handler<Mail<Begin>> for Keys {
                 self.parts.gauges.waited.fetch_add(1, Relaxed);
             }
             Decision::Respond(waiter, result) => {
+                drop(call);
                 let _caller_gone = waiter.send(self.answer_without_claim(result));
             }
         }
@@ -233,9 +241,11 @@ impl Handler<Mail<Ended>> for Keys {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Ended>, context: &mut Self::Context) {
-        let Ended { query, claim, result, is_overdue } = mail.open();
+        let Ended { call, claim, result, is_overdue } = mail.open();
         self.follow_cluster();
-        let mut waiters = self.attempts.finish(&query, claim, &result, self.now()).into_iter();
+        let mut waiters = self.attempts.finish(&call.query, claim, &result, self.now()).into_iter();
+        // Before responding, so that the client's next call finds capacity.
+        drop(call);
         self.publish();
         self.set_timer(context);
         let Some(first) = waiters.next() else { return };

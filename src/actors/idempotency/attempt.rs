@@ -3,29 +3,34 @@
 //!
 //! Invariant: a command is sent only with a claim that the brokers have accepted for this attempt,
 //! or that its last holder has given up. An unknown outcome of a claim is never taken for either.
+//! The call counts once against the limits, whatever its attempt is waiting for.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::gauges::Gauges;
 use super::lookup::{Lookup, OwnKeys, still_running};
 use super::peers::Peers;
 use crate::fleet::shares_keys;
 use crate::runtime::cell::ActorCell;
+use crate::runtime::supervise::with_jitter;
 use crate::shared::Shared;
 use crate::submitter::Submitter;
-use crate::ticket::{CommandResult, Ticket};
+use crate::ticket::CommandResult;
 use beegate_error::{ErrorClass, GatewayError};
+use beegate_limits::budget::Purpose;
 use beegate_limits::permits::Permits;
-use beegate_model::{Backoff, Command, Millis};
+use beegate_model::{Backoff, Command, Millis, Route};
 use beegate_routing::failures::Cause;
 use beegate_routing::idempotency::{
-    Claim, Deadlines, Finding, Outcome, Query, is_already_claimed, met_backpressure,
-    met_full_memory,
+    Claim, Deadlines, Finding, Outcome, Query, first_route, is_already_claimed, met_backpressure,
+    met_full_memory, met_limit,
 };
 
-/// The pauses of a command that meets backpressure.
+/// The pauses of a claim or command that meets backpressure.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), max: Duration::from_secs(1) };
 /// About how long gossip takes to announce a new gateway.
 const GOSSIP_DELAY: Duration = Duration::from_secs(1);
@@ -36,6 +41,8 @@ pub(super) struct KeyedCall {
     pub query: Query,
     pub command: Command,
     pub deadlines: Deadlines,
+    /// They last until both the caller and its attempt have ended. A ticket has them while it runs.
+    pub permits: Arc<Mutex<Option<Permits>>>,
 }
 
 /// What the attempts of one actor share.
@@ -59,24 +66,38 @@ impl<K: OwnKeys> Attempt<'_, K> {
     /// Returns the claim that it has had, if any, and the call's result.
     pub(super) async fn run(&self, unused: Option<Claim>) -> (Option<Claim>, CommandResult) {
         let claimed = match unused {
-            Some(claim) => Ok(claim),
+            Some(claim) => Ok((claim, None)),
             None => self.claim().await,
         };
         match claimed {
-            Ok(claim) => (Some(claim), self.execute().await),
+            Ok((claim, route)) => (Some(claim), self.execute(route).await),
             Err(result) => (None, result),
         }
     }
 
-    /// Gets the claim, or else the call's result.
-    async fn claim(&self) -> Result<Claim, CommandResult> {
-        let KeyedCall { query, deadlines, .. } = self.call;
-        let ttl = self.parts.shared.config().idempotency.ttl;
-        let (command, claim) = Claim::request(&query.key, ttl, deadlines, self.now());
-        match self.send(command).await {
-            Ok(_) => Ok(claim),
-            Err(error) if is_already_claimed(&error) => self.ask_fleet().await,
-            Err(error) => Err(Err(self.not_claimed(error))),
+    /// Gets the claim and the command's [`first_route`], or else the call's result.
+    async fn claim(&self) -> Result<(Claim, Option<Route>), CommandResult> {
+        let shared = &self.parts.shared;
+        let KeyedCall { query, deadlines, command, .. } = self.call;
+        let mut refusals = 0;
+        loop {
+            let ttl = shared.config().idempotency.ttl;
+            let (request, claim) = Claim::request(&query.key, ttl, deadlines, self.now());
+            let error = match self.send(request).await {
+                Ok(reply) => {
+                    return Ok((
+                        claim,
+                        first_route(&command.route, reply.partition, &shared.view()),
+                    ));
+                }
+                Err(error) if is_already_claimed(&error) => {
+                    return Ok((self.ask_fleet().await?, None));
+                }
+                Err(error) if met_backpressure(&error) => error,
+                Err(error) => return Err(Err(self.not_claimed(error))),
+            };
+            refusals += 1;
+            self.pause(refusals, error).await.map_err(Err)?;
         }
     }
 
@@ -84,12 +105,11 @@ impl<K: OwnKeys> Attempt<'_, K> {
     async fn ask_fleet(&self) -> Result<Claim, CommandResult> {
         let AttemptParts { shared, peers, gauges, .. } = self.parts;
         let KeyedCall { query, deadlines, .. } = self.call;
-        let _permits = self.permits();
         self.own.set_has_claim(query.key, false);
         let lookup = Lookup { own: self.own, peers };
         let mut finding = lookup.wait_for(query, deadlines.send_by).await;
         if finding == Finding::Absent && shares_keys(&shared.config()) {
-            // A 409 sends the caller searching, although the holder may only have just joined.
+            // An unknown outcome needs a person, and the holder may only have just joined.
             tokio::time::sleep(GOSSIP_DELAY.min(self.time_until(deadlines.send_by))).await;
             finding = lookup.wait_for(query, deadlines.send_by).await;
         }
@@ -135,22 +155,43 @@ impl<K: OwnKeys> Attempt<'_, K> {
         GatewayError::KeyUnavailable { cause: format!("the key's claim has failed: {error}") }
     }
 
-    /// Sends the command. It waits out backpressure, because without a fleet no other gateway could
-    /// use the claim.
-    async fn execute(&self) -> CommandResult {
+    /// Sends the command. Unlike the claim, it also waits out this gateway's limits, because without
+    /// a fleet no other gateway could use the claim.
+    async fn execute(&self, first_route: Option<Route>) -> CommandResult {
         self.parts.gauges.ran.fetch_add(1, Relaxed);
-        let mut failures = 0;
-        loop {
-            let result = self.send(self.call.command.clone()).await;
-            failures += 1;
-            let pause = BACKOFF.delay(failures);
-            let has_time = || pause < self.time_until(self.call.deadlines.send_by);
-            if !(result.as_ref().is_err_and(met_backpressure) && has_time()) {
-                return result;
+        let command = &self.call.command;
+        if let Some(route) = first_route {
+            match self.send(Command { route, ..command.clone() }).await {
+                // Another partition may have room.
+                Err(error) if error.exhausted_reason().is_some() => {}
+                result => return result,
             }
-            let _permits = self.permits();
-            tokio::time::sleep(pause).await;
         }
+        let mut refusals = 0;
+        loop {
+            let error = match self.send(command.clone()).await {
+                Err(error) if met_backpressure(&error) || met_limit(&error) => error,
+                result => return result,
+            };
+            refusals += 1;
+            self.pause(refusals, error).await?;
+        }
+    }
+
+    /// Waits after a refusal, and meanwhile counts as held, so that other partitions keep working.
+    /// Fails if the call has no time left, or there is no room to wait.
+    async fn pause(&self, refusals: u32, refusal: GatewayError) -> Result<(), GatewayError> {
+        let admission = self.parts.shared.admission();
+        let pause = with_jitter(BACKOFF.delay(refusals));
+        // A stop that cut the attempt off later could leave it in doubt.
+        if pause >= self.time_until(self.call.deadlines.send_by) || admission.is_stopping() {
+            return Err(refusal);
+        }
+        if let Some(permits) = &mut *self.call.permits.lock() {
+            permits.count_as_held(admission.admit_hold(permits.bytes(), Purpose::Ordinary)?);
+        }
+        tokio::time::sleep(pause).await;
+        Ok(())
     }
 
     /// Waits for a broker's response for longer than the client does, so that a retry gets it.
@@ -158,13 +199,11 @@ impl<K: OwnKeys> Attempt<'_, K> {
         let AttemptParts { thread, cell, submitter, .. } = self.parts;
         let Deadlines { send_by, give_up } = self.call.deadlines;
         command.timeout = Some(self.time_until(give_up));
+        let permits = self.call.permits.lock().take().expect("a call has one ticket at a time");
         cell.sent();
-        submitter.execute_by(send_by, *thread, command, self.permits()).await
-    }
-
-    /// Counts the attempt and its payload against the limits, also once its client has left.
-    fn permits(&self) -> Permits {
-        self.parts.shared.admission().admit_internal(Ticket::bytes_of(&self.call.command))
+        let (result, permits) = submitter.execute_by(send_by, *thread, command, permits).await;
+        *self.call.permits.lock() = Some(permits);
+        result
     }
 
     fn time_until(&self, end: Millis) -> Duration {

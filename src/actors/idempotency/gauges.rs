@@ -18,6 +18,7 @@ pub(super) struct Gauges {
     pub waited: AtomicU64,
     pub repeated: AtomicU64,
     pub refused: AtomicU64,
+    pub unknown: AtomicU64,
     pub recalled: AtomicU64,
     /// The attempts that count against `limits.in_flight`.
     pub running: AtomicUsize,
@@ -43,6 +44,7 @@ pub(super) struct IdempotencyStatus {
     waited: u64,
     replayed: u64,
     refused: u64,
+    unknown: u64,
     known_elsewhere: u64,
 }
 
@@ -58,6 +60,7 @@ impl Observe for Totals {
             waited: self.sum(|gauges| &gauges.waited),
             replayed: self.sum(|gauges| &gauges.repeated),
             refused: self.sum(|gauges| &gauges.refused),
+            unknown: self.sum(|gauges| &gauges.unknown),
             known_elsewhere: self.sum(|gauges| &gauges.recalled),
         }
     }
@@ -65,13 +68,14 @@ impl Observe for Totals {
 
 impl Source for Totals {
     fn expose(&self, out: &mut Exposition) {
-        let help = "Creations, messages and signals with an idempotency key, by outcome.";
+        let help = "Calls with an idempotency key, by outcome.";
         out.family("beegate_idempotent_creations_total", Kind::Counter, help);
         for (outcome, count) in [
             ("ran", self.sum(|gauges| &gauges.ran)),
             ("waited", self.sum(|gauges| &gauges.waited)),
             ("answered-again", self.sum(|gauges| &gauges.repeated)),
             ("refused", self.sum(|gauges| &gauges.refused)),
+            ("unknown", self.sum(|gauges| &gauges.unknown)),
         ] {
             out.sample(&[("outcome", outcome)], count);
         }

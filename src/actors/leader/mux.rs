@@ -19,7 +19,7 @@ use super::reply::interpret;
 use super::target::Target;
 use crate::request_table::{Completion, RequestTable};
 use crate::ticket::{CommandResult, Ticket};
-use beegate_error::GatewayError;
+use beegate_error::{ConnectCause, GatewayError};
 use beegate_metrics::messaging::{Outcome, PendingRequest, Row};
 use beegate_model::{CommandKind, ErrorCode, Millis, event};
 use beegate_net::{FramedWriter, counted_as};
@@ -126,9 +126,8 @@ impl Mux {
             if request.ticket.command().authorization.is_too_old_for(self.target.release) {
                 admitted = Err(GatewayError::NoAuthenticationMode);
             }
-            if request.ticket.send_by() < now {
-                let cause = "its timeout was over before it could be sent".to_owned();
-                admitted = Err(GatewayError::KeyUnavailable { cause });
+            if let Some(send_by) = request.ticket.send_by() {
+                admitted = admitted.and_then(|()| self.admit_keyed(send_by, now));
             }
             if let Err(error) = admitted {
                 let late = table.cancel(id);
@@ -156,6 +155,21 @@ impl Mux {
                 }
             }
         }
+    }
+
+    /// Checks that a claim, or a command with a key, may be written now. The dispatcher has not seen
+    /// a silence that began while it was queued, or that another thread has found.
+    fn admit_keyed(&self, send_by: Millis, now: Millis) -> Result<(), GatewayError> {
+        if send_by < now {
+            let cause = "its timeout was over before it could be sent".to_owned();
+            return Err(GatewayError::KeyUnavailable { cause });
+        }
+        let Some(fault) = self.partition.gauges.breaker.fault_on_any_thread() else {
+            return Ok(());
+        };
+        Err(GatewayError::Connect {
+            cause: ConnectCause::Unresponsive(self.partition.id, fault.name()),
+        })
     }
 
     fn command(&self, ticket: &Ticket) -> ExecuteCommandRequest {

@@ -64,8 +64,9 @@ async fn a_gateway_without_a_fleet_refuses_a_key_that_another_has_claimed() {
     let gateways = [(); 2].map(|()| gateway(config(), view(1, &[Some(&broker.address)])));
     once(&session(&gateways[0].0), "a", creation()).await.expect("created");
     let refused = once(&session(&gateways[1].0), "a", creation()).await.expect_err("claimed");
-    assert_eq!(refused.http_status(), 409);
-    assert!(refused.to_string().contains("wait a minute, and then search"), "{refused}");
+    assert_eq!((refused.http_status(), refused.http_title()), (500, "OUTCOME_UNKNOWN"));
+    assert_eq!(refused.grpc_code(), tonic::Code::FailedPrecondition);
+    assert!(refused.to_string().contains("exporter has caught up"), "{refused}");
     assert_eq!(created.load(Relaxed), 1);
 }
 
@@ -91,7 +92,7 @@ async fn a_new_key_asks_no_other_gateway_and_a_known_one_takes_no_claim() {
 async fn a_claim_that_fails_executes_nothing_and_invites_a_retry() {
     type Fault = fn(Arrived);
     let faults: [(Fault, u16, bool); 4] = [
-        (|claim| claim.fail(ErrorCode::ResourceExhausted, "busy"), 429, false),
+        (|claim| claim.fail(ErrorCode::ResourceExhausted, "out of disk space"), 429, false),
         (|claim| claim.fail(ErrorCode::ResourceExhausted, "`broker.variables_size`"), 503, true),
         (|claim| claim.reject(RejectionType::Forbidden), 503, true),
         (|claim| claim.fail(ErrorCode::InternalError, "broken"), 503, true),
@@ -176,6 +177,26 @@ async fn a_command_waits_out_backpressure_until_its_timeout() {
     assert_eq!(busy.exhausted_reason(), Some("BACKPRESSURE"), "{busy}");
     broker.on_command(Arrived::complete);
     once(&session, "b", creation()).await.expect("its claim was unused");
+}
+
+#[tokio::test]
+async fn a_creation_goes_to_the_partition_of_its_claim_unless_that_is_busy() {
+    let broker = FakeBroker::start(&[1, 2]).await;
+    let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address); 2]));
+    let session = session(&gateway);
+    let mut claims = hold_claims(&broker);
+    for (key, is_busy) in [("a", false), ("b", false), ("c", false), ("d", false), ("e", true)] {
+        let created = create(&session, key, creation());
+        let claim = claims.recv().await.expect("the claim");
+        let claimed_at = claim.partition;
+        broker.on_command(move |arrived| match is_busy && arrived.partition == claimed_at {
+            true => arrived.fail(ErrorCode::ResourceExhausted, "out of disk space"),
+            false => arrived.complete(),
+        });
+        claim.complete();
+        let reply = response_of(created).await.expect("created");
+        assert_eq!(reply.partition.0 == claimed_at, !is_busy, "{key}");
+    }
 }
 
 #[tokio::test]

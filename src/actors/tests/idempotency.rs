@@ -122,7 +122,7 @@ pub(super) const KEY_FILE: &str = "idempotency-keys-zeebe-cluster-26500.bin";
 /// Writes the file of release 0.2.0, with one key for [`creation`].
 pub(super) fn save_key(folder: &Path, physical_tenant: &str, key: &str, expires: Millis) {
     let fingerprint = Fingerprint::of(&creation());
-    let key = IdempotencyKey::new(None, key.as_bytes(), creation().kind, &fingerprint).unwrap();
+    let key = IdempotencyKey::new(None, key.as_bytes(), &creation()).unwrap();
     let keys = vec![(physical_tenant, vec![(*key.bytes(), *fingerprint.bytes(), expires.0)])];
     let bytes = bincode::encode_to_vec((1_u8, keys), bincode::config::standard()).unwrap();
     std::fs::write(folder.join(KEY_FILE), bytes).unwrap();

@@ -161,7 +161,7 @@ async fn keys_and_quotas_of_tenants_hold_within_a_physical_tenant() {
             session.execute_once(b"key", None, fingerprint, creation(), Some("acme")).await;
         assert!(reply.is_ok(), "{reply:?}");
     }
-    assert_eq!((partitions(&default), partitions(&other)), (vec![1], vec![1]), "once in each");
+    assert_eq!((partitions(&default).len(), partitions(&other).len()), (1, 1), "once in each");
     let quotas = fixture.gateway.quotas();
     let busiest = quotas["tenants"]["busiest"].as_array().unwrap();
     let mut names: Vec<_> = busiest.iter().filter_map(|one| one["name"].as_str()).collect();

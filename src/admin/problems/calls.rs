@@ -60,6 +60,9 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
         Cause::AccessReported => {
             (Kind::AccessReported, format!("Access rule {subject} would refuse calls"))
         }
+        Cause::OutcomeUnknown => {
+            (Kind::OutcomeUnknown, "Calls with an idempotency key have an unknown outcome".into())
+        }
         _ if !is_repeated => return None,
         Cause::Backpressure if is_frequent => (Kind::Backpressure, "Brokers are overloaded".into()),
         Cause::Limit => (Kind::GatewayLimit, format!("{subject} is reached")),
@@ -89,7 +92,8 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
         Cause::Slow => (Kind::CallsSlow, format!("Calls are slow in {subject}")),
         _ => return None,
     };
-    let evidence = format!("{count} in the last minute. Example: {detail}");
+    let period = if kind == Kind::OutcomeUnknown { "so far" } else { "in the last minute" };
+    let evidence = format!("{count} {period}. Example: {detail}");
     let age = if is_persistent { PERSISTENT } else { Millis(0) };
     let mut finding = Finding {
         job_error: private.clone(),

@@ -262,6 +262,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         let now = stage.facts.now;
         (0..3).for_each(|_| stage.failures.record(Cause::ClaimRefused, "", &"not allowed", now));
     }),
+    ("outcome_unknown", "so far. Example", |stage| stage.refuse(Cause::OutcomeUnknown, "")),
     ("no_authentication_mode", "runs 8.8.0", |stage| {
         stage.facts.is_open_only_to_old_brokers = true;
         stage.view().brokers[0].version = "8.8.0".into();
@@ -386,7 +387,8 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
             let later = gateway.after(300, *scenario).remove(0);
             let known = Kind::ALL.iter().map(|kind| kind.definition()).find(|it| it.name == *kind);
             assert_eq!((&later.since, later.severity), (since, known.unwrap().severity), "{kind}");
-            assert!(gateway.after(75, |_| {}).is_empty(), "{kind}");
+            let seconds = if *kind == "outcome_unknown" { 905 } else { 75 };
+            assert!(gateway.after(seconds, |_| {}).is_empty(), "{kind}");
         }
     }
 }

@@ -67,8 +67,7 @@ pub(crate) async fn execute(
     if idempotency::may_have_key(&command, call.idempotency_key)
         && call.gateway.honours_idempotency_keys()
     {
-        let lifetime = call.gateway.config().idempotency.ttl;
-        key = Box::pin(idempotency::take_key(&mut command, call.idempotency_key, lifetime)).await?;
+        key = Box::pin(idempotency::take_key(&mut command, call.idempotency_key)).await?;
     }
     call.name_limit.check(&command, call.gateway)?;
     let mut learner = None;
@@ -77,8 +76,7 @@ pub(crate) async fn execute(
         if let Some(reply) = Box::pin(check_access(&command, key.as_deref(), call)).await? {
             return Ok(reply);
         }
-        // The reply to an idempotency key may be that of an earlier installation.
-        learner = call.lookup().learner(kind).filter(|_| key.is_none());
+        learner = call.lookup().learner(kind);
     }
     if Purpose::of(kind) == Purpose::Waiting {
         note(|note| note.waits = true);
@@ -110,10 +108,19 @@ pub(crate) async fn execute(
     })?;
     let unreadable = |error| GatewayError::Internal(format!("unreadable reply: {error}"));
     account::reply(&reply).map_err(unreadable)?;
-    if let Some(scope) = learner {
+    // A replayed reply may be that of an earlier installation.
+    if let Some(scope) = learner
+        && (key.is_none() || !is_replayed())
+    {
         lookups::learn(call.gateway, *scope, &reply).map_err(unreadable)?;
     }
     Ok(reply)
+}
+
+fn is_replayed() -> bool {
+    let mut is_replayed = false;
+    note(|note| is_replayed = note.is_replayed);
+    is_replayed
 }
 
 /// Applies the access rules. For a command that they refuse, it returns the reply of an earlier

@@ -1,7 +1,6 @@
 //! Finds a call's idempotency key: in a header, or in a variable, which every SDK can send.
 
 use std::sync::LazyLock;
-use std::time::Duration;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
@@ -11,19 +10,20 @@ use super::large::offload_if_large;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, IDEMPOTENCY_CLAIM, IDEMPOTENCY_VARIABLE};
 use beegate_wire::DecodeError;
-use beegate_wire::msgpack::{Kind, Reader};
-use beegate_wire::record::{
-    Document, MessageRecord, Record as _, from_properties, property_bytes, with_properties,
-};
+use beegate_wire::msgpack::{Kind, Reader, Writer};
+use beegate_wire::record::{Document, INSTRUCTION_LISTS, from_properties, property_bytes};
 
 /// The headers and metadata keys that carry an idempotency key. Both frontends accept both.
 pub(crate) const HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 /// The header and metadata key of a response that an earlier attempt has decided.
 pub(crate) const REPLAYED: &str = "idempotent-replayed";
 
-/// Whether commands of this kind can have a key.
+/// Whether commands of this kind can have a key, because a second execution may have an effect of its
+/// own. The brokers refuse the others the second time, or arrive at the same state.
 pub(crate) fn applies_to(kind: CommandKind) -> bool {
+    use CommandKind::{ActivateAdHocActivities, MigrateProcessInstance, ModifyProcessInstance};
     kind.starts_instances()
+        || matches!(kind, ModifyProcessInstance | MigrateProcessInstance | ActivateAdHocActivities)
 }
 
 fn is_message(kind: CommandKind) -> bool {
@@ -59,54 +59,68 @@ pub(super) fn may_have_key(command: &Command, header: Option<&[u8]>) -> bool {
 pub(super) async fn take_key(
     command: &mut Command,
     header: Option<&[u8]>,
-    key_lifetime: Duration,
 ) -> Result<Option<Vec<u8>>, GatewayError> {
     let record = command.value.clone();
-    let split = offload_if_large(record.len(), move || split_off(&record).map_err(unreadable));
-    let mut key = header.map(<[u8]>::to_vec);
-    if let Some((record, value)) = split.await? {
+    let split = offload_if_large(record.len(), move || {
+        let mut values = Vec::new();
+        let record = without_key(&mut Reader::new(&record), &mut values).map_err(unreadable)?;
+        Ok::<_, GatewayError>((record, values))
+    });
+    let (record, values) = split.await?;
+    if !values.is_empty() {
         command.value = record;
-        if let Some(variable) = key_of(&value)? {
-            if header.is_some_and(|header| header != variable) {
-                return Err(GatewayError::InvalidArgument(format!(
-                    "Expected one idempotency key, but the header and the variable \
-                     '{IDEMPOTENCY_VARIABLE}' have different ones"
-                )));
+    }
+    let mut key = header.map(<[u8]>::to_vec);
+    for value in values {
+        let Some(variable) = key_of(&value)? else { continue };
+        if key.as_ref().is_some_and(|key| *key != variable) {
+            return Err(GatewayError::InvalidArgument(format!(
+                "Expected one idempotency key, but the header and the variable \
+                 '{IDEMPOTENCY_VARIABLE}', or two such variables, have different ones"
+            )));
+        }
+        key = Some(variable);
+    }
+    Ok(key)
+}
+
+/// A record without the key's variable, also in its instructions. The values are added to `found`.
+fn without_key(record: &mut Reader<'_>, found: &mut Vec<Bytes>) -> Result<Bytes, DecodeError> {
+    let mut properties = Vec::new();
+    for _ in 0..record.map()? {
+        let name = record.str()?;
+        let value = match name {
+            "variables" => other_variables(record.bin()?, found)?,
+            _ if INSTRUCTION_LISTS.contains(&name) => {
+                let count = record.array()?;
+                let mut list = Writer::with_capacity(0);
+                list.array(count);
+                for _ in 0..count {
+                    list.raw(&without_key(record, found)?);
+                }
+                list.finish()
             }
-            key = Some(variable);
-        }
+            _ => record.raw()?,
+        };
+        properties.push((name, value));
     }
-    let unique = unique_for(command.kind, &command.value);
-    Ok(key.filter(|_| unique.is_zero() || unique < key_lifetime))
+    Ok(from_properties(&properties))
 }
 
-/// For how long the brokers refuse a second copy. They know an id only while its message lives.
-pub(super) fn unique_for(kind: CommandKind, record: &Bytes) -> Duration {
-    let message = (kind == CommandKind::PublishMessage).then(|| MessageRecord::from_bytes(record));
-    match message {
-        Some(Ok(message)) if !message.message_id.is_empty() => {
-            Duration::from_millis(message.time_to_live.try_into().unwrap_or_default())
-        }
-        _ => Duration::ZERO,
-    }
-}
-
-/// The record without the key's variable, and that variable's value. `None` if it has none.
-fn split_off(record: &Bytes) -> Result<Option<(Bytes, Bytes)>, DecodeError> {
-    let Some(mut property) = Reader::new(record).property("variables")? else { return Ok(None) };
-    let document = Document::from_msgpack(property.bin()?)?;
+/// Like [`without_key`], for one document of variables.
+fn other_variables(document: Bytes, found: &mut Vec<Bytes>) -> Result<Bytes, DecodeError> {
+    let document = Document::from_msgpack(document)?;
     let mut variables = Reader::new(document.as_msgpack());
     let mut others = Vec::new();
-    let mut found = None;
+    let mut key = None;
     for _ in 0..variables.map()? {
         match (variables.str()?, variables.raw()?) {
-            (IDEMPOTENCY_VARIABLE, value) => found = Some(value),
+            (IDEMPOTENCY_VARIABLE, value) => key = Some(value),
             other => others.push(other),
         }
     }
-    let Some(value) = found else { return Ok(None) };
-    let others = property_bytes(&Document::from_msgpack(from_properties(&others))?);
-    Ok(Some((with_properties(record, &[("variables", others)])?, value)))
+    found.extend(key);
+    Ok(property_bytes(&Document::from_msgpack(from_properties(&others))?))
 }
 
 /// The key that a variable's value stands for.

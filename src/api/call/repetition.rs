@@ -6,10 +6,11 @@
 
 use bytes::Bytes;
 
-use super::idempotency::unique_for;
+use super::idempotency::applies_to;
 use beegate_actors::gateway::Gateway;
 use beegate_model::CommandKind;
 use beegate_request_log::{Blame, note};
+use beegate_wire::record::{MessageRecord, Record as _};
 
 /// What a client would send again.
 #[derive(Clone, Copy, Debug)]
@@ -48,14 +49,12 @@ pub(crate) fn note_timeout() {
     });
 }
 
-/// Whether a second execution would have an effect of its own. The brokers refuse the other
-/// commands the second time, or arrive at the same state.
+/// Whether a second execution would have an effect of its own. The brokers refuse the copy of a
+/// message with an id, but only while the first one lives.
 fn acts_twice(kind: CommandKind, record: Option<&Bytes>) -> bool {
-    match kind {
-        CommandKind::PublishMessage => record.is_none_or(|it| unique_for(kind, it).is_zero()),
-        CommandKind::ModifyProcessInstance
-        | CommandKind::MigrateProcessInstance
-        | CommandKind::ActivateAdHocActivities => true,
-        _ => kind.starts_instances(),
+    let message = record.filter(|_| kind == CommandKind::PublishMessage);
+    match message.map(MessageRecord::from_bytes) {
+        Some(Ok(message)) => message.message_id.is_empty() || message.time_to_live <= 0,
+        _ => applies_to(kind),
     }
 }

@@ -2,6 +2,7 @@
 
 use actix_web::http::Method;
 use bytes::Bytes;
+use serde_json::value::RawValue;
 
 use super::embedded::mcp::calls;
 use super::exchange::Exchange;
@@ -16,6 +17,11 @@ use beegate_model::{AccessOperation, CommandKind, IDEMPOTENCY_VARIABLE};
 const NOT_SUPPORTED: &str = "An idempotency key is not supported here, because the cluster \
     executes the commands of a browser session, those of MCP, and those with fields that only it \
     knows. Send an Authorization header and only known fields, or no key.";
+
+/// The lists in which a modification or an ad-hoc activation has its variables, and how deep they nest.
+const INSTRUCTIONS: [&str; 4] =
+    ["activateInstructions", "elements", "moveInstructions", "variableInstructions"];
+const INSTRUCTIONS_DEPTH: usize = 2;
 
 /// A forwarded request that may have a key.
 #[derive(Clone, Copy)]
@@ -50,7 +56,7 @@ impl Keyed {
         let has_header = exchange.idempotency_key().is_some();
         let honours_keys = exchange.gateway().honours_idempotency_keys();
         let check = move |kind: CommandKind, json: &[u8]| {
-            let (name, has_variable) = read(json);
+            let (name, has_variable) = read(json, 0);
             idempotency::check_name(kind, &name)?;
             let has_key = has_header || has_variable;
             if honours_keys && has_key { Err(Problem::invalid(NOT_SUPPORTED)) } else { Ok(()) }
@@ -70,7 +76,7 @@ impl Keyed {
 }
 
 /// A command's `name`, and whether its variables have a key. The cluster reports what is unreadable.
-fn read(json: &[u8]) -> (String, bool) {
+fn read(json: &[u8], depth: usize) -> (String, bool) {
     let mut name = String::new();
     let mut has_key = false;
     let _unreadable = for_each_field(json, |field, value| match field {
@@ -82,6 +88,11 @@ fn read(json: &[u8]) -> (String, bool) {
             has_key |= name == IDEMPOTENCY_VARIABLE && value != "null";
             Ok(())
         }),
+        _ if depth < INSTRUCTIONS_DEPTH && INSTRUCTIONS.contains(&field) => {
+            let items: Vec<&RawValue> = serde_json::from_str(value).unwrap_or_default();
+            has_key |= items.iter().any(|item| read(item.get().as_bytes(), depth + 1).1);
+            Ok(())
+        }
         _ => Ok(()),
     });
     (name, has_key)

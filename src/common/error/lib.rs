@@ -204,8 +204,8 @@ pub enum GatewayError {
     /// The idempotency key was used for another request.
     #[error(
         "Expected every request with the same idempotency key to be the same, but the key was used \
-         for a different request; if this is a retry, search for the instance first, because a new \
-         key starts another one"
+         for a different request; if this is a retry, the first request may have been executed, so \
+         a new key could execute it twice"
     )]
     IdempotencyKeyReused,
     /// The idempotency key cannot be used at present; the command was not sent.
@@ -216,8 +216,9 @@ pub enum GatewayError {
     },
     /// A command with the same idempotency key may have been executed, but its result is unknown.
     #[error(
-        "A request with this idempotency key was tried, and its outcome is not known: {cause}; wait \
-         a minute, and then search for the instance before retrying with a new key"
+        "A request with this idempotency key was tried, and its outcome is not known: {cause}. It \
+         may or may not have been executed. Searches can lag for minutes, so use a new key only after \
+         a person has checked that every partition's exporter has caught up, and has found no effect"
     )]
     OutcomeUnknown {
         /// How the attempt ended.
@@ -283,6 +284,9 @@ pub enum ErrorClass {
     /// The request was interrupted and the command may have been executed, so client libraries must
     /// not retry it automatically.
     Aborted,
+    /// Nobody knows whether an idempotency key's command was executed. Over REST it must not get 409,
+    /// which tells the caller of a creation that its instance exists.
+    OutcomeUnknown,
     /// No reply in time.
     DeadlineExceeded,
     /// Jobs could not be delivered.
@@ -311,6 +315,7 @@ impl ErrorClass {
         (ErrorClass::QuotaExceeded, Code::ResourceExhausted, 429),
         (ErrorClass::Unavailable, Code::Unavailable, 503),
         (ErrorClass::Aborted, Code::Aborted, 502),
+        (ErrorClass::OutcomeUnknown, Code::FailedPrecondition, 500),
         (ErrorClass::DeadlineExceeded, Code::DeadlineExceeded, 504),
         (ErrorClass::Cancelled, Code::Cancelled, 500),
         (ErrorClass::TooLarge, Code::InvalidArgument, 413),
@@ -361,7 +366,7 @@ impl GatewayError {
             },
             Self::Timeout { .. } => ErrorClass::DeadlineExceeded,
             Self::InvalidArgument(_) | Self::IdempotencyKeyReused => ErrorClass::InvalidArgument,
-            Self::OutcomeUnknown { .. } => ErrorClass::FailedPrecondition,
+            Self::OutcomeUnknown { .. } => ErrorClass::OutcomeUnknown,
             Self::TenantNotAuthorized(_) | Self::AccessDenied(_) | Self::NoAuthenticationMode => {
                 ErrorClass::Forbidden
             }
@@ -424,7 +429,7 @@ impl GatewayError {
             Self::Broker { code, .. } => code.name(),
             Self::Timeout { .. } => "java.util.concurrent.TimeoutException",
             Self::InvalidArgument(_) | Self::IdempotencyKeyReused => "INVALID_ARGUMENT",
-            Self::OutcomeUnknown { .. } => "INVALID_STATE",
+            Self::OutcomeUnknown { .. } => "OUTCOME_UNKNOWN",
             Self::TenantNotAuthorized(_) | Self::AccessDenied(_) | Self::NoAuthenticationMode => {
                 "FORBIDDEN"
             }

@@ -1,4 +1,4 @@
-//! `[idempotency]`: deduplication of creations, messages and signals.
+//! `[idempotency]`: deduplication of creations, messages and other commands.
 
 use std::time::Duration;
 

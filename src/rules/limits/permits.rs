@@ -46,6 +46,11 @@ pub struct Permits {
 }
 
 impl Permits {
+    /// The bytes that it counts.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Replaces the permit of the previous attempt's partition.
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
@@ -53,7 +58,7 @@ impl Permits {
         self.stalled = None;
     }
 
-    /// Counts the command as held, because it is sent to a leader that does not respond.
+    /// Counts the command as held until its next attempt, because its leader is silent or busy.
     pub fn count_as_held(&mut self, permits: HoldPermits) {
         self.session = None;
         self.stalled = Some(Box::new(permits));

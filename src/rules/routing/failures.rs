@@ -26,6 +26,9 @@ pub enum Cause {
     DiskFull,
     /// A broker has refused the claim of an idempotency key, although it has no other one.
     ClaimRefused,
+    /// A call with an idempotency key was told that its outcome is unknown. These count for their
+    /// whole series, because a person must still find them after an alert.
+    OutcomeUnknown,
     /// A limit of the gateway is reached. The subject is its key.
     Limit,
     /// A quota is exceeded. The subject is its key.
@@ -73,7 +76,11 @@ pub enum Cause {
 impl Cause {
     /// A longer pause ends a series of failures. Proxies commonly cut idle calls once a minute.
     fn pause_max(self) -> Millis {
-        Millis(if matches!(self, Self::WaitEnded | Self::LoggedReminder) { 70_000 } else { 25_000 })
+        Millis(match self {
+            Self::OutcomeUnknown => 900_000,
+            Self::WaitEnded | Self::LoggedReminder => 70_000,
+            _ => 25_000,
+        })
     }
 }
 
@@ -101,6 +108,7 @@ struct Tally {
     private: Option<String>,
     /// The first and last failure of the latest series.
     series: Option<(Millis, Millis)>,
+    in_series: u64,
     /// Whether the caller has not succeeded since it sent an expired token.
     awaits_renewal: bool,
     renewed_at: Option<Millis>,
@@ -149,6 +157,7 @@ impl Failures {
                 tally.private = private.map(shortened);
             }
             let series = tally.series.filter(|(_, last)| now - *last <= cause.pause_max());
+            tally.in_series = series.map_or(1, |_| tally.in_series + 1);
             tally.series = Some((series.map_or(now, |(first, _)| first), now));
         }
     }
@@ -231,7 +240,10 @@ impl Failures {
                 subject: subject.clone(),
                 detail: tally.detail.clone(),
                 private: tally.private.clone(),
-                count: tally.counts.values(now).sum::<u64>().max(1),
+                count: match cause {
+                    Cause::OutcomeUnknown => tally.in_series,
+                    _ => tally.counts.values(now).sum::<u64>().max(1),
+                },
                 is_persistent:
                     series(tally).is_some_and(|(first, last)| last - first >= PERSISTENT),
             }));
@@ -265,6 +277,18 @@ mod tests {
             assert_eq!((failure.count, failure.is_persistent), (2, is_persistent));
             assert_eq!([80_000, 120_000].map(|now| failures.recent(Millis(now)).len()), [1, 0]);
         }
+    }
+
+    #[test]
+    fn unknown_outcomes_add_up_until_none_has_come_for_15_minutes() {
+        let failures = Failures::default();
+        let count_at = |now| failures.recent(Millis(now)).pop().map(|failure| failure.count);
+        for now in [0, 1, 600_000] {
+            failures.record(Cause::OutcomeUnknown, "", &"order", Millis(now));
+        }
+        assert_eq!(count_at(1_500_000), Some(3));
+        failures.record(Cause::OutcomeUnknown, "", &"order", Millis(1_500_001));
+        assert_eq!([1_500_001, 2_400_002].map(count_at), [Some(1), None]);
     }
 
     #[test]

@@ -141,6 +141,12 @@ async fn neither_a_key_nor_a_claim_is_left_to_the_cluster() {
         }
     }
     for (key, status) in [(json!(null), FORWARDED), (json!(1), 400)] {
+        let variables = json!({"beegateIdempotencyKey": key});
+        let nested =
+            json!([{"elementId": "e", "variableInstructions": [{"variables": variables}]}]);
+        let body = json!({"activateInstructions": nested, "newField": 1});
+        let route = "POST /v2/process-instances/{processInstanceKey}/modification";
+        assert_eq!(send(&cluster, route, body).await.status, status);
         let arguments =
             json!({"processDefinitionId": "p", "variables": {"beegateIdempotencyKey": key}});
         let params = json!({"name": "createProcessInstance", "arguments": arguments});

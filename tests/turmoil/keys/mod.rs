@@ -2,7 +2,8 @@
 //! gateways restart, freeze, lose links in both directions or in one, and crash, and leaders change.
 //!
 //! No order may run twice, and each acknowledgement must name its order's only instance. Only a join,
-//! or a fault that loses a response, may cause a 409. After each fault, a new key must again cost no lookup.
+//! or a fault that loses a response, may cause an unknown outcome. After each fault, a new key must
+//! again cost no lookup.
 
 mod brokers;
 
@@ -111,7 +112,7 @@ struct Shop {
     retries: Cell<bool>,
     calls: Cell<u64>,
     failures: Cell<u64>,
-    /// The failures with the status 409.
+    /// The failures with an unknown outcome.
     unknown: Cell<u64>,
     /// Whether a gateway has started that gossip has not announced to all others.
     is_joining: Cell<bool>,
@@ -152,7 +153,7 @@ impl Shop {
         let (response, _) =
             session.execute_once(key.as_bytes(), None, fingerprint, command, None).await;
         let is_unknown = matches!(response, Err(GatewayError::OutcomeUnknown { .. }));
-        assert!(!is_unknown || self.may_have_lost.get() || self.is_joining.get(), "409 for {key}");
+        assert!(!is_unknown || self.may_have_lost.get() || self.is_joining.get(), "{key} in doubt");
         self.calls.update(|calls| calls + 1);
         self.failures.update(|failures| failures + u64::from(response.is_err()));
         self.unknown.update(|unknown| unknown + u64::from(is_unknown));
@@ -372,7 +373,7 @@ pub fn run(seed: u64, events: u64) -> String {
     }
     let acknowledged = orders.iter().filter(|order| !order.acknowledged.is_empty()).count();
     let outcome = format!(
-        "{} calls, {} failed, {} of them with 409; {acknowledged} of {} orders acknowledged, {} ran, \
+        "{} calls, {} failed, {} of them in doubt; {acknowledged} of {} orders acknowledged, {} ran, \
          none twice; at most {messages:.2} messages for a key",
         shop.calls.get(),
         shop.failures.get(),

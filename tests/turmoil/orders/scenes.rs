@@ -20,7 +20,7 @@ pub enum Scene {
     /// A leader pauses for longer than its connections last, and then executes what it was sent.
     PausedLeader,
     LeaderChange,
-    /// One partition is busy and then has no leader, and more orders wait for it than a gateway may
+    /// One partition has no leader and then a busy one, and more orders wait for it than a gateway may
     /// have in flight. The shop keeps repeating them.
     Crowded,
     /// The gateways restart one by one.
@@ -60,8 +60,8 @@ impl Scene {
             Self::PausedLeader => world.pause_leader(),
             Self::LeaderChange => world.elect(1_000),
             Self::Crowded => {
-                world.overload([0.0, 0.0, 1.0], |world| world.pass(5_000));
                 world.elect(3_000);
+                world.overload([0.0, 0.0, 1.0], |world| world.pass(5_000));
             }
             Self::Restarts => world.restart_all(),
             Self::BusyRestarts => world.overload([0.8; 3], World::restart_all),

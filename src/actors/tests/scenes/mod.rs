@@ -3,6 +3,7 @@
 //! The gateway and its broker run on the test's thread, with real sockets. The clock moves only in
 //! [`Scene::pass`], so a busy machine changes no result.
 
+mod claims;
 mod dispatcher;
 mod leader;
 pub(super) mod link;

@@ -7,8 +7,8 @@
 //! soon as one of them recovers.
 //!
 //! Invariants: only a response or a new leader ends any other stall, and nothing from before that
-//! counts towards the next one; all threads share one probe; a healthy call takes no lock, and
-//! writes only to its own thread's `Connection`.
+//! counts towards the next one; all threads share one probe; a healthy call without an idempotency
+//! key takes no lock, and writes only to its own thread's `Connection`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
@@ -76,12 +76,16 @@ impl State {
         latest
     }
 
-    /// Whether several connections have become silent since the last response, which is not recent.
-    fn is_frozen(&self, now: Millis) -> bool {
+    /// How many connections have become silent since the last response.
+    fn silent(&self) -> usize {
         let responded = self.responded();
         let faults = self.connections.iter().filter_map(|(_, fault)| *fault);
-        let silent = faults.filter(|(fault, since)| *fault == Fault::Silent && *since > responded);
-        silent.count() > 1 && now >= responded + PING_AFTER
+        faults.filter(|(fault, since)| *fault == Fault::Silent && *since > responded).count()
+    }
+
+    /// Whether several have, and that response is not recent.
+    fn is_frozen(&self, now: Millis) -> bool {
+        self.silent() > 1 && now >= self.responded() + PING_AFTER
     }
 }
 
@@ -229,6 +233,14 @@ impl CircuitBreaker {
     /// Whether the partition takes part in round robin.
     pub fn is_healthy(&self) -> bool {
         !self.connection.has_fault.load(Relaxed) && !self.partition.is_stalled.load(Relaxed)
+    }
+
+    /// The fault that ejects the partition on this thread, or else a silence that another thread has
+    /// found and no response has refuted.
+    pub fn fault_on_any_thread(&self) -> Option<Fault> {
+        let state = self.partition.state.lock();
+        let own = state.stall.or(state.connections[self.index].1).map(|(fault, _)| fault);
+        own.or_else(|| (state.silent() > 0).then_some(Fault::Silent))
     }
 
     /// Why the partition is ejected on this thread, and since when.

@@ -4,7 +4,7 @@
 //! connection therefore reports what it sends and receives to a [`FailureDetector`]. A partition can
 //! also stall while its broker is alive, which a [`probe`] finds. Both results go into a circuit
 //! [`breaker`], which the dispatcher consults for commands that any partition can execute. A command
-//! that needs this particular partition is never held back.
+//! that needs this particular partition is held back only if it has an idempotency key.
 //!
 //! Invariants: a fault lasts until evidence refutes it, not until the pending commands time out;
 //! only the silence of the gateway's own ping or probe causes a fault, never a client's command; a

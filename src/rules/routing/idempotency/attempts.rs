@@ -15,7 +15,7 @@ use super::key::IdempotencyKey;
 use beegate_error::GatewayError;
 use beegate_model::{EmbeddedError, Millis, Reply, ValueType};
 use beegate_wire::msgpack::Reader;
-use beegate_wire::record::{Document, property_bytes, with_properties};
+use beegate_wire::record::{Document, from_properties, property_bytes, with_properties};
 
 /// Why a retry is refused, although its attempt has succeeded.
 const RESPONSE_DROPPED: &str = "it succeeded, but its response did not fit `idempotency.bytes`";
@@ -371,6 +371,11 @@ impl<W> Attempts<W> {
 
 /// A copy of what a retry needs. The reply itself keeps its entire read buffer alive.
 fn to_store(reply: &Reply) -> Reply {
+    use ValueType::{AdHocSubProcessInstruction, ProcessInstanceModification};
+    // Their replies repeat their instructions, and their responses are empty.
+    if matches!(reply.value_type, AdHocSubProcessInstruction | ProcessInstanceModification) {
+        return Reply { value: from_properties(&[]), ..*reply };
+    }
     // A reply repeats its command's variables, but only an awaited result's response has any.
     if reply.value_type != ValueType::ProcessInstanceResult
         && let Ok(Some(_)) = Reader::new(&reply.value).property("variables")

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use super::key::IdempotencyKey;
 use crate::failures::root_cause;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_model::{
-    Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis, RejectionType, Route,
+    ClusterView, Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis, PartitionId,
+    RejectionType, Route,
 };
 use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
 
@@ -82,10 +83,29 @@ pub fn is_already_claimed(error: &GatewayError) -> bool {
     matches!(error, GatewayError::Rejected { rejection: RejectionType::AlreadyExists, .. })
 }
 
-/// Whether a command was refused for a load that may soon pass.
+/// Where a command goes first, if any partition can execute it: to the one that has just accepted
+/// its claim. Another may have stalled unnoticed, so the order would run that risk twice.
+pub fn first_route(route: &Route, claimed_at: PartitionId, view: &ClusterView) -> Option<Route> {
+    let is_free = matches!(route, Route::Creation | Route::RoundRobin);
+    // Keys are not hashed to the partitions that a cluster has gained.
+    let hashed = view.correlation_partitions.map_or(view.partitions_count.into(), i64::from);
+    let is_spread = i64::try_from(view.active_partition_count()) == Ok(hashed);
+    let is_active = view.active_partitions.as_ref().is_none_or(|all| all.contains(&claimed_at));
+    (is_free && is_spread && is_active).then_some(Route::Partition(claimed_at))
+}
+
+/// Whether a command was refused for a broker's load, which may soon pass. The adaptive limit only
+/// anticipates that refusal.
 pub fn met_backpressure(error: &GatewayError) -> bool {
-    let reason = root_cause(error).exhausted_reason();
-    matches!(reason, Some("BACKPRESSURE" | "GATEWAY_LIMIT")) && !met_full_memory(error)
+    match root_cause(error) {
+        GatewayError::Overloaded { limit, .. } => *limit == Limit::Adaptive,
+        cause => cause.exhausted_reason() == Some("BACKPRESSURE") && !met_full_memory(cause),
+    }
+}
+
+/// Whether a command was refused for a limit of this gateway.
+pub fn met_limit(error: &GatewayError) -> bool {
+    matches!(root_cause(error), GatewayError::Overloaded { .. })
 }
 
 /// Whether the embedded broker has refused a command at `broker.variables_size`.

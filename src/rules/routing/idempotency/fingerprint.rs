@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use beegate_model::Command;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::{Kind, Reader};
+use beegate_wire::record::INSTRUCTION_LISTS;
 
 /// Values that are nested deeper count with their bytes. This bounds the stack, and how often a
 /// value is moved.
@@ -20,7 +21,7 @@ const DEPTH_MAX: usize = 100;
 pub struct Fingerprint([u8; 32]);
 
 impl Fingerprint {
-    /// Hashes everything that determines a creation's effect. The record names its tenant, so the
+    /// Hashes everything that determines a command's effect. The record names its tenant, so the
     /// caller's other tenants and claims are left out.
     pub fn of(command: &Command) -> Self {
         let kind = command.kind.intent_name().as_bytes();
@@ -59,13 +60,20 @@ fn write_record(record: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), Decode
         write_text(name, out);
         match name {
             // If these are absent, gRPC has 0 and REST has -1.
-            b"processDefinitionKey" | b"version" => out.extend(record.int()?.max(0).to_le_bytes()),
+            b"processDefinitionKey" | b"version" | b"ancestorScopeKey" => {
+                out.extend(record.int()?.max(0).to_le_bytes());
+            }
             b"variables" => write_value(&mut Reader::new(&record.bin()?), 0, out)?,
             b"fetchVariables" | b"tags" => write_sorted(record.array()?, out, |out| {
                 let item = record.str_bytes()?;
                 write_text(item, out);
                 Ok(item)
             })?,
+            _ if INSTRUCTION_LISTS.iter().any(|list| list.as_bytes() == name) => {
+                let count = record.array()?;
+                write_length(count, out);
+                (0..count).try_for_each(|_| write_record(record, out))?;
+            }
             _ => write_value(record, 0, out)?,
         }
         Ok(name)
@@ -167,6 +175,20 @@ mod tests {
     fn of_variables(text: &str) -> Fingerprint {
         let variables = document_from_json(text, JsonDialect::Lenient).unwrap();
         of(Creation { variables, ..Creation::default() })
+    }
+
+    /// Gateways of a fleet exchange it, so every release must have the value of 0.3.0.
+    #[test]
+    fn the_fingerprint_of_a_creation_is_fixed() {
+        let variables = r#"{"orderId":4711,"lines":[{"b":1.5,"a":null}]}"#;
+        let fingerprint = of(Creation {
+            bpmn_process_id: "order".to_owned(),
+            variables: document_from_json(variables, JsonDialect::Lenient).unwrap(),
+            start_instructions: vec![StartInstruction { element_id: "pay".to_owned() }],
+            ..Creation::default()
+        });
+        let digits = fingerprint.bytes().map(|byte| format!("{byte:02x}")).concat();
+        assert_eq!(digits, "de6aa358b103bfbb9cdee332cc938a6b246c957ad744b1b3ecc0aeee42305ed4");
     }
 
     #[test]

@@ -2,12 +2,40 @@
 
 use std::fmt;
 
-use super::fingerprint::{Fingerprint, digest};
+use super::fingerprint::digest;
 use beegate_error::GatewayError;
-use beegate_model::{CommandKind, ValueType};
+use beegate_model::{Command, ValueType};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
 
 /// Maximum length of a client's key, in bytes.
 const KEY_MAX: usize = 255;
+
+/// What a command is addressed to. One key serves for commands that differ in this, so it must have
+/// nothing that a client makes anew for a retry, such as a correlation key.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Scope<'a> {
+    /// Empty if the command has a target instead.
+    pub tenant: &'a str,
+    /// The name of its message or signal, if it has one.
+    pub name: &'a str,
+}
+
+impl<'a> Scope<'a> {
+    /// Reads it from a command's record.
+    ///
+    /// # Errors
+    /// The record is unreadable.
+    pub fn of(command: &'a Command) -> Result<Self, DecodeError> {
+        let text =
+            |name| Reader::new(&command.value).property(name)?.map_or(Ok(""), |mut it| it.str());
+        let is_signal = command.kind.value_type() == ValueType::Signal;
+        Ok(Self {
+            tenant: text("tenantId")?,
+            name: text(if is_signal { "signalName" } else { "name" })?,
+        })
+    }
+}
 
 /// Identifies a command across retries: a digest of the client's key and its principal, so that
 /// clients do not share keys.
@@ -15,16 +43,16 @@ const KEY_MAX: usize = 255;
 pub struct IdempotencyKey([u8; 32]);
 
 impl IdempotencyKey {
-    /// Derives the key of a principal's command. Except for a creation, it also covers
-    /// the content, so that one order number can serve for a creation and for all its messages.
+    /// Derives the key of a principal's command. Except for a creation, it also covers the command's
+    /// kind, [`Scope`] and target, so that one order number can serve for a creation and its messages.
+    /// Brokers and gateways of other releases have these digests, so they must not change.
     ///
     /// # Errors
     /// [`GatewayError::InvalidArgument`] for a key that is empty, too long or not visible ASCII.
     pub fn new(
         principal: Option<&str>,
         text: &[u8],
-        kind: CommandKind,
-        fingerprint: &Fingerprint,
+        command: &Command,
     ) -> Result<Self, GatewayError> {
         if text.is_empty() || text.len() > KEY_MAX || !text.iter().all(u8::is_ascii_graphic) {
             return Err(GatewayError::InvalidArgument(format!(
@@ -35,10 +63,15 @@ impl IdempotencyKey {
             )));
         }
         let principal = principal.unwrap_or_default().as_bytes();
-        Ok(Self(match kind.value_type() {
-            ValueType::ProcessInstanceCreation => digest([principal, text]),
-            _ => digest([principal, text, fingerprint.bytes()]),
-        }))
+        let kind = match command.kind.value_type() {
+            ValueType::ProcessInstanceCreation => return Ok(Self(digest([principal, text]))),
+            ValueType::MessageCorrelation => [ValueType::Message.to_wire()],
+            other => [other.to_wire()],
+        };
+        let Scope { tenant, name } = Scope::of(command)
+            .map_err(|error| GatewayError::Internal(format!("unreadable command: {error}")))?;
+        let target = command.key.0.to_le_bytes();
+        Ok(Self(digest([principal, text, &kind, tenant.as_bytes(), name.as_bytes(), &target])))
     }
 
     /// A key received from another gateway.

@@ -11,6 +11,8 @@ mod key;
 mod tests;
 
 pub use attempts::{Attempts, Bounds, Decision, Finding, Outcome, Query, StoredOutcome};
-pub use claim::{Claim, Deadlines, is_already_claimed, met_backpressure, met_full_memory};
+pub use claim::{
+    Claim, Deadlines, first_route, is_already_claimed, met_backpressure, met_full_memory, met_limit,
+};
 pub use fingerprint::Fingerprint;
-pub use key::IdempotencyKey;
+pub use key::{IdempotencyKey, Scope};

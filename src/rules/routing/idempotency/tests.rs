@@ -7,9 +7,10 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_model::{
-    CommandKind, ErrorCode, Key, Millis, PartitionId, RejectionType, Reply, Route, ValueType,
+    ClusterView, Command, CommandKind, ErrorCode, Key, Millis, PartitionId, RejectionType, Reply,
+    Route, ValueType,
 };
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
 use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
@@ -24,9 +25,28 @@ fn fingerprint_of(of: u8) -> Fingerprint {
     Fingerprint::from_bytes([of; 32])
 }
 
+/// A command whose record has the members of this JSON object.
+fn command(kind: CommandKind, record: &str) -> Command {
+    Command {
+        kind,
+        key: Key::NONE,
+        route: Route::Creation,
+        operation_reference: None,
+        value: document_from_json(record, JsonDialect::Lenient).unwrap().as_msgpack().clone(),
+        authorization: AuthInfo::anonymous(),
+        requirement: None,
+        transport_retry: false,
+        timeout: None,
+    }
+}
+
+fn creation() -> Command {
+    command(CREATE, r#"{"bpmnProcessId": "order"}"#)
+}
+
 fn query(key: &str, request: u8) -> Query {
     let fingerprint = fingerprint_of(request);
-    let key = IdempotencyKey::new(None, key.as_bytes(), CREATE, &fingerprint).expect("a valid key");
+    let key = IdempotencyKey::new(None, key.as_bytes(), &creation()).expect("a valid key");
     Query { key, fingerprint, duration: Millis(500), takes_claim: true }
 }
 
@@ -66,9 +86,7 @@ fn with_unused_claim() -> Attempts<char> {
 
 #[test]
 fn keys_are_scoped_to_their_principal() {
-    let of = |principal, text: &str| {
-        IdempotencyKey::new(principal, text.as_bytes(), CREATE, &fingerprint_of(1))
-    };
+    let of = |principal, text: &str| IdempotencyKey::new(principal, text.as_bytes(), &creation());
     assert_ne!(of(Some("x"), "ya"), of(Some("xy"), "a"));
     assert_ne!(of(None, "a"), of(Some("x"), "a"));
     for wrong in ["", "a b", "ä", &"x".repeat(256), "a\n"] {
@@ -78,15 +96,54 @@ fn keys_are_scoped_to_their_principal() {
 }
 
 #[test]
-fn only_the_key_of_a_message_or_signal_covers_its_content() {
-    let of = |kind, request| IdempotencyKey::new(None, b"4711", kind, &fingerprint_of(request));
-    assert_eq!(of(CREATE, 1), of(CommandKind::CreateProcessInstanceWithResult, 2));
-    for kind in
-        [CommandKind::PublishMessage, CommandKind::CorrelateMessage, CommandKind::BroadcastSignal]
-    {
-        assert_ne!(of(kind, 1), of(kind, 2));
-        assert_ne!(of(kind, 1), of(CREATE, 1));
+fn a_key_covers_only_the_kind_the_tenant_and_the_name_or_target() {
+    use CommandKind::*;
+    let of_target = |kind, key, record| Command { key: Key(key), ..command(kind, record) };
+    // The commands of a row share their key, and no two rows do.
+    let rows = [
+        vec![creation(), command(CreateProcessInstanceWithResult, r#"{"tenantId": "b"}"#)],
+        vec![
+            command(PublishMessage, r#"{"name": "paid", "correlationKey": "1"}"#),
+            command(PublishMessage, r#"{"name": "paid", "correlationKey": "2", "messageId": "m"}"#),
+            command(CorrelateMessage, r#"{"name": "paid", "variables": {"at": 1}}"#),
+        ],
+        vec![command(PublishMessage, r#"{"name": "shipped"}"#)],
+        vec![command(PublishMessage, r#"{"name": "paid", "tenantId": "b"}"#)],
+        vec![
+            command(BroadcastSignal, r#"{"signalName": "paid"}"#),
+            command(BroadcastSignal, r#"{"signalName": "paid", "variables": {"at": 1}}"#),
+        ],
+        vec![command(BroadcastSignal, r#"{"signalName": "shipped"}"#)],
+        vec![
+            command(EvaluateConditional, r#"{"variables": {"at": 1}}"#),
+            command(EvaluateConditional, r#"{"processDefinitionKey": 7}"#),
+        ],
+        vec![command(EvaluateConditional, r#"{"tenantId": "b"}"#)],
+        vec![
+            of_target(ModifyProcessInstance, 1, "{}"),
+            of_target(ModifyProcessInstance, 1, r#"{"terminateInstructions": [1]}"#),
+        ],
+        vec![of_target(ModifyProcessInstance, 2, "{}")],
+        vec![
+            of_target(MigrateProcessInstance, 1, r#"{"targetProcessDefinitionKey": 7}"#),
+            of_target(MigrateProcessInstance, 1, r#"{"targetProcessDefinitionKey": 8}"#),
+        ],
+        vec![of_target(ActivateAdHocActivities, 1, "{}")],
+    ];
+    let mut seen = std::collections::BTreeSet::new();
+    for row in rows {
+        let of = |command| IdempotencyKey::new(None, b"4711", command).unwrap();
+        assert!(row.iter().all(|command| of(command) == of(&row[0])), "{row:?}");
+        assert!(seen.insert(of(&row[0])), "{row:?}");
     }
+}
+
+/// Like the next test. The further parts are the value type 10, the tenant, the name and the key -1.
+#[test]
+fn the_digest_of_a_message_is_fixed() {
+    let message = command(CommandKind::PublishMessage, r#"{"name":"paid","tenantId":"<default>"}"#);
+    let key = IdempotencyKey::new(Some("shop"), b"order-1", &message).unwrap();
+    assert_eq!(key.to_string(), "cbe159408e28424902c378ca5115f198ed977f9b8d77842be92945612e7dc54c");
 }
 
 /// Gateways of different releases must claim the same id. It is from Python's hashlib: SHA-256 of
@@ -94,7 +151,7 @@ fn only_the_key_of_a_message_or_signal_covers_its_content() {
 #[test]
 fn a_claim_is_an_anonymous_message_whose_id_is_the_digest() {
     const ID: &str = "6ddd6525e95be01e3048b74d54ad193a5d25f735a81a24f0e93866e380301fe6";
-    let key = IdempotencyKey::new(Some("shop"), b"order-1", CREATE, &fingerprint_of(1)).unwrap();
+    let key = IdempotencyKey::new(Some("shop"), b"order-1", &creation()).unwrap();
     let deadlines = Deadlines { send_by: Millis(16_000), give_up: Millis(61_000) };
     let (command, claim) =
         Claim::request(&key, Duration::from_secs(600), &deadlines, Millis(1_000));
@@ -127,6 +184,35 @@ fn a_full_disk_or_memory_is_no_backpressure() {
         assert!(!met_backpressure(&broker(ErrorCode::ResourceExhausted, full)), "{full}");
     }
     assert!(!met_backpressure(&GatewayError::AllPartitionsFailed { attempts: Vec::new() }));
+}
+
+#[test]
+fn only_the_adaptive_limit_of_the_gateway_counts_as_backpressure() {
+    for (limit, is_backpressure) in [(Limit::Adaptive, true), (Limit::PerPartition, false)] {
+        let error = GatewayError::Overloaded { limit, detail: String::new() };
+        assert_eq!((met_backpressure(&error), met_limit(&error)), (is_backpressure, true));
+    }
+}
+
+#[test]
+fn a_free_command_follows_its_claim_unless_that_would_leave_a_partition_idle() {
+    let claimed_at = PartitionId(2);
+    let view = |hashed, active: &[u16]| ClusterView {
+        partitions_count: 4,
+        correlation_partitions: Some(hashed),
+        active_partitions: Some(active.iter().copied().map(PartitionId).collect()),
+        ..ClusterView::default()
+    };
+    for (route, view, follows) in [
+        (Route::Creation, ClusterView { partitions_count: 3, ..ClusterView::default() }, true),
+        (Route::RoundRobin, view(3, &[1, 2, 3]), true),
+        (Route::CorrelationKey("4711".into()), view(3, &[1, 2, 3]), false),
+        (Route::Creation, view(3, &[1, 2, 3, 4]), false),
+        (Route::Creation, view(3, &[1, 3, 4]), false),
+    ] {
+        let expected = follows.then_some(Route::Partition(claimed_at));
+        assert_eq!(first_route(&route, claimed_at, &view), expected, "{route:?} {view:?}");
+    }
 }
 
 #[test]

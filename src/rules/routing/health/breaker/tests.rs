@@ -47,6 +47,17 @@ fn a_broken_connection_ejects_only_for_its_thread() {
 }
 
 #[test]
+fn other_threads_see_a_silence_until_any_response_refutes_it() {
+    let (_, [silent, other]) = threads();
+    silent.set_fault(Some(Fault::Unreachable), at(1_000));
+    assert_eq!(other.fault_on_any_thread(), None);
+    silent.set_fault(Some(Fault::Silent), at(1_000));
+    assert_eq!(other.fault_on_any_thread(), Some(Fault::Silent));
+    other.responded(at(1_100));
+    assert_eq!([&silent, &other].map(|it| it.fault_on_any_thread()), [Some(Fault::Silent), None]);
+}
+
+#[test]
 fn two_silent_connections_eject_for_all_threads_until_one_recovers() {
     let (partition, [first, second, idle]) = threads();
     first.set_fault(Some(Fault::Silent), at(1_000));
