@@ -25,6 +25,8 @@ const grpc = sdk.getZeebeGrpcApiClient();
 const rest = sdk.getCamundaRestClient();
 const typescript = createCamundaClient({ config: CONNECTION });
 
+const keyOf = (order) => ({ beegateIdempotencyKey: order });
+
 const CALLS = {
   await: {
     'node-grpc': (name) => grpc.createProcessInstanceWithResult({ bpmnProcessId: name, variables: {} }),
@@ -35,6 +37,11 @@ const CALLS = {
     'node-grpc': (name) => grpc.publishMessage({ name, correlationKey: '' }),
     'node-rest': (name) => rest.publishMessage({ name, correlationKey: '' }),
     typescript: (name) => typescript.publishMessage({ name, correlationKey: '' }),
+  },
+  doubt: {
+    'node-grpc': (name) => grpc.createProcessInstance({ bpmnProcessId: name, variables: keyOf(name) }),
+    'node-rest': (name) => rest.createProcessInstance({ processDefinitionId: name, variables: keyOf(name) }),
+    typescript: (name) => typescript.createProcessInstance({ processDefinitionId: name, variables: keyOf(name) }),
   },
   oversize: {
     'node-grpc': (name) => grpc.createProcessInstance({ bpmnProcessId: name, variables: { text: OVERSIZED } }),

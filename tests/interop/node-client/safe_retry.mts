@@ -9,12 +9,22 @@ async function startOrder(orderId: number) {
   const variables = { orderId, beegateIdempotencyKey: orderId };
   for (let attempt = 1; ; attempt++) {
     try {
-      return await client.createProcessInstance({ processDefinitionId, variables });
+      const instance = await client.createProcessInstance({ processDefinitionId, variables });
+      return markStarted(orderId, instance.processInstanceKey);
     } catch (error) {
+      if ((error as { title?: string }).title === 'OUTCOME_UNKNOWN') return markForReview(orderId);
       if (attempt === 3) throw error;
       await setTimeout(1000);
     }
   }
 }
 
-console.log((await startOrder(4711)).processInstanceKey);
+function markStarted(orderId: number, instanceKey: string) {
+  console.log(`${orderId} started as ${instanceKey}`);
+}
+
+function markForReview(orderId: number) {
+  console.log(`${orderId} needs a review`);
+}
+
+await startOrder(4711);

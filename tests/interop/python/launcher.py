@@ -73,6 +73,14 @@ def gateway(*settings: str, config: Path | None = None) -> Iterator[Gateway]:
         process.wait()
 
 
+def unknown_outcomes(target: Gateway) -> int:
+    """How many calls with an idempotency key were told that their outcome is unknown."""
+    with urllib.request.urlopen(f"{target.monitoring}/metrics", timeout=TIMEOUT) as response:
+        lines = response.read().decode().splitlines()
+    series = 'beegate_idempotent_creations_total{outcome="unknown"} '
+    return next(int(line.removeprefix(series)) for line in lines if line.startswith(series))
+
+
 def member(broker: Gateway, name: str) -> list[str]:
     """The settings of a fleet member in front of the embedded broker of another process."""
     return [

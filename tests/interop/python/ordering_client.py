@@ -10,6 +10,9 @@ def send(client: CamundaClient, action: str, order: str) -> object:
     try:
         if action == "await":
             client.create_process_instance(data=ProcessCreationById(process_definition_id=order, await_completion=True))
+        elif action == "doubt":
+            key = models.ProcessInstanceCreationInstructionBaseVariables.from_dict({"beegateIdempotencyKey": order})
+            client.create_process_instance(data=ProcessCreationById(process_definition_id=order, variables=key))
         else:
             client.publish_message(data=models.MessagePublicationRequest(name=order))
     except errors.ApiError as error:

@@ -1,4 +1,4 @@
-"""Counts the instances that one order starts, when its call times out in Camunda's libraries.
+"""Counts the instances that one order starts, when its call times out or is in doubt in Camunda's libraries.
 
 TEST_CLIENTS maps each language to the command of a client program. It prints `ready` once it is connected. For each
 line of input, an action, each of its libraries makes one call about the order `LIBRARY-ACTION`. It then prints that
@@ -6,6 +6,7 @@ order and the call's status. The actions are:
 
 - `await`: start the process of that name, and await its result, which never comes;
 - `publish`: publish the message of that name, which starts a process;
+- `doubt`: start the process of that name, which is also its idempotency key;
 - `oversize`: start a process with more variables than the gateway accepts. Only Node has this.
 """
 
@@ -21,7 +22,7 @@ from pathlib import Path
 
 from camunda_orchestration_sdk import CamundaClient
 from checks import check
-from launcher import Gateway, gateway, member, request, until
+from launcher import Gateway, gateway, member, request, unknown_outcomes, until
 
 # The status that each library reports for a timeout. Only Node's gRPC client would repeat Camunda's.
 LIBRARIES = {
@@ -30,6 +31,8 @@ LIBRARIES = {
     "python": {"python": "504"},
     "java": {"java-grpc": "4", "java-rest": "504"},
 }
+# The status for an unknown outcome, over the API that has this one for a timeout.
+UNKNOWN = {"4": "9", "10": "9", "504": "500"}
 REQUEST_TIMEOUT = 3
 # Long enough for a repetition to arrive, and too short for the gateway to give up the broker.
 PAUSE = 6
@@ -45,7 +48,7 @@ MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" id="
     </intermediateCatchEvent>
   </process>
 </definitions>"""
-TRIGGERS = {"await": "", "publish": '<messageEventDefinition messageRef="message"/>'}
+TRIGGERS = {"await": "", "doubt": "", "publish": '<messageEventDefinition messageRef="message"/>'}
 
 
 class Program:
@@ -87,7 +90,12 @@ def instances(broker: Gateway, order: str) -> int:
 
 
 def place_orders(broker: Gateway, programs: dict[str, Program]) -> None:
+    for language, program in programs.items():
+        program.send("doubt")
+        for library in LIBRARIES[language]:
+            until(f"{library} orders", lambda printed=program.printed, order=f"{library}-doubt": order in printed)
     for program in programs.values():
+        program.send("doubt")
         program.send("await")
     if "node" in programs:
         programs["node"].send("oversize")
@@ -109,7 +117,9 @@ def main() -> None:
         deploy(broker, [library for language in commands for library in LIBRARIES[language]])
         timeout = f"cluster.request_timeout={REQUEST_TIMEOUT}s"
         # With one thread, one connection to each leader serves all clients.
-        front = stack.enter_context(gateway(*common, *member(broker, "front"), timeout, "threads.data=1"))
+        # It has no room for a response, so the retry of a call with a key has an unknown outcome.
+        settings = [*common, *member(broker, "front"), timeout, "threads.data=1", "idempotency.bytes=1"]
+        front = stack.enter_context(gateway(*settings))
         for number in range(12):
             request(f"{front.rest}/v2/messages/publication", {"name": "unheard", "correlationKey": str(number)})
         programs = {}
@@ -126,10 +136,13 @@ def main() -> None:
                 for action in TRIGGERS:
                     order = f"{library}-{action}"
                     found[order] = (instances(broker, order), program.printed.get(order))
-                    expected[order] = (1, status)
+                    expected[order] = (1, UNKNOWN[status] if action == "doubt" else status)
                     print(f"# {order}: {found[order][0]} instances, status {found[order][1]}")
         for order, outcome in expected.items():
-            check(found[order] == outcome, f"{order} starts one instance, and reports its timeout", found[order])
+            check(found[order] == outcome, f"{order} starts one instance, and reports its status", found[order])
+        calls = unknown_outcomes(front)
+        libraries = sum(len(LIBRARIES[language]) for language in programs)
+        check(calls == libraries, "no library repeats a call whose outcome is unknown", calls)
         if "node" in programs:
             status = programs["node"].printed.get("node-grpc-oversize")
             check(status == "3", "Node gives up a request that can never fit", status)

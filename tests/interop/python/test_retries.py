@@ -1,22 +1,30 @@
-"""Runs the safe retries that the manual shows, and loses the first response of each.
+"""Runs the safe retries that the manual shows: once with a lost response, and once with an unknown outcome.
 
 TEST_CLIENTS maps each language to the command of a program. It starts the order 4711 at CAMUNDA_REST_ADDRESS, and
-prints the instance's key last.
+prints last what has become of it. With the argument `grpc`, that for Java calls CAMUNDA_GRPC_ADDRESS instead.
+TEST_START_MESSAGES is the command of `start_message.js`, if Node is installed.
 """
 
 import asyncio
 import json
 import os
 import subprocess
+import tempfile
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from checks import check
-from launcher import Gateway, gateway, request
+from launcher import Gateway, gateway, request, unknown_outcomes, until
 
 TIMEOUT_SECONDS = 120
 ORDER = Path(__file__).parents[3] / "src/cli/arguments/order.bpmn"
+STARTED_BY_MESSAGE = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" id="d" targetNamespace="t">
+  <message id="message" name="order-placed"/>
+  <process id="order" isExecutable="true">
+    <startEvent id="start"><messageEventDefinition messageRef="message"/></startEvent>
+  </process>
+</definitions>"""
 
 
 class LossyRelay:
@@ -55,19 +63,71 @@ async def run_through(relay: LossyRelay, command: list[str]) -> str:
         return printed.decode().strip().rpartition("\n")[2]
 
 
+def run_at(target: Gateway, command: list[str]) -> str:
+    addresses = {
+        "CAMUNDA_REST_ADDRESS": target.rest,
+        "CAMUNDA_GRPC_ADDRESS": f"http://{target.grpc}",
+        "ZEEBE_GRPC_ADDRESS": f"grpc://{target.grpc}",
+    }
+    environment = {**os.environ, **addresses, "CAMUNDA_AUTH_STRATEGY": "NONE"}
+    printed = subprocess.check_output(command, env=environment, text=True, timeout=TIMEOUT_SECONDS)
+    return printed.strip().rpartition("\n")[2]
+
+
+def deploy(target: Gateway, model: Path) -> None:
+    subprocess.run([os.environ["TEST_BINARY"], "deploy", "--address", target.grpc, model], check=True)
+
+
+def instances(target: Gateway, order: int) -> list[str]:
+    """The keys of the instances that a search for the order's number finds."""
+    query = {"filter": {"variables": [{"name": "orderId", "value": str(order)}]}}
+    return [item["processInstanceKey"] for item in request(f"{target.rest}/v2/process-instances/search", query)["items"]]
+
+
+def check_lost_response(language: str, command: list[str]) -> None:
+    with gateway("rest.keys=string") as target:
+        deploy(target, ORDER)
+        relay = LossyRelay(target)
+        printed = asyncio.run(run_through(relay, command))
+        lost = relay.lost or b""
+        check(lost.startswith(b"HTTP/1.1 200"), f"{language} loses a successful response", lost)
+        expected = [f"4711 started as {key}" for key in instances(target, 4711)]
+        check([printed] == expected, f"{language} learns of its only instance", (printed, expected))
+        names = [variable["name"] for variable in request(f"{target.rest}/v2/variables/search", {})["items"]]
+        check(names == ["orderId"], f"{language}'s key is no variable of the instance", names)
+
+
+def check_unknown_outcome(language: str, command: list[str]) -> None:
+    # The gateway has no room for the first response.
+    with gateway("rest.keys=string", "idempotency.bytes=1") as target:
+        deploy(target, ORDER)
+        printed = [run_at(target, command), run_at(target, command)]
+        expected = [*(f"4711 started as {key}" for key in instances(target, 4711)), "4711 needs a review"]
+        check(printed == expected, f"{language} leaves an unknown outcome to a person", printed)
+        check(unknown_outcomes(target) == 1, f"{language} does not repeat that call", unknown_outcomes(target))
+
+
+def check_start_messages(command: list[str]) -> None:
+    with gateway() as target, tempfile.TemporaryDirectory() as folder:
+        model = Path(folder, "order.bpmn")
+        model.write_text(STARTED_BY_MESSAGE)
+        deploy(target, model)
+        statuses = json.loads(run_at(target, command))
+        # A retry with a key differs and gets INVALID_ARGUMENT. The copy without a key gets ALREADY_EXISTS.
+        check(statuses == [[0, 3, 3], [0, 3, 3], [0, 6, 6]], "Node's repeated start messages are refused", statuses)
+        until("each order starts", lambda: all(instances(target, order) for order in (1, 2, 3)))
+        counts = [len(instances(target, order)) for order in (1, 2, 3)]
+        check(counts == [1, 1, 1], "each of Node's start messages starts one instance", counts)
+
+
 def main() -> None:
     for language, command in json.loads(os.environ["TEST_CLIENTS"]).items():
-        with gateway("rest.keys=string") as target:
-            subprocess.run([os.environ["TEST_BINARY"], "deploy", "--address", target.grpc, ORDER], check=True)
-            relay = LossyRelay(target)
-            key = asyncio.run(run_through(relay, command))
-            lost = relay.lost or b""
-            check(lost.startswith(b"HTTP/1.1 200"), f"{language} loses a successful response", lost)
-            instances = request(f"{target.rest}/v2/process-instances/search", {})["items"]
-            keys = [instance["processInstanceKey"] for instance in instances]
-            check(keys == [key], f"{language} learns of its only instance", (keys, key))
-            names = [variable["name"] for variable in request(f"{target.rest}/v2/variables/search", {})["items"]]
-            check(names == ["orderId"], f"{language}'s key is no variable of the instance", names)
+        check_lost_response(language, command)
+        check_unknown_outcome(language, command)
+        if language == "Java":
+            check_unknown_outcome("Java over gRPC", [*command, "grpc"])
+    if command := os.environ.get("TEST_START_MESSAGES"):
+        check_start_messages(json.loads(command))
 
 
 if __name__ == "__main__":

@@ -60,7 +60,7 @@ pub enum Mode {
     /// Check that the libraries' job streams outlive tokens and restarts.
     #[command(long_flag = "job-streams")]
     JobStreams,
-    /// Count the instances that an order starts in each library when its call times out.
+    /// Count the instances that an order starts in each library when its call times out or is repeated.
     #[command(long_flag = "orders")]
     Orders,
     /// Replay the 8.6.0 recordings against the embedded broker.
@@ -116,7 +116,11 @@ pub fn run(mode: Mode) -> Result<()> {
         Mode::JsonCases => json_cases::check(&gateway::build()?),
         Mode::Newest => newest_clients(),
         Mode::JobStreams => job_streams::check(&Tours::prepare()?, &gateway::build()?),
-        Mode::Orders => orders::check(&gateway::build()?),
+        Mode::Orders => {
+            let binary = gateway::build()?;
+            orders::check(&binary)?;
+            orders::check_retries(&binary)
+        }
         Mode::Recorded => recorded::run(&Tours::prepare()?, &gateway::build()?),
         Mode::Upstream => upstream::check(&gateway::build()?),
         Mode::Xds => in_front_of(&[], "xds", xds::run),

@@ -1,4 +1,5 @@
-//! One order starts one instance with the libraries for Node, Go, Python and Java, despite a timeout.
+//! One order starts one instance with the libraries for Node, Go, Python and Java, despite a timeout
+//! or an unknown outcome.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -29,7 +30,7 @@ pub fn check(binary: &Path) -> Result<()> {
     run(test.env("TEST_BINARY", binary).env("TEST_CLIENTS", serde_json::to_string(&clients)?))
 }
 
-/// Runs the manual's safe retries, in the languages whose toolchains are installed.
+/// Runs the manual's safe retries and Node's start messages, as far as their toolchains are installed.
 pub fn check_retries(binary: &Path) -> Result<()> {
     let bin = environment("orchestration-10", "orchestration-10-requirements.txt")?;
     let python = bin.join("python");
@@ -37,10 +38,11 @@ pub fn check_retries(binary: &Path) -> Result<()> {
     if let Some(java) = libraries::newest_java("beegate.tour.SafeRetry")? {
         clients.insert("Java", words(&java));
     }
-    if let Some(folder) = libraries::node()? {
-        clients
-            .insert("TypeScript", words(Command::new("node").arg(folder.join("safe_retry.mts"))));
-    }
     let mut test = script(&python, "test_retries.py");
+    if let Some(folder) = libraries::node()? {
+        let node = |file| words(Command::new("node").arg(folder.join(file)));
+        clients.insert("TypeScript", node("safe_retry.mts"));
+        test.env("TEST_START_MESSAGES", serde_json::to_string(&node("start_message.js"))?);
+    }
     run(test.env("TEST_BINARY", binary).env("TEST_CLIENTS", serde_json::to_string(&clients)?))
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/camunda/zeebe/clients/go/v8/pkg/zbc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -16,9 +17,13 @@ func send(client zbc.Client, action string) {
 	order := "go-" + action
 	ctx := context.Background()
 	var err error
-	if action == "await" {
+	switch action {
+	case "await":
 		_, err = client.NewCreateInstanceCommand().BPMNProcessId(order).LatestVersion().WithResult().Send(ctx)
-	} else {
+	case "doubt":
+		keyed := metadata.AppendToOutgoingContext(ctx, "x-idempotency-key", order)
+		_, err = client.NewCreateInstanceCommand().BPMNProcessId(order).LatestVersion().Send(keyed)
+	default:
 		_, err = client.NewPublishMessageCommand().MessageName(order).CorrelationKey("").Send(ctx)
 	}
 	fmt.Println(order, uint32(status.Code(err)))

@@ -36,6 +36,9 @@ public final class Orders {
     CamundaFuture<?> call;
     if (action.equals("await")) {
       call = client.newCreateInstanceCommand().bpmnProcessId(order).latestVersion().withResult().send();
+    } else if (action.equals("doubt")) {
+      var creation = client.newCreateInstanceCommand().bpmnProcessId(order).latestVersion();
+      call = creation.variable("beegateIdempotencyKey", order).send();
     } else {
       call = client.newPublishMessageCommand().messageName(order).withoutCorrelationKey().send();
     }
