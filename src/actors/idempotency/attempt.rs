@@ -85,10 +85,8 @@ impl<K: OwnKeys> Attempt<'_, K> {
             let (request, claim) = Claim::request(&query.key, ttl, deadlines, self.now());
             let error = match self.send(request).await {
                 Ok(reply) => {
-                    return Ok((
-                        claim,
-                        first_route(&command.route, reply.partition, &shared.view()),
-                    ));
+                    let route = first_route(&command.route, reply.partition, &shared.view());
+                    return Ok((claim, route));
                 }
                 Err(error) if is_already_claimed(&error) => {
                     return Ok((self.ask_fleet().await?, None));

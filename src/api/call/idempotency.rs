@@ -18,6 +18,8 @@ pub(crate) const HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 /// The header and metadata key of a response that an earlier attempt has decided.
 pub(crate) const REPLAYED: &str = "idempotent-replayed";
 
+static NAME: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(IDEMPOTENCY_VARIABLE));
+
 /// Whether commands of this kind can have a key, because a second execution may have an effect of its
 /// own. The brokers refuse the others the second time, or arrive at the same state.
 pub(crate) fn applies_to(kind: CommandKind) -> bool {
@@ -51,7 +53,6 @@ pub(super) fn check_message(command: &Command) -> Result<(), GatewayError> {
 
 /// Whether a command may have a key. It spares most calls [`take_key`].
 pub(super) fn may_have_key(command: &Command, header: Option<&[u8]>) -> bool {
-    static NAME: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(IDEMPOTENCY_VARIABLE));
     applies_to(command.kind) && (header.is_some() || NAME.find(&command.value).is_some())
 }
 
@@ -60,6 +61,10 @@ pub(super) async fn take_key(
     command: &mut Command,
     header: Option<&[u8]>,
 ) -> Result<Option<Vec<u8>>, GatewayError> {
+    let mut key = header.map(<[u8]>::to_vec);
+    if NAME.find(&command.value).is_none() {
+        return Ok(key);
+    }
     let record = command.value.clone();
     let split = offload_if_large(record.len(), move || {
         let mut values = Vec::new();
@@ -67,10 +72,7 @@ pub(super) async fn take_key(
         Ok::<_, GatewayError>((record, values))
     });
     let (record, values) = split.await?;
-    if !values.is_empty() {
-        command.value = record;
-    }
-    let mut key = header.map(<[u8]>::to_vec);
+    command.value = record;
     for value in values {
         let Some(variable) = key_of(&value)? else { continue };
         if key.as_ref().is_some_and(|key| *key != variable) {
