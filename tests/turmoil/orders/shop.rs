@@ -145,6 +145,8 @@ pub struct Shop {
     pub orders: Vec<Order>,
     /// When the next order is placed, while the shop is open.
     pub next_order: Option<Duration>,
+    /// It is part of each key, so that the keys of two seeds belong to different partitions.
+    seed: u64,
     has_keys: bool,
     attempts_max: usize,
     /// It draws nothing else, so that the orders are the same with and without keys.
@@ -156,7 +158,7 @@ impl Shop {
     pub fn new(seed: u64, has_keys: bool, attempts_max: usize) -> Self {
         let [arrivals, balancer] = [seed, !seed].map(StdRng::seed_from_u64);
         let (hosts, orders) = Default::default();
-        Self { hosts, orders, next_order: None, has_keys, attempts_max, arrivals, balancer }
+        Self { hosts, orders, next_order: None, seed, has_keys, attempts_max, arrivals, balancer }
     }
 
     /// Places the orders that are due, and reads the responses.
@@ -186,7 +188,7 @@ impl Shop {
                         command.route =
                             Route::Partition(PartitionId(1 + u16::from(number % 2 == 0)));
                     }
-                    let key = order.has_key.then(|| format!("order-{number}"));
+                    let key = order.has_key.then(|| format!("order-{}-{number}", self.seed));
                     let (caller, response) = oneshot::channel();
                     host.calls.borrow_mut().push(Call { command, key, caller });
                     order.attempts += 1;
