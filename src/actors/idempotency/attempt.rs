@@ -84,8 +84,8 @@ impl<K: OwnKeys> Attempt<'_, K> {
             let ttl = shared.config().idempotency.ttl;
             let (request, claim) = Claim::request(&query.key, ttl, deadlines, self.now());
             let error = match self.send(request).await {
-                Ok(reply) => {
-                    let route = first_route(&command.route, reply.partition, &shared.view());
+                Ok(_) => {
+                    let route = first_route(&command.route, &query.key, &shared.view());
                     return Ok((claim, route));
                 }
                 Err(error) if is_already_claimed(&error) => {

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use super::key::IdempotencyKey;
 use crate::failures::root_cause;
+use crate::partition::by_correlation;
 use beegate_error::{GatewayError, Limit};
 use beegate_model::{
-    ClusterView, Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis, PartitionId,
+    ClusterView, Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis,
     RejectionType, Route,
 };
 use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
@@ -85,7 +86,8 @@ pub fn is_already_claimed(error: &GatewayError) -> bool {
 
 /// Where a command goes first, if any partition can execute it: to the one that has just accepted
 /// its claim. Another may have stalled unnoticed, so the order would run that risk twice.
-pub fn first_route(route: &Route, claimed_at: PartitionId, view: &ClusterView) -> Option<Route> {
+pub fn first_route(route: &Route, key: &IdempotencyKey, view: &ClusterView) -> Option<Route> {
+    let claimed_at = by_correlation(view, key.to_string().as_bytes()).ok()?;
     let is_free = matches!(route, Route::Creation | Route::RoundRobin);
     // Keys are not hashed to the partitions that a cluster has gained.
     let hashed = view.correlation_partitions.map_or(view.partitions_count.into(), i64::from);

@@ -196,7 +196,8 @@ fn only_the_adaptive_limit_of_the_gateway_counts_as_backpressure() {
 
 #[test]
 fn a_free_command_follows_its_claim_unless_that_would_leave_a_partition_idle() {
-    let claimed_at = PartitionId(2);
+    // Its claim belongs to the second of three partitions.
+    let key = query("b", 1).key;
     let view = |hashed, active: &[u16]| ClusterView {
         partitions_count: 4,
         correlation_partitions: Some(hashed),
@@ -210,8 +211,8 @@ fn a_free_command_follows_its_claim_unless_that_would_leave_a_partition_idle() {
         (Route::Creation, view(3, &[1, 2, 3, 4]), false),
         (Route::Creation, view(3, &[1, 3, 4]), false),
     ] {
-        let expected = follows.then_some(Route::Partition(claimed_at));
-        assert_eq!(first_route(&route, claimed_at, &view), expected, "{route:?} {view:?}");
+        let expected = follows.then_some(Route::Partition(PartitionId(2)));
+        assert_eq!(first_route(&route, &key, &view), expected, "{route:?} {view:?}");
     }
 }
 
