@@ -81,7 +81,8 @@ def deploy(target: Gateway, model: Path) -> None:
 def instances(target: Gateway, order: int) -> list[str]:
     """The keys of the instances that a search for the order's number finds."""
     query = {"filter": {"variables": [{"name": "orderId", "value": str(order)}]}}
-    return [item["processInstanceKey"] for item in request(f"{target.rest}/v2/process-instances/search", query)["items"]]
+    found = request(f"{target.rest}/v2/process-instances/search", query)
+    return [item["processInstanceKey"] for item in found["items"]]
 
 
 def check_lost_response(language: str, command: list[str]) -> None:
