@@ -63,6 +63,22 @@ async fn a_migration_plan_offers_elements_of_the_same_kind() {
     assert_eq!(plan["unmapped"], json!({"offer": ["step"]}));
 }
 
+#[tokio::test]
+async fn a_migration_plan_names_a_changed_type_also_after_a_renaming() {
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let key = dev.instance("a", "{}");
+    dev.ok(&format!(
+        "deploy {}",
+        folder.write("a.bpmn", &model("a", "userTask", "<zeebe:userTask/>"))
+    ));
+    let request = format!("POST /page/instances/{key}/migration-plan");
+    let (_, plan) = call(&dev, "", &request, json!({"renamed": {}})).await;
+    assert_eq!(plan["changedTypes"], json!({"step": {"from": "service task", "to": "user task"}}));
+    assert_eq!(plan["unmapped"], json!({"step": []}));
+    let (_, plan) = call(&dev, "", &request, json!({"renamed": {"step": "end"}})).await;
+    assert_eq!(plan["changedTypes"]["step"]["to"], "end event");
+}
+
 /// Of its users, `ann` may read the instances of the default tenant, and `bob` those of another.
 async fn secured(folder: &Folder) -> Dev {
     let mut config = "multi_tenancy.enabled = true\nbroker.authorizations = true\n\

@@ -11,7 +11,9 @@ use beegate_model::IDEMPOTENCY_VARIABLE;
 use beegate_rest_model::items::{
     Definition, Element, ElementCounts, Instance, Items, VariableChange,
 };
-use beegate_rest_model::plans::{Mapping, Migration, MigrationOptions, MigrationPlan, RerunPlan};
+use beegate_rest_model::plans::{
+    Mapping, Migration, MigrationOptions, MigrationPlan, RerunPlan, TypeChange,
+};
 use beegate_rest_model::{Json, Key, Object};
 
 /// A version of an instance's process, by default the newest that has not been deleted.
@@ -148,18 +150,44 @@ async fn active_elements<R: Rest>(rest: &R, instance: Key) -> Result<BTreeSet<St
     Ok(active.map(|counts| counts.element_id).collect())
 }
 
-/// Maps the renamed elements, and those that kept their id and kind. A broker refuses a mapping that
-/// changes the type of an event or moves it to another activity.
+/// The type of an element in words, such as "timer boundary event".
+fn type_of(element: &outline::Element) -> String {
+    let mut words = Vec::from_iter(element.is_multi_instance.then_some("multi-instance"));
+    words.extend(element.event.as_deref());
+    words.push(&element.kind);
+    let mut name = String::new();
+    for letter in words.join(" ").chars() {
+        name.extend(letter.is_ascii_uppercase().then_some(' '));
+        name.push(letter.to_ascii_lowercase());
+    }
+    name
+}
+
+/// Maps the renamed elements, and those that kept their id and type. A broker refuses a mapping that
+/// changes the type of an element, or moves an event to another activity.
 fn map_elements(
     [old, new]: [&Process; 2],
     active: &BTreeSet<String>,
     renamed: &BTreeMap<String, String>,
     target: &Definition,
 ) -> MigrationPlan {
+    let has_same_type = |old: &outline::Element, new: &outline::Element| {
+        old.kind == new.kind
+            && old.event == new.event
+            && old.is_multi_instance == new.is_multi_instance
+    };
     let is_alike = |old: &outline::Element, new: &outline::Element| {
         let host = old.host.as_ref().map(|host| renamed.get(host).unwrap_or(host));
-        old.kind == new.kind && old.event == new.event && host == new.host.as_ref()
+        has_same_type(old, new) && host == new.host.as_ref()
     };
+    let mut changed_types = BTreeMap::new();
+    for id in active {
+        if let Some((from, to)) = old.element(id).zip(new.element(renamed.get(id).unwrap_or(id)))
+            && !has_same_type(from, to)
+        {
+            changed_types.insert(id.clone(), TypeChange { from: type_of(from), to: type_of(to) });
+        }
+    }
     let new_names = BTreeSet::from_iter(renamed.values());
     let mut mappings = renamed.clone();
     let mut unmapped = BTreeMap::new();
@@ -169,7 +197,13 @@ fn map_elements(
         if !is_replaced && new.element(id).is_some_and(|namesake| is_alike(element, namesake)) {
             mappings.insert(id.clone(), id.clone());
         } else if active.contains(id) {
-            let candidates = new.elements.iter().filter(|other| is_alike(element, other));
+            // If its id is still there, only an added element can have taken over its work.
+            let is_possible =
+                |other: &str| !changed_types.contains_key(id) || old.element(other).is_none();
+            let candidates = new
+                .elements
+                .iter()
+                .filter(|other| is_alike(element, other) && is_possible(&other.id));
             unmapped.insert(id.clone(), candidates.map(|other| other.id.clone()).collect());
         }
     }
@@ -180,6 +214,7 @@ fn map_elements(
         version: target.version,
         request: Migration { target_process_definition_key: target.key, mapping_instructions },
         unmapped,
+        changed_types,
         new_ids: ids.filter(|id| old.element(id).is_none()).collect(),
     }
 }

@@ -51,8 +51,18 @@ pub struct MigrationPlan {
     pub request: Migration,
     /// The active elements without a mapping, each with the elements that it can continue as.
     pub unmapped: BTreeMap<String, Vec<String>>,
+    /// The active elements whose target, by its id or by a renaming, has another type. No broker
+    /// accepts such a mapping.
+    pub changed_types: BTreeMap<String, TypeChange>,
     /// The ids that only the target has.
     pub new_ids: Vec<String>,
+}
+
+/// The types of an element and of its target, in words such as "service task".
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct TypeChange {
+    pub from: String,
+    pub to: String,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]

@@ -15,7 +15,7 @@ use beegate_operations::Rest as _;
 use beegate_operations::plans::MigrationPlanner;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Definition, Instance};
-use beegate_rest_model::plans::MigrationOptions;
+use beegate_rest_model::plans::{MigrationOptions, TypeChange};
 
 /// Arguments of `beegate instances migrate`.
 #[derive(Args, Debug)]
@@ -125,6 +125,10 @@ async fn migrate(
     let plan = planner.plan(&instance, &target).await;
     let plan = optional(plan, "cannot determine which elements need --map");
     let Some(plan) = plan.filter(|plan| !plan.unmapped.is_empty()) else { return Err(error) };
+    let mut reason = reason.to_string();
+    for (id, TypeChange { from, to }) in &plan.changed_types {
+        reason += &format!("\nthe type of {id} has changed from {from} to {to}");
+    }
     let added = if plan.new_ids.is_empty() { "none".to_owned() } else { plan.new_ids.join(", ") };
     Err(CallError::Failed(format!("{reason}\npass --map OLD=NEW; the new ids are: {added}")))
 }
