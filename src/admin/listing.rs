@@ -7,7 +7,7 @@ use actix_web::error::QueryPayloadError;
 use actix_web::web::Query;
 use serde::Deserialize;
 
-use super::backlog::{Backlog, Count, State, state_of};
+use super::backlog::{Backlog, Count, State, TYPES_MAX, state_of};
 use beegate_actors::gateway::{
     EffectFields, Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
 };
@@ -38,7 +38,7 @@ pub(super) fn is_for_fleet(request: &HttpRequest) -> Result<bool, QueryPayloadEr
 
 pub(super) struct Listing {
     pub(super) report: Report,
-    /// The gateways that were asked.
+    /// How each gateway has responded.
     pub(super) gateways: Vec<Member>,
 }
 
@@ -134,20 +134,26 @@ pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], count: Count) -
     JobType { state, rules: rules.into_iter().map(rule_report).collect(), backlog: count, report }
 }
 
-/// Exposes which types have the state `no_worker`, judging by this gateway's own `report`.
+/// Exposes which types have the state `no_worker`, judging by this gateway's own `report`. Of too
+/// many types, those come first, and then those with open jobs, which every gateway has.
 pub(super) fn expose_unserved(report: Report, backlog: &Backlog, out: &mut Exposition) {
     let help = "Whether jobs wait that no worker of this gateway asks for.";
     out.family("beegate_job_type_without_worker", Kind::Gauge, help);
     let listing = Listing { report, gateways: Vec::new() }.with(backlog.types());
-    for report in &listing.report.job_types {
-        let JobTypeName { job_type, physical_tenant } = &report.name;
+    let mut types = Vec::from_iter(listing.report.job_types.iter().map(|report| {
+        let count = backlog.count(&report.name);
+        (state_of(report, &count, false) == State::NoWorker, count.open > Some(0), &report.name)
+    }));
+    types.sort_by_key(|(is_unserved, has_jobs, _)| (!is_unserved, !has_jobs));
+    for (is_unserved, _, JobTypeName { job_type, physical_tenant }) in
+        types.into_iter().take(TYPES_MAX)
+    {
         let mut labels = vec![("type", job_type.as_str())];
         labels.extend(
             (physical_tenant != DEFAULT_PHYSICAL_TENANT)
                 .then_some((PHYSICAL_TENANT, &**physical_tenant)),
         );
-        let state = state_of(report, &backlog.count(&report.name), false);
-        out.sample(&labels, u8::from(state == State::NoWorker));
+        out.sample(&labels, u8::from(is_unserved));
     }
 }
 

@@ -25,3 +25,4 @@ pub(super) use cache::Backlog;
 pub(super) use metrics::expose;
 pub(super) use search::Incident;
 pub(super) use state::state_of;
+pub(super) use survey::TYPES_MAX;

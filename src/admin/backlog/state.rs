@@ -23,7 +23,6 @@ pub(crate) fn state_of(report: &JobTypeReport, count: &Count, is_paused: bool) -
         Some(_) if is_new || report.name.is_user_task() => State::Waiting,
         Some(_) => State::Stalled,
         None if report.without_worker => State::NoWorker,
-        None if progresses => State::Ok,
         None => State::Unknown,
     }
 }
@@ -59,7 +58,7 @@ mod tests {
             (None, count(0, None), State::Ok),
             (None, stale, State::Unknown),
             (old, Count::default(), State::Unknown),
-            (recent, Count::default(), State::Ok),
+            (recent, Count::default(), State::Unknown),
         ] {
             assert_eq!(
                 state_of(&served(finished), &count, false),

@@ -110,7 +110,7 @@ fn paragraph(problem: &Problem) -> String {
     let Problem { kind, summary, evidence, next_step, since, .. } = problem;
     let severity = problem.severity.name().to_uppercase();
     let mut lines = vec![format!("{severity} {summary} [{kind}]"), evidence.clone()];
-    lines.extend(problem.job_error.iter().map(|error| format!("Most common error: {error}")));
+    lines.extend(problem.job_error.iter().map(|error| format!("One of the errors: {error}")));
     let age = duration(problem.age_ms);
     let gateways = problem.gateways.join(", ");
     lines.push(format!("Since {since} ({age}), reported by {gateways}"));

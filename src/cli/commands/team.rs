@@ -83,7 +83,7 @@ fn text(status: &JobTypeStatus) -> String {
         let severity = cause.severity.name().to_uppercase();
         let mut lines = vec![format!("{severity} {} [{}]", cause.summary, cause.kind)];
         lines.push(cause.evidence.clone());
-        lines.extend(cause.job_error.iter().map(|error| format!("Most common error: {error}")));
+        lines.extend(cause.job_error.iter().map(|error| format!("One of the errors: {error}")));
         lines.push(format!("Next: {}", cause.next_step));
         text += "\n\n";
         text += &Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n  ");

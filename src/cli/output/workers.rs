@@ -97,7 +97,7 @@ fn type_row(JobType { report, state, backlog, rules }: &JobType) -> Object {
         State::Held => states.push(format!("HELD for {}", cell(&report.held_ms().map(duration)))),
         State::Failing => states.push("FAILING".to_owned()),
         State::Stalled => states.push("STALLED".to_owned()),
-        State::Ok | State::Paused | State::Unknown if !states.is_empty() => {}
+        State::Ok | State::Paused if !states.is_empty() => {}
         state => states.push(cell(&state)),
     }
     object! {

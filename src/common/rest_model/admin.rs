@@ -71,7 +71,7 @@ pub enum State {
     /// Workers have all open jobs, and have not finished one recently.
     Running,
     Ok,
-    /// There is neither a current count nor progress.
+    /// There is no current count.
     #[default]
     #[serde(other)]
     Unknown,
@@ -158,7 +158,7 @@ pub struct Disconnection {
     pub gateways: Vec<Member>,
 }
 
-/// A gateway that was asked for a report or for a change.
+/// A gateway that a report or a change concerns.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct Member {
     pub member_id: String,

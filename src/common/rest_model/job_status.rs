@@ -53,7 +53,7 @@ pub struct LikelyCause {
     pub severity: Severity,
     pub summary: String,
     pub evidence: String,
-    /// The most common error of the caller's own workers.
+    /// One of the errors of the caller's own workers.
     pub job_error: Option<String>,
     pub next_step: String,
 }

@@ -22,7 +22,8 @@ pub struct RecentJobs {
     /// The failures that left no retries.
     pub incidents: u64,
     pub timed_out: u64,
-    /// Error messages with an upper bound of their number, the most common first.
+    /// Error messages with an upper bound of their number, the highest first. That one need not
+    /// be the most common.
     pub job_errors: Vec<(String, u64)>,
     /// The counts by tenant, because teams share worker names such as `default`. The default
     /// tenant has only its failures here, so that its other jobs cost no lookup.

@@ -69,7 +69,7 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     let file = tempfile::NamedTempFile::new().unwrap();
     let (code, output) = doctor(&second, &["--report", file.path().to_str().unwrap()]);
     for text in
-        ["CRITICAL Jobs fail: pay", "'w' at 127.0.0.1", "error: private ?[31mcard\n", "Next: "]
+        ["CRITICAL Jobs fail: pay", "'w' at 127.0.0.1", "errors: private ?[31mcard\n", "Next: "]
     {
         assert!(code == 1 && output.contains(text), "{output}");
     }
