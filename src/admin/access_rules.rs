@@ -18,7 +18,7 @@ struct Rules {
     /// Equal for gateways with the same rules.
     digest: String,
     rules: Vec<Listed>,
-    /// The gateways that were asked. One with an error is missing from the sums.
+    /// The gateways of the fleet. One with an error is missing from the sums.
     gateways: Vec<Member>,
 }
 

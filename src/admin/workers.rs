@@ -143,7 +143,8 @@ async fn disconnect(
         report.job_types.iter().filter(|report| parameters.selects(&report.name.job_type));
     let workers: Vec<_> = selected.flat_map(|report| &report.workers).collect();
     let named: Vec<_> = workers.iter().filter(|worker| worker.name == name).collect();
-    let is_complete = !report.truncated && outcomes.iter().all(|outcome| outcome.error.is_none());
+    let mut asked = outcomes.iter().filter(|outcome| !outcome.is_absent);
+    let is_complete = !report.truncated && asked.all(|outcome| outcome.error.is_none());
     if named.is_empty() && is_complete {
         let similar = suggestion(&name, workers.iter().map(|worker| worker.name.as_str()));
         let of_type =

@@ -45,10 +45,13 @@ fn message(job_type: &str, limit: u32, seen: &JobTimeouts, wall: Millis) -> Stri
         1 => "once".to_owned(),
         count => format!("{count} times"),
     };
+    let refused =
+        seen.refusal.map(|it| format!(" The broker refused its result as {}.", it.reason()));
     format!(
-        "The job timed out {count}, most recently at {}. Workers: '{}'. beegate failed it under the \
+        "The job timed out {count}, most recently at {}.{} Workers: '{}'. beegate failed it under the \
          rule '{job_type} timeouts={limit}'. Resolve the incident to run it again.",
         iso_time(wall - Millis(seen.last_ms_ago)),
+        refused.unwrap_or_default(),
         seen.workers.join("', '")
     )
 }

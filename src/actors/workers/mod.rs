@@ -13,6 +13,7 @@
 
 pub(crate) mod actor;
 mod attempts;
+mod everybody;
 pub(crate) mod handle;
 mod handover;
 mod metrics;

@@ -11,6 +11,7 @@ use super::response::Stop;
 use crate::call::idempotency;
 use crate::physical_tenant;
 use beegate_model::text::shortened;
+use beegate_operations::{OWN_TOOLS, TOOL_HEADER};
 use beegate_request_log::Headers;
 
 /// The relevant headers, collected in one pass.
@@ -19,6 +20,8 @@ pub struct Head<'a> {
     pub request_log: Headers<'a>,
     pub authorization: Option<&'a [u8]>,
     pub physical_tenant: Option<&'a [u8]>,
+    /// Whether one of beegate's commands makes the call.
+    pub is_own_tool: bool,
     idempotency_keys: [Option<&'a [u8]>; idempotency::HEADERS.len()],
     content_type: Option<&'a [u8]>,
     encoding: Option<&'a [u8]>,
@@ -43,6 +46,7 @@ impl<'a> Head<'a> {
                 // If there are several values, the JVM gateway uses the last.
                 "authorization" => head.authorization = Some(value),
                 physical_tenant::HEADER => head.physical_tenant = Some(value),
+                TOOL_HEADER => head.is_own_tool = OWN_TOOLS.contains(&value),
                 other => {
                     if let Some(rank) = idempotency::HEADERS.iter().position(|key| *key == other) {
                         first(&mut head.idempotency_keys[rank]);

@@ -26,7 +26,9 @@ pub(crate) struct Metadata(pub(crate) HeaderMap);
 
 impl Metadata {
     pub(crate) fn new(authorization: Option<HeaderValue>) -> Self {
-        Self(authorization.into_iter().map(|value| (AUTHORIZATION, value)).collect())
+        let mut headers = HeaderMap::from_iter(authorization.map(|value| (AUTHORIZATION, value)));
+        headers.insert(beegate_operations::TOOL_HEADER, HeaderValue::from_static("cli"));
+        Self(headers)
     }
 }
 

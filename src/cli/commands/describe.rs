@@ -1,10 +1,10 @@
 //! `beegate instances describe`: everything that the searches know about one process instance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::process::ExitCode;
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::listing::report_omitted;
 use crate::client::{Client, not_ended, open_tasks};
@@ -15,7 +15,7 @@ use crate::output::{
 use beegate_operations::attempts::add_times;
 use beegate_operations::tree::{Searcher, open_incidents};
 use beegate_operations::{ITEMS_MAX, Rest as _, if_served, waits};
-use beegate_rest_model::attempts::Attempts;
+use beegate_rest_model::attempts::AttemptOutcome;
 use beegate_rest_model::explanation::Explanation;
 use beegate_rest_model::items::{
     Element, Incident, Instance, Job, Subscription, UserTask, Variable,
@@ -48,7 +48,7 @@ struct Description {
     incidents: Vec<WithRaw<Incident>>,
     jobs: Vec<WithRaw<Job>>,
     /// Only beegate records them.
-    attempts: Option<WithRaw<Attempts>>,
+    attempts: Option<Value>,
     user_tasks: Vec<WithRaw<UserTask>>,
     message_subscriptions: Vec<WithRaw<Subscription>>,
     variables: Object,
@@ -71,12 +71,16 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
     report_omitted(&elements, "elements");
     let own = |field: &str, condition| json!({"processInstanceKey": key, field: condition});
     let message_subscriptions = open_subscriptions(client, &instance).await?;
+    let mut attempts = if_served(client.get(&format!("process-instances/{key}/attempts")).await)?;
+    if let Some(attempts) = &mut attempts {
+        end_running(attempts, &instance, &elements.items);
+    }
     print_json(&Description {
         instance,
         element_instances: elements.items.into_iter().rev().collect(),
         incidents: open_incidents(client, key).await?,
         jobs: client.all(own("endTime", not_ended())).await?,
-        attempts: if_served(client.get(&format!("process-instances/{key}/attempts")).await)?,
+        attempts,
         user_tasks: client.all(own("state", open_tasks())).await?,
         message_subscriptions,
         variables: client.variables(key).await?,
@@ -84,6 +88,18 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
         explanation,
     });
     Ok(ExitCode::SUCCESS)
+}
+
+/// A gateway does not learn that the element of a running attempt has ended.
+fn end_running(attempts: &mut Value, instance: &Instance, elements: &[WithRaw<Element>]) {
+    let ended = elements.iter().filter(|element| element.end_date.is_some());
+    let ended = HashSet::<Value>::from_iter(ended.map(|it| json!(it.element_instance_key)));
+    let items = attempts.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten();
+    for attempt in items.filter(|attempt| attempt["outcome"] == json!(AttemptOutcome::Running)) {
+        if instance.end_date.is_some() || ended.contains(&attempt["elementInstanceKey"]) {
+            attempt["outcome"] = json!(AttemptOutcome::NoResult);
+        }
+    }
 }
 
 async fn open_subscriptions(

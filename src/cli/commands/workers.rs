@@ -13,7 +13,7 @@ use crate::client::{AdminClient, AdminOptions, TeamOptions};
 use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
 use crate::output::workers::{confirmed, text, warn_about};
-use crate::output::{cell, print_result, warn};
+use crate::output::{cell, counted, print_result, warn};
 use beegate_config::Loader;
 use beegate_rest_model::admin::{Disconnection, JobType, Workers};
 
@@ -129,6 +129,11 @@ async fn as_operator(
     warn_about(&body.gateways, "is missing from this list");
     if body.truncated {
         warn("there are more job types or workers than a gateway lists");
+    }
+    for JobType { report, .. } in body.job_types.iter().filter(|it| it.report.jobs.uncertain > 0) {
+        let results = counted(report.jobs.uncertain as usize, "result");
+        let job_type = cell(&report.name.job_type);
+        warn(format!("{results} of {job_type} may be from another worker, which had timed out"));
     }
     let errors = body.job_types.iter().filter_map(|job_type| job_type.backlog.error.as_ref());
     for error in errors.collect::<BTreeSet<_>>() {

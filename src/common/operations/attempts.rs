@@ -7,7 +7,9 @@ use futures::{StreamExt as _, stream};
 use crate::{Failure as _, Rest, job_wait};
 use beegate_model::{Millis, UtcTime};
 use beegate_rest_model::Key;
-use beegate_rest_model::attempts::AttemptOutcome::{Completed, Error, Returned, Running, TimedOut};
+use beegate_rest_model::attempts::AttemptOutcome::{
+    Completed, Error, NoResult, Returned, Running, TimedOut,
+};
 use beegate_rest_model::attempts::{Attempt, Attempts, MissingGateway, TaskTimes};
 use beegate_rest_model::items::USER_TASK_JOB;
 use beegate_rest_model::tree::{Node, Tree, WaitKind};
@@ -102,14 +104,8 @@ fn time(text: &str) -> Option<Millis> {
 /// subtracted, because the node's dates are by a broker's clock and the attempts' by a gateway's.
 fn times(node: &Node, mut attempts: Vec<Attempt>, is_complete: bool, now: Millis) -> TaskTimes {
     let end = node.end_date.as_deref().and_then(time);
-    // Only the last attempt can outlast its element.
-    if let Some((last, end)) = attempts.last_mut().zip(end)
-        && matches!(last.outcome, Running | TimedOut)
-        && let Some(start) = time(&last.start_time)
-        && (end - start).0 < last.duration_ms
-    {
-        last.duration_ms = (end - start).0.max(0);
-        last.note = Some(ENDED_EARLIER.to_owned());
+    if let Some(end) = end {
+        end_with_element(&mut attempts, end);
     }
     let delivered = attempts.iter().filter(|attempt| attempt.outcome != Returned);
     let working: i64 = delivered.map(|attempt| attempt.duration_ms).sum();
@@ -125,6 +121,21 @@ fn times(node: &Node, mut attempts: Vec<Attempt>, is_complete: bool, now: Millis
         is_complete,
         attempts: attempts.split_off(omitted_attempts),
         omitted_attempts,
+    }
+}
+
+/// Ends the attempts that have outlasted their element, as after a cancellation.
+fn end_with_element(attempts: &mut [Attempt], end: Millis) {
+    // The next attempt proves that an earlier one has timed out, whatever the clocks say.
+    for (later_ones, attempt) in attempts.iter_mut().rev().enumerate() {
+        let Some(start) = time(&attempt.start_time) else { continue };
+        let lasted_ms = (end - start).0;
+        let is_cut_short = later_ones == 0 && lasted_ms < attempt.duration_ms;
+        if attempt.outcome == Running || (attempt.outcome == TimedOut && is_cut_short) {
+            attempt.outcome = NoResult;
+            attempt.duration_ms = lasted_ms.min(attempt.duration_ms).max(0);
+            attempt.note = Some(ENDED_EARLIER.to_owned());
+        }
     }
 }
 

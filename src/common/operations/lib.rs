@@ -16,5 +16,5 @@ pub mod tree;
 pub mod waits;
 
 pub use rest::{
-    ACCEPTED, Failure, INSTANCES_MAX, ITEMS_MAX, Rest, TOOL_HEADER, if_served, is_outage,
+    ACCEPTED, Failure, INSTANCES_MAX, ITEMS_MAX, OWN_TOOLS, Rest, TOOL_HEADER, if_served, is_outage,
 };

@@ -14,6 +14,8 @@ use beegate_rest_model::{Json, Key, Object};
 pub const ACCEPTED: &str = "application/json, text/xml, application/problem+json";
 /// Marks the requests of beegate's commands and page, which the embedded broker serves in any release.
 pub const TOOL_HEADER: &str = "x-beegate-tool";
+/// Its values from the commands and the page, with whose results no worker is credited.
+pub const OWN_TOOLS: [&[u8]; 2] = [b"cli", b"page"];
 /// Ends a search whose results grow as fast as they are read.
 pub const ITEMS_MAX: usize = 200_000;
 /// Maximum number of process instances in one request. More are searched, and sorted, in parts.

@@ -44,6 +44,9 @@ pub struct Attempt {
     /// So far, if it is running.
     pub duration_ms: i64,
     pub outcome: AttemptOutcome,
+    /// Whether the result may be that of another worker, whose earlier attempt has timed out.
+    #[serde(default)]
+    pub uncertain: bool,
     /// What the outcome alone does not say.
     pub note: Option<String>,
 }
@@ -57,6 +60,10 @@ pub enum AttemptOutcome {
     Error,
     TimedOut,
     Returned,
+    /// One of beegate's pages or commands has sent the result.
+    EndedByOperator,
+    /// Its element ended first. Only the times of a task have it, because a gateway cannot tell.
+    NoResult,
 }
 
 /// Where the time of an element instance went.

@@ -8,7 +8,7 @@ use crate::admin::Member;
 pub struct Callers {
     /// Ordered by caller, tenant and operation.
     pub callers: Vec<Usage>,
-    /// The gateways that were asked. One with an error is missing from the sums.
+    /// The gateways of the fleet. One with an error is missing from the sums.
     #[serde(default)]
     pub gateways: Vec<Member>,
 }

@@ -40,6 +40,15 @@ pub struct Problem {
     pub gateways: Vec<String>,
 }
 
+/// One gateway's part of a problem's count, even if it is too small to be a problem there.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct ProblemCount {
+    pub kind: String,
+    /// The problem's rule, or else its subject.
+    pub id: String,
+    pub count: u64,
+}
+
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, JsonSchema,
 )]

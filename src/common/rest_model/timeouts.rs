@@ -7,6 +7,25 @@ use serde::{Deserialize, Serialize};
 /// How long a job that has timed out may wait for its next worker, and still count as current.
 const WAIT_MS: i64 = 60_000;
 
+/// Why a broker has refused the result of a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ResultRefusal {
+    TooLarge,
+    #[serde(other)]
+    Invalid,
+}
+
+impl ResultRefusal {
+    /// Completes "refused as".
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::TooLarge => "too large",
+            Self::Invalid => "invalid",
+        }
+    }
+}
+
 /// The timeouts of one job since it last failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -21,6 +40,9 @@ pub struct JobTimeouts {
     pub last_ms_ago: i64,
     /// How long that attempt took.
     pub timeout_ms: i64,
+    /// Set if a broker has refused the result of that attempt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<ResultRefusal>,
 }
 
 impl JobTimeouts {

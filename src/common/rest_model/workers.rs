@@ -10,9 +10,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::recent_jobs::RecentJobs;
 use crate::timeouts::JobTimeouts;
+use beegate_model::Millis;
 
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
+
+/// A job that has had its slot for this long may be stuck.
+pub const SLOT_HELD: Millis = Millis(20_000);
 
 /// The user agent of `beegate verify`, and the start of its process ids and job types.
 pub const VERIFY: &str = "beegate-verify";
@@ -74,6 +78,8 @@ pub struct JobCounts {
     pub failed: u64,
     /// Ended with a BPMN error.
     pub errors_thrown: u64,
+    /// Those of these results that may be from another worker, which had timed out with the job.
+    pub uncertain: u64,
     /// Without a result at their deadline.
     pub timed_out: u64,
     /// Returned to the broker, because the worker did not receive them.
@@ -90,6 +96,7 @@ impl JobCounts {
         add(&mut self.completed, other.completed);
         add(&mut self.failed, other.failed);
         add(&mut self.errors_thrown, other.errors_thrown);
+        add(&mut self.uncertain, other.uncertain);
         add(&mut self.timed_out, other.timed_out);
         add(&mut self.returned, other.returned);
         add(&mut self.in_progress, other.in_progress);
@@ -226,6 +233,9 @@ pub struct JobTypeReport {
     /// The jobs that have timed out most often since they last failed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timed_out: Vec<JobTimeouts>,
+    /// For each tenant, the jobs that have had their slot for a while, with a lock of over an hour.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub long_locks: BTreeMap<String, u64>,
     /// The jobs of the listed workers.
     pub jobs: JobCounts,
     /// The workers, by name.
@@ -272,6 +282,10 @@ impl Report {
                     let longest = all.breaker_open_ms.entry(tenant).or_default();
                     *longest = open_ms.max(*longest);
                 }
+                for (tenant, count) in one.long_locks {
+                    let sum = all.long_locks.entry(tenant).or_default();
+                    *sum = sum.saturating_add(count);
+                }
                 all.retrying.extend(one.retrying);
                 all.timed_out.extend(one.timed_out);
                 all.workers.extend(one.workers);
@@ -288,6 +302,11 @@ impl JobTypeReport {
             Some(age) => age >= POLL_GAP_MS && self.jobs.in_progress == 0,
             None => !self.name.is_user_task(),
         }
+    }
+
+    /// Whether a worker asks for its jobs, or may be between two polls.
+    pub fn was_just_asked_for(&self) -> bool {
+        self.asked_ms_ago.is_some_and(|age| age < POLL_GAP_MS)
     }
 
     /// For how long a circuit breaker has been holding jobs, of any tenant.

@@ -34,7 +34,7 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
     let worker = &body["job_types"][0]["workers"][0];
     let expected = json!({
         "activated": 4, "completed": 1, "failed": 1, "errors_thrown": 0, "timed_out": 1,
-        "returned": 0, "in_progress": 1,
+        "returned": 0, "in_progress": 1, "uncertain": 0,
     });
     assert_eq!((&worker["name"], &worker["jobs"]), (&json!(name), &expected));
     let client = &worker["clients"][0];
@@ -100,4 +100,18 @@ async fn names_are_bounded_in_the_list_and_in_the_metrics() {
     let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
     let series = metrics.lines().filter(|line| line.starts_with("beegate_worker_jobs_in_progress"));
     assert!((100..=201).contains(&series.count()), "{metrics}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_many_types_those_without_a_worker_keep_their_series() {
+    let gateway = Process::embedded("").await;
+    for number in 0..210 {
+        let poll = json!({"type": format!("a-{number}"), "timeout": 1_000, "maxJobsToActivate": 1,
+            "requestTimeout": -1});
+        assert_eq!(post(&gateway, "jobs/activation", poll).await.0, 200);
+    }
+    gateway.deploy("unserved").await;
+    gateway.metrics().show(r#"beegate_job_type_without_worker{type="unserved"} 1"#).await;
+    let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
+    assert_eq!(metrics.matches("beegate_job_type_without_worker{").count(), 200);
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hashlink::LruCache;
 
 use super::observations::{Activation, JobResult, Outcome, Place, TenantId, Worker};
-use super::record::{Record, Recorded};
+use super::record::{Marks, Record, Recorded, is_result};
 use super::ring::{Ring, Span};
 use super::table::{SERIES_MAX, Table};
 use super::timeouts::CountedJob;
@@ -16,7 +16,7 @@ use beegate_model::{Key, Millis};
 use beegate_rest_model::attempts::AttemptOutcome;
 use beegate_rest_model::workers::JobTypeName;
 
-/// For how many of the latest timeouts a late result is still recorded.
+/// For how many of the jobs that have timed out last a late result is still expected.
 const TIMEOUTS_MAX: usize = 5_000;
 
 const WORKING_TIMES: Bounds = &[
@@ -39,15 +39,54 @@ const WORKING_TIMES: Bounds = &[
 /// The ledger's jobs in progress.
 type Running = BTreeMap<(Key, Millis, TenantId), Activation>;
 
+/// The attempts at a result's job that were past their deadline at its time, and are not recorded yet.
+fn overdue<'a>(running: &'a Running, result: &JobResult) -> impl Iterator<Item = &'a Activation> {
+    let JobResult { key, at, physical_tenant, .. } = *result;
+    let expired = (key, Millis(i64::MIN), TenantId::FIRST)..(key, at, TenantId::FIRST);
+    let jobs = running.range(expired).map(|(_, job)| job);
+    jobs.filter(move |job| job.worker.physical_tenant == physical_tenant && job.place.is_some())
+}
+
 /// The attempts that have ended.
 #[derive(Debug)]
 pub struct History {
     ring: Ring,
-    /// The numbers of attempts that have timed out, by their job and the end of its lock.
-    timeouts: LruCache<(Key, Millis, TenantId), u64>,
+    timeouts: LruCache<(Key, TenantId), TimedOut>,
     /// An attempt that began before this time may never have been recorded.
     recorded_since: Millis,
     times: WorkingTimes,
+}
+
+/// The attempts of a job that have timed out, and whose workers may still send a result.
+#[derive(Debug, Default)]
+struct TimedOut {
+    /// The end of the last one's lock, and its number in the ring.
+    last: Option<(Millis, u64)>,
+    /// The id of the last one's worker.
+    last_worker: Option<u64>,
+    /// Those of the earlier ones. Of two different workers, one is always another.
+    earlier_workers: [Option<u64>; 2],
+}
+
+impl TimedOut {
+    fn add(&mut self, job: &Activation, number: u64) {
+        self.last = job.lock_end.map(|end| (end, number));
+        let previous = self.last_worker.replace(job.worker.id);
+        if previous.is_some() && previous != self.earlier_workers[0] {
+            self.earlier_workers = [previous, self.earlier_workers[0]];
+        }
+    }
+
+    /// Removes the last attempt if its lock had this end, and returns its number.
+    fn take_last(&mut self, lock_end: Millis) -> Option<u64> {
+        let (_, number) = self.last.take_if(|(end, _)| *end == lock_end)?;
+        self.last_worker = None;
+        Some(number)
+    }
+
+    fn has_other_than(&self, worker: u64) -> bool {
+        self.earlier_workers.iter().chain([&self.last_worker]).flatten().any(|it| *it != worker)
+    }
 }
 
 #[derive(Debug)]
@@ -57,9 +96,15 @@ struct WorkingTimes {
 }
 
 impl WorkingTimes {
-    /// Counts an attempt if it has its worker's result.
+    /// Counts an attempt if it is known to have its worker's result.
     fn observe(&mut self, span: &Span, Worker { type_id, job_type, .. }: &Worker) {
-        if !span.has_result() || span.is_gone || job_type.is_of_verify() {
+        let Marks { is_gone, by_operator, uncertain, .. } = span.marks;
+        if !is_result(span.outcome)
+            || is_gone
+            || by_operator
+            || uncertain
+            || job_type.is_of_verify()
+        {
             return;
         }
         let has_series = self.by_type.0.len() < SERIES_MAX || self.by_type.0.contains_key(type_id);
@@ -80,18 +125,11 @@ impl Span {
             start: job.since,
             end: job.deadline,
             outcome: AttemptOutcome::Running,
-            is_gone: false,
+            marks: Marks { refusal: job.refusal, ..Marks::default() },
         }
     }
 
-    fn has_result(&self) -> bool {
-        matches!(
-            self.outcome,
-            AttemptOutcome::Completed | AttemptOutcome::Failed | AttemptOutcome::Error
-        )
-    }
-
-    fn ended_by(self, result: &JobResult) -> Self {
+    fn ended_by(self, result: &JobResult, is_uncertain: bool) -> Self {
         let outcome = match result.outcome {
             Outcome::Completed => AttemptOutcome::Completed,
             Outcome::Failed | Outcome::Gone => AttemptOutcome::Failed,
@@ -100,8 +138,13 @@ impl Span {
             Outcome::TimedOut => AttemptOutcome::TimedOut,
             Outcome::Extended(_) | Outcome::ResultFailed => return self,
         };
-        let is_gone = result.outcome == Outcome::Gone;
-        Self { end: result.at.max(self.start), outcome, is_gone, ..self }
+        let marks = Marks {
+            is_gone: result.outcome == Outcome::Gone,
+            by_operator: result.by_operator,
+            uncertain: is_uncertain && is_result(outcome) && !result.by_operator,
+            refusal: self.marks.refusal.filter(|_| !is_result(outcome)),
+        };
+        Self { end: result.at.max(self.start), outcome, marks, ..self }
     }
 
     fn named(&self, worker: &Worker, element: &str, broker_deadline: Option<Millis>) -> Recorded {
@@ -115,7 +158,7 @@ impl Span {
             end: self.end,
             broker_deadline,
             outcome: self.outcome,
-            is_gone: self.is_gone,
+            marks: self.marks,
         }
     }
 }
@@ -138,39 +181,61 @@ impl History {
         }
     }
 
-    /// Records the end of an attempt, once.
-    pub(super) fn ended(&mut self, job: &mut Activation, result: &JobResult) {
-        let Some(place) = job.place.take() else { return };
-        let span = Span::running(job, &place).ended_by(result);
-        self.times.observe(&span, &job.worker);
-        let number = self.ring.push(span, &job.worker, place.element);
-        if let (Outcome::TimedOut, Some(deadline)) = (result.outcome, job.lock_end) {
-            self.timeouts.insert((job.key, deadline, job.worker.physical_tenant), number);
-        }
+    /// Whether a result may be that of a worker whose attempt has timed out, and not of this one.
+    pub(super) fn is_uncertain(&self, running: &Running, result: &JobResult, worker: u64) -> bool {
+        let timed_out = self.timeouts.peek(&(result.key, result.physical_tenant));
+        result.uncertain
+            || timed_out.is_some_and(|attempts| attempts.has_other_than(worker))
+            || overdue(running, result).any(|job| job.worker.id != worker)
     }
 
-    /// Applies a result that belongs to no unexpired attempt. A broker still accepts it after the
-    /// deadline, and its reply has that deadline if no other attempt has begun.
-    pub(super) fn ended_late(&mut self, running: &mut Running, result: &JobResult) {
-        let JobResult { key, broker_deadline: Some(deadline), physical_tenant: tenant, .. } =
-            *result
-        else {
-            return;
-        };
-        if matches!(result.outcome, Outcome::Extended(_)) {
-            return;
+    /// Records the end of an attempt, once. It is no longer among the `running` ones. Returns the id
+    /// of its worker if the result is uncertain.
+    pub(super) fn ended(
+        &mut self,
+        running: &Running,
+        job: &mut Activation,
+        result: &JobResult,
+    ) -> Option<u64> {
+        let place = job.place.take()?;
+        let is_uncertain = self.is_uncertain(running, result, job.worker.id);
+        let span = Span::running(job, &place).ended_by(result, is_uncertain);
+        self.times.observe(&span, &job.worker);
+        let number = self.ring.push(span, &job.worker, place.element);
+        if result.outcome == Outcome::TimedOut {
+            let id = (job.key, job.worker.physical_tenant);
+            let mut attempts = self.timeouts.remove(&id).unwrap_or_default();
+            attempts.add(job, number);
+            self.timeouts.insert(id, attempts);
         }
-        let expired = (key, Millis(i64::MIN), TenantId::FIRST)..(key, result.at, TenantId::FIRST);
-        for ((.., own_tenant), job) in running.range_mut(expired) {
-            if *own_tenant == tenant && job.lock_end == Some(deadline) {
-                return self.ended(job, result);
-            }
+        (span.marks.uncertain && !span.marks.is_gone).then_some(job.worker.id)
+    }
+
+    /// Like [`Self::ended`], for a result that belongs to no unexpired attempt. A broker still accepts
+    /// it after the deadline, and its reply has that deadline if no other attempt has begun.
+    pub(super) fn ended_late(&mut self, running: &mut Running, result: &JobResult) -> Option<u64> {
+        let deadline = result.broker_deadline?;
+        // An operator's result does not undo a worker's timeout.
+        if matches!(result.outcome, Outcome::Extended(_)) || result.by_operator {
+            return None;
         }
-        let number = self.timeouts.remove(&(key, deadline, tenant));
-        if let Some((span, names)) = number.and_then(|number| self.ring.get_mut(number)) {
-            *span = span.ended_by(result);
-            self.times.observe(span, &names.worker);
+        let own = overdue(running, result).find(|job| job.lock_end == Some(deadline));
+        if let Some(mut job) = own.map(Activation::id).and_then(|id| running.remove(&id)) {
+            let doubted = self.ended(running, &mut job, result);
+            running.insert(job.id(), job);
+            return doubted;
         }
+        let attempts = self.timeouts.peek_mut(&(result.key, result.physical_tenant))?;
+        let (span, names) = self.ring.get_mut(attempts.take_last(deadline)?)?;
+        let is_uncertain = result.uncertain || attempts.has_other_than(names.worker.id);
+        *span = span.ended_by(result, is_uncertain);
+        self.times.observe(span, &names.worker);
+        is_uncertain.then_some(names.worker.id)
+    }
+
+    /// Expects no more late results from a cluster that was purged or restored, because it reuses keys.
+    pub(super) fn forget_timeouts(&mut self, physical_tenant: TenantId) {
+        self.timeouts.retain(|(_, own), _| *own != physical_tenant);
     }
 
     /// Records that an attempt which began by `now` will be missing.
@@ -194,7 +259,7 @@ impl History {
         let instances = BTreeSet::from_iter(jobs.iter().map(|job| job.instance));
         let mut latest = BTreeMap::new();
         for (span, names) in instances.into_iter().flat_map(|instance| self.ring.of(instance)) {
-            if span.has_result() {
+            if is_result(span.outcome) {
                 latest.entry((span.job, names.worker.physical_tenant)).or_insert(span.end);
             }
         }

@@ -5,6 +5,9 @@
 //! may not have activated.
 
 mod offers;
+mod reports;
+
+pub use reports::Series;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::History;
 use super::observations::{
-    Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, TenantId, Worker,
+    Activation, Calls, JOBS_MAX, JobResult, Observations, Origin, Outcome, TenantId, Worker,
 };
 use super::pollers::{PollSize, PollerId, Pollers};
 use super::record::Record;
@@ -27,10 +30,7 @@ use beegate_model::last_minute::LastMinute;
 use beegate_model::text::shortened;
 use beegate_model::{DEFAULT_TENANT, Key, Millis};
 use beegate_rest_model::recent_jobs::{RecentJobs, TenantCounts};
-use beegate_rest_model::workers::{
-    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report, TenantJobs,
-    WorkerReport,
-};
+use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, LIMITS};
 
 /// A worker that was seen this recently counts as connected, because it may be between two polls.
 const BETWEEN_POLLS: Millis = Millis(10_000);
@@ -59,19 +59,6 @@ struct ClientState {
     worker: u64,
     client: Client,
     open: usize,
-}
-
-/// The metrics of one worker.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Series {
-    /// Its open polls.
-    pub polls: usize,
-    /// Its open streams.
-    pub streams: usize,
-    /// When it was last seen.
-    pub last_seen: Millis,
-    /// Its jobs.
-    pub jobs: JobCounts,
 }
 
 /// The end of a job that has a trace context.
@@ -139,10 +126,11 @@ impl Ledger {
         observed.iter_mut().for_each(|one| self.add_activity(one, now));
         let mut results: Vec<_> = observed.iter().flat_map(|one| &one.results).collect();
         results.sort_by_key(|(result, _)| result.at);
-        for (result, forwarded) in results {
-            let forwards = self.in_fleet && !forwarded && result.outcome != Outcome::Returned;
-            if !self.settle(result, &mut traced) && forwards && self.to_forward.len() < JOBS_MAX {
-                self.to_forward.push(result.clone());
+        for (result, origin) in results {
+            if !self.settle(result, &mut traced)
+                && let Origin::Client(worker) = origin
+            {
+                self.forward(result, *worker);
             }
         }
         if observed.iter().any(|one| one.lost_results) {
@@ -157,6 +145,16 @@ impl Ledger {
             self.record_busy_pollers(now);
         }
         traced
+    }
+
+    /// Keeps a result for the other gateways, which do not know who has timed out with its job here.
+    fn forward(&mut self, result: &JobResult, worker: Option<u64>) {
+        if self.in_fleet && result.outcome != Outcome::Returned && self.to_forward.len() < JOBS_MAX
+        {
+            let uncertain =
+                worker.is_some_and(|it| self.history.is_uncertain(&self.jobs, result, it));
+            self.to_forward.push(JobResult { uncertain, ..result.clone() });
+        }
     }
 
     /// Counts the open calls, and drops what was not seen for `retention`. Reports need this first.
@@ -329,12 +327,14 @@ impl Ledger {
     /// Applies a result to its activation. Returns false if that may be at another gateway.
     fn settle(&mut self, result: &JobResult, traced: &mut Vec<TracedJob>) -> bool {
         let id = self.activation_of(result).map(Activation::id);
-        if result.outcome.is_result() {
+        if result.is_result() {
             self.timeouts.reset(result);
         }
         let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else {
-            self.exempt_overdue(result);
-            self.history.ended_late(&mut self.jobs, result);
+            self.apply_to_overdue(result);
+            if let Some(worker) = self.history.ended_late(&mut self.jobs, result) {
+                self.count(worker, JobCounts { uncertain: 1, ..JobCounts::default() }, result.at);
+            }
             return false;
         };
         let is_own = result.broker_deadline.is_none() || job.has_deadline_of(result);
@@ -346,7 +346,9 @@ impl Ledger {
             }
             Outcome::ResultFailed => {
                 job.release();
-                self.track(Activation { failure_state: None, ..job });
+                // After a refusal, the job is certain to time out.
+                let failure_state = job.failure_state.filter(|_| !result.is_result());
+                self.track(Activation { failure_state, refusal: result.refusal, ..job });
                 return is_own;
             }
             Outcome::Returned => {
@@ -360,12 +362,16 @@ impl Ledger {
                 self.timeouts.add(&job);
                 self.count_end(&job, result);
             }
-            Outcome::Completed | Outcome::ErrorThrown if job.tenant.is_some() => {
+            Outcome::Completed | Outcome::ErrorThrown
+                if job.tenant.is_some() && !result.by_operator =>
+            {
                 self.count_end(&job, result);
             }
             _ => {}
         }
-        self.history.ended(&mut job, result);
+        if let Some(worker) = self.history.ended(&self.jobs, &mut job, result) {
+            self.count(worker, JobCounts { uncertain: 1, ..JobCounts::default() }, result.at);
+        }
         if let Activation { traceparent: Some(traceparent), worker, .. } = job {
             let job_type = worker.job_type.job_type.clone();
             let worker = worker.name.clone();
@@ -475,106 +481,5 @@ impl Ledger {
     /// Removes the results that other gateways need.
     pub fn take_results_to_forward(&mut self) -> Vec<JobResult> {
         std::mem::take(&mut self.to_forward)
-    }
-
-    /// The counts of each worker of the `wanted` job types, including the jobs in progress.
-    fn job_counts(&self, wanted: impl Fn(&JobTypeName) -> bool) -> BTreeMap<u64, JobCounts> {
-        let workers = self.workers.0.iter().filter(|(_, row)| wanted(&row.value.worker.job_type));
-        let mut counts: BTreeMap<_, _> = workers.map(|(id, row)| (*id, row.value.jobs)).collect();
-        for job in self.jobs.values() {
-            counts.entry(job.worker.id).and_modify(|counts| counts.in_progress += 1);
-        }
-        counts
-    }
-
-    /// The report of this gateway, whose name is `gateway`, on the `wanted` job types.
-    pub fn report(
-        &self,
-        gateway: &str,
-        wanted: impl Fn(&JobTypeName) -> bool,
-        now: Millis,
-    ) -> Report {
-        let age = |at: Millis| (now - at).0.max(0);
-        let mut counts = self.job_counts(&wanted);
-        let mut clients = BTreeMap::<u64, Vec<ClientReport>>::new();
-        for row in self.clients.0.values().filter(|row| counts.contains_key(&row.value.worker)) {
-            clients.entry(row.value.worker).or_default().push(ClientReport {
-                client: row.value.client.clone(),
-                gateway: gateway.to_owned(),
-                open_calls: row.value.open,
-                last_seen_ms_ago: age(row.last_seen),
-            });
-        }
-        let mut held_since = BTreeMap::new();
-        let mut held_of_tenant = BTreeMap::<u64, BTreeMap<&str, u64>>::new();
-        for job in self.jobs.values().filter(|job| counts.contains_key(&job.worker.id)) {
-            let earliest = held_since.entry(job.worker.id).or_insert(job.since);
-            *earliest = job.since.min(*earliest);
-            if let Some(tenant) = &job.tenant {
-                *held_of_tenant.entry(job.worker.id).or_default().entry(tenant).or_default() += 1;
-            }
-        }
-        let mut workers = BTreeMap::<u64, Vec<WorkerReport>>::new();
-        for (id, row) in &self.workers.0 {
-            let Some(jobs) = counts.remove(id) else { continue };
-            let mut last_minute = RecentJobs::default();
-            row.value.recent.values(now).for_each(|slot| last_minute.add(slot));
-            let timing_out_at =
-                Vec::from_iter(last_minute.is_timing_out().then(|| gateway.to_owned()));
-            let mut tenants = BTreeMap::<String, TenantJobs>::new();
-            for (tenant, count) in held_of_tenant.remove(id).unwrap_or_default() {
-                tenants.entry(tenant.to_owned()).or_default().in_progress = count;
-            }
-            workers.entry(row.value.worker.type_id).or_default().push(WorkerReport {
-                name: row.value.worker.name.clone(),
-                last_seen_ms_ago: age(row.last_seen),
-                jobs,
-                last_minute,
-                longest_held_ms: held_since.remove(id).map_or(0, age),
-                timing_out_at,
-                tenants,
-                clients: clients.remove(id).unwrap_or_default(),
-                ..WorkerReport::default()
-            });
-        }
-        let mut timed_out = self.timeouts.report(now);
-        let types = self.types.0.iter().filter(|(_, row)| wanted(&row.value.name));
-        let job_types = types.map(|(id, row)| JobTypeReport {
-            name: row.value.name.clone(),
-            announced_ms_ago: row.value.announced.map(age),
-            asked_ms_ago: row.value.asked.map(age),
-            finished_ms_ago: row.value.finished.map(age),
-            timed_out: timed_out.remove(id).unwrap_or_default(),
-            workers: workers.remove(id).unwrap_or_default(),
-            ..JobTypeReport::default()
-        });
-        let truncated = self.truncated_at.is_some();
-        Report::merge([Report { job_types: job_types.collect(), truncated }])
-    }
-
-    /// The metrics of the workers that have a series, and under `None` the sum of the others.
-    pub fn series(&self) -> BTreeMap<Option<(&JobTypeName, &str)>, Series> {
-        let label = |id: &u64| {
-            let state = self.workers.0.get(id).map(|row| &row.value).filter(|it| it.has_series)?;
-            Some((&state.worker.job_type, state.worker.name.as_str()))
-        };
-        let mut all = BTreeMap::from([(None, Series { jobs: self.others, ..Series::default() })]);
-        for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts(|_| true).into_values())
-        {
-            let series = all.entry(label(id)).or_default();
-            series.last_seen = series.last_seen.max(row.last_seen);
-            match row.value.has_series {
-                true => series.jobs.add(&jobs),
-                false => series.jobs.in_progress += jobs.in_progress,
-            }
-        }
-        for ClientState { worker, client, open } in self.clients.0.values().map(|row| &row.value) {
-            let series = all.entry(label(worker)).or_default();
-            match client.mode {
-                Mode::Polling => series.polls += open,
-                Mode::Streaming => series.streams += open,
-            }
-        }
-        all
     }
 }

@@ -21,8 +21,8 @@ mod timeouts;
 mod watch;
 
 pub use beegate_model::text::NAME_MAX;
-pub use beegate_rest_model::problems::Problem;
-pub use beegate_rest_model::timeouts::JobTimeouts;
+pub use beegate_rest_model::problems::{Problem, ProblemCount};
+pub use beegate_rest_model::timeouts::{JobTimeouts, ResultRefusal};
 pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     Retrying, WorkerReport,
@@ -35,7 +35,7 @@ pub use observations::{
     WorkerRef,
 };
 pub use pollers::{PollSize, PollerId, Pollers};
-pub use record::{Record, Recorded};
+pub use record::{Marks, Record, Recorded};
 pub use table::SERIES_MAX;
 pub use timeouts::{CountedJob, Offer};
 pub use watch::{Observer, Watch};

@@ -17,6 +17,7 @@ use super::watch::Watch;
 use beegate_model::text::shortened;
 use beegate_model::{DEFAULT_TENANT, Frontend, Key, Millis, Tenants};
 use beegate_rest_model::recent_jobs::{RecentJobs, TenantCounts};
+use beegate_rest_model::timeouts::ResultRefusal;
 use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
 /// Maximum number of names of each kind, and of jobs, between two collections.
@@ -141,13 +142,6 @@ pub enum Outcome {
     TimedOut,
 }
 
-impl Outcome {
-    /// Whether somebody has sent a result for the job.
-    pub(super) fn is_result(self) -> bool {
-        !matches!(self, Self::Returned | Self::Extended(_) | Self::TimedOut)
-    }
-}
-
 /// The name of a physical tenant, in a form that needs no allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TenantId(u64);
@@ -168,6 +162,8 @@ impl TenantId {
 }
 
 /// The outcome of a command for a job.
+///
+/// Gateways forward it, and an older one cannot read a new [`Outcome`]. So details are optional fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobResult {
     /// The job.
@@ -182,9 +178,18 @@ pub struct JobResult {
     pub micros: u32,
     /// The job's deadline in the broker's reply, if there was one.
     pub broker_deadline: Option<Millis>,
-    /// For [`Outcome::Gone`], the caller's tenants. A broker finds no job of another tenant.
+    /// For a rejection, the caller's tenants. A broker finds no job of another tenant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tenants: Option<Box<Tenants>>,
+    /// For [`Outcome::ResultFailed`], why the broker has refused it, if repeating it cannot help.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<ResultRefusal>,
+    /// Whether one of beegate's pages or commands has sent it in place of the job's worker.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_operator: bool,
+    /// Whether the job has timed out with another worker at the gateway that has forwarded it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uncertain: bool,
 }
 
 impl JobResult {
@@ -195,7 +200,24 @@ impl JobResult {
         outcome: Outcome,
         at: Millis,
     ) -> Self {
-        Self { key, physical_tenant, outcome, at, micros: 0, broker_deadline: None, tenants: None }
+        Self {
+            key,
+            physical_tenant,
+            outcome,
+            at,
+            micros: 0,
+            broker_deadline: None,
+            tenants: None,
+            refusal: None,
+            by_operator: false,
+            uncertain: false,
+        }
+    }
+
+    /// Whether somebody has sent a result for the job, which the broker may have accepted.
+    pub(super) fn is_result(&self) -> bool {
+        !matches!(self.outcome, Outcome::Returned | Outcome::Extended(_) | Outcome::TimedOut)
+            && self.refusal.is_none()
     }
 
     /// Whether it says anything about a job of this tenant, which is `None` for the default one.
@@ -251,6 +273,8 @@ pub(super) struct Activation {
     pub(super) lock_end: Option<Millis>,
     /// `None` if the end of this attempt must not count as a timeout of its job.
     pub(super) failure_state: Option<FailureState>,
+    /// Set if a broker has refused its result.
+    pub(super) refusal: Option<ResultRefusal>,
     pub(super) worker: Arc<Worker>,
     pub(super) traceparent: Option<Box<str>>,
     pub(super) watch: Option<Box<Watch>>,
@@ -298,6 +322,14 @@ pub(super) struct Activity {
     pub(super) at: Millis,
 }
 
+/// Where a result has come from.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Origin {
+    /// From a client, with the id of the worker that the broker's reply names.
+    Client(Option<u64>),
+    OtherGateway,
+}
+
 /// How soon a thread's observations should be collected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
@@ -321,8 +353,7 @@ pub struct Observations {
     pub(super) activations: Vec<Activation>,
     /// The names that those share.
     tenants: BTreeSet<Arc<str>>,
-    /// Each with whether another gateway sent it.
-    pub(super) results: Vec<(JobResult, bool)>,
+    pub(super) results: Vec<(JobResult, Origin)>,
     /// Whether results were dropped.
     pub(super) lost_results: bool,
     /// Whether activations were dropped.
@@ -457,6 +488,7 @@ impl Observations {
             broker_deadline,
             lock_end: broker_deadline,
             failure_state,
+            refusal: None,
             worker,
             traceparent,
             watch,
@@ -479,7 +511,9 @@ impl Observations {
 
     /// Records a result, and counts it for the worker that the broker's reply names.
     pub fn finished(&mut self, result: JobResult, worker: Option<WorkerRef<'_>>) {
-        if let Some(Activity { jobs, .. }) = worker.and_then(|it| self.activity(it, result.at)) {
+        let activity = worker.and_then(|it| self.activity(it, result.at));
+        let origin = Origin::Client(activity.as_ref().map(|it| it.worker.id));
+        if let Some(Activity { jobs, .. }) = activity {
             match result.outcome {
                 Outcome::Completed => jobs.completed += 1,
                 Outcome::Failed => jobs.failed += 1,
@@ -487,7 +521,7 @@ impl Observations {
                 _ => {}
             }
         }
-        self.push_result(result, false);
+        self.push_result(result, origin);
     }
 
     /// Records why a worker failed a job. Lines after the first are usually a stack trace.
@@ -511,12 +545,12 @@ impl Observations {
 
     /// Records a result that another gateway received.
     pub fn forwarded(&mut self, result: JobResult) {
-        self.push_result(result, true);
+        self.push_result(result, Origin::OtherGateway);
     }
 
-    fn push_result(&mut self, result: JobResult, forwarded: bool) {
+    fn push_result(&mut self, result: JobResult, origin: Origin) {
         match self.results.len() < JOBS_MAX {
-            true => self.results.push((result, forwarded)),
+            true => self.results.push((result, origin)),
             false => self.lost_results = true,
         }
     }

@@ -1,11 +1,14 @@
 //! The attempts of one process instance, as gateways exchange and merge them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use beegate_model::{Key, Millis};
-use beegate_rest_model::attempts::AttemptOutcome::{self, Failed, Returned, Running, TimedOut};
+use beegate_rest_model::attempts::AttemptOutcome::{
+    self, Completed, Error, Failed, Returned, Running, TimedOut,
+};
+use beegate_rest_model::timeouts::ResultRefusal;
 
 /// An attempt at a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,8 +25,31 @@ pub struct Recorded {
     /// Only a running one has it.
     pub broker_deadline: Option<Millis>,
     pub outcome: AttemptOutcome,
+    #[serde(flatten)]
+    pub marks: Marks,
+}
+
+/// What the outcome of an attempt does not say. An older gateway cannot read a new outcome, but it
+/// ignores a new field.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Marks {
     /// Whether it has ended because its job no longer existed.
     pub is_gone: bool,
+    /// Whether one of beegate's pages or commands has sent its result.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub by_operator: bool,
+    /// Whether its result may be that of another worker, whose earlier attempt has timed out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub uncertain: bool,
+    /// Set if it has no result, because a broker has refused that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<ResultRefusal>,
+}
+
+/// Whether an attempt with this outcome has a result.
+pub(super) fn is_result(outcome: AttemptOutcome) -> bool {
+    matches!(outcome, Completed | Failed | Error)
 }
 
 /// The attempts that one or more gateways have recorded.
@@ -71,11 +97,27 @@ impl Record {
         for attempt in self.attempts.iter_mut().rev() {
             let next_start = next_starts.insert(attempt.job, attempt.start);
             // These unlock the job, so only a difference of clocks can make them overlap.
-            let has_unlocked = matches!(attempt.outcome, Failed | Returned) && !attempt.is_gone;
+            let has_unlocked =
+                matches!(attempt.outcome, Failed | Returned) && !attempt.marks.is_gone;
             if let Some(next_start) = next_start.filter(|at| *at < attempt.end && !has_unlocked) {
-                (attempt.outcome, attempt.end, attempt.is_gone) = (TimedOut, next_start, false);
+                attempt.outcome = TimedOut;
+                attempt.end = next_start;
+                attempt.marks = Marks { refusal: attempt.marks.refusal, ..Marks::default() };
             } else if attempt.outcome == Running && attempt.end <= now {
                 attempt.outcome = TimedOut;
+            }
+        }
+    }
+
+    /// Marks the results that follow another worker's timeout, which may have been at another gateway.
+    pub fn mark_uncertain(&mut self) {
+        let mut timed_out = BTreeMap::<Key, BTreeSet<&str>>::new();
+        for Recorded { job, worker, outcome, marks, .. } in &mut self.attempts {
+            let earlier = timed_out.entry(*job).or_default();
+            if *outcome == TimedOut {
+                earlier.insert(worker);
+            } else if is_result(*outcome) && !marks.by_operator {
+                marks.uncertain |= earlier.iter().any(|other| other != worker);
             }
         }
     }

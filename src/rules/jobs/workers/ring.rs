@@ -9,6 +9,7 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use super::observations::Worker;
+use super::record::Marks;
 use beegate_model::{Key, Millis};
 use beegate_rest_model::attempts::AttemptOutcome;
 
@@ -42,8 +43,7 @@ pub(super) struct Span {
     pub(super) start: Millis,
     pub(super) end: Millis,
     pub(super) outcome: AttemptOutcome,
-    /// Whether it has ended because its job no longer existed.
-    pub(super) is_gone: bool,
+    pub(super) marks: Marks,
 }
 
 #[derive(Debug)]

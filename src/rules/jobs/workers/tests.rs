@@ -101,6 +101,7 @@ fn only_jobs_without_a_result_before_their_deadline_time_out() {
         completed: 1,
         failed: 1,
         errors_thrown: 1,
+        uncertain: 0,
         timed_out: 1,
         returned: 1,
         in_progress: 1,

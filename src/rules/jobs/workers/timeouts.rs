@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::failure_state::FailureState;
 use super::observations::{Activation, JobResult, TenantId, Worker};
 use beegate_model::{DEFAULT_TENANT, Key, Millis};
-use beegate_rest_model::timeouts::JobTimeouts;
+use beegate_rest_model::timeouts::{JobTimeouts, ResultRefusal};
 
 /// Beyond this many jobs, those whose last timeout is the oldest are dropped.
 const JOBS_MAX: usize = 20_000;
@@ -53,6 +53,8 @@ struct Entry {
     last: Millis,
     /// How long its last attempt took.
     timeout: Millis,
+    /// Set if a broker has refused the result of that attempt.
+    refusal: Option<ResultRefusal>,
 }
 
 impl Entry {
@@ -76,6 +78,7 @@ impl Entry {
             workers: self.workers.iter().map(|worker| worker.name.clone()).collect(),
             last_ms_ago: (now - self.last).0.max(0),
             timeout_ms: self.timeout.0,
+            refusal: self.refusal,
         }
     }
 }
@@ -105,6 +108,7 @@ impl Timeouts {
             since,
             last: job.deadline,
             timeout: job.deadline - job.since,
+            refusal: job.refusal,
         };
         self.0.insert(key, entry);
     }
@@ -114,6 +118,16 @@ impl Timeouts {
         let id = (result.key, result.physical_tenant);
         if self.0.get(&id).is_some_and(|entry| result.covers(entry.tenant.as_deref())) {
             self.0.remove(&id);
+        }
+    }
+
+    /// Notes it if a broker has refused this late result.
+    pub(super) fn note_refusal(&mut self, result: &JobResult) {
+        if result.refusal.is_some()
+            && let Some(entry) = self.0.get_mut(&(result.key, result.physical_tenant))
+            && result.covers(entry.tenant.as_deref())
+        {
+            entry.refusal = result.refusal;
         }
     }
 

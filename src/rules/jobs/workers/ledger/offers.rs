@@ -64,6 +64,7 @@ impl Ledger {
     /// Ends all counts of a cluster that was purged or restored, because it reuses keys.
     pub fn cluster_replaced(&mut self, physical_tenant: TenantId) {
         self.timeouts.clear(physical_tenant);
+        self.history.forget_timeouts(physical_tenant);
         for job in self.jobs.values_mut() {
             if job.worker.physical_tenant == physical_tenant {
                 job.failure_state = None;
@@ -71,12 +72,14 @@ impl Ledger {
         }
     }
 
-    /// An attempt whose result comes after its deadline is not one of its job's timeouts.
-    pub(super) fn exempt_overdue(&mut self, result: &JobResult) {
+    /// An attempt whose result comes after its deadline is not one of its job's timeouts, unless
+    /// the broker refuses that result.
+    pub(super) fn apply_to_overdue(&mut self, result: &JobResult) {
+        self.timeouts.note_refusal(result);
         for (_, job) in self.jobs.range_mut(ids_of(result.key)) {
-            if result.outcome.is_result() && job.is_subject_of(result) && job.deadline <= result.at
-            {
-                job.failure_state = None;
+            if job.is_subject_of(result) && job.deadline <= result.at {
+                job.failure_state = job.failure_state.filter(|_| !result.is_result());
+                job.refusal = result.refusal.or(job.refusal);
             }
         }
     }

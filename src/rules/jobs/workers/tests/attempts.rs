@@ -6,6 +6,7 @@ use std::time::Instant;
 use beegate_rest_model::attempts::AttemptOutcome::{self, Completed, Failed, Running, TimedOut};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
+use serde_json::json;
 
 use super::*;
 
@@ -44,10 +45,12 @@ impl Gateway {
 
     /// The result of the attempt that began at `start`.
     fn end(&mut self, job: i64, start: i64, outcome: Outcome, at: i64) {
-        let result =
-            JobResult::without_reply(TenantId::of("default"), Key(job), outcome, Millis(at));
-        let broker_deadline = Some(Millis(start) + TIMEOUT + SKEW);
-        self.seen.finished(JobResult { broker_deadline, ..result }, None);
+        self.seen.finished(result_of(job, start, outcome, at), None);
+    }
+
+    /// The number of attempts in the histograms.
+    fn timed(&self) -> u64 {
+        self.ledger.history.working_times().map(|(_, times)| times.distribution().count()).sum()
     }
 
     fn update(&mut self, now: i64) {
@@ -70,6 +73,12 @@ impl Gateway {
         }
         self.update(count as i64);
     }
+}
+
+/// The broker's reply has the deadline of the attempt that began at `start`.
+fn result_of(job: i64, start: i64, outcome: Outcome, at: i64) -> JobResult {
+    let result = JobResult::without_reply(TenantId::of("default"), Key(job), outcome, Millis(at));
+    JobResult { broker_deadline: Some(Millis(start) + TIMEOUT + SKEW), ..result }
 }
 
 fn outcomes(record: &Record) -> Vec<(AttemptOutcome, i64)> {
@@ -257,4 +266,93 @@ fn only_some_types_have_their_own_working_times() {
     assert_eq!(counts(&gateway), [vec![1; SERIES_MAX], vec![3]].concat());
     gateway.ledger.sweep(HOUR, HOUR + HOUR);
     assert_eq!(counts(&gateway), [3]);
+}
+
+#[test]
+fn a_result_is_uncertain_exactly_if_another_worker_has_timed_out_with_its_job() {
+    for seed in 0..300 {
+        let rng = &mut StdRng::seed_from_u64(seed);
+        let mut gateway = Gateway::recording(20, rng.random());
+        let mut timed_out = Vec::new();
+        let mut expected = Vec::new();
+        let mut timed = 0;
+        for start in (0..8).map(|number| number * 2_000) {
+            let name = ["a", "b", "c"][rng.random_range(0..3)];
+            gateway.begin(worker("t", name), (1, 10), "e", start);
+            gateway.update(start);
+            // In time, late, or never.
+            if let Some(after) = [Some(500), Some(1_500), None][rng.random_range(0..3)] {
+                gateway.update(start + after - 1);
+                gateway.end(10, start, Outcome::Failed, start + after);
+                let is_uncertain = timed_out.iter().any(|other| *other != name);
+                timed += u64::from(!is_uncertain);
+                expected.push(is_uncertain);
+            } else {
+                timed_out.push(name);
+                expected.push(false);
+            }
+        }
+        gateway.update(60_000);
+        let mut record = gateway.record(1);
+        for _ in 0..2 {
+            let marks = Vec::from_iter(record.attempts.iter().map(|it| it.marks.uncertain));
+            assert_eq!(marks, expected, "seed {seed}");
+            // The fleet's record finds the same by itself.
+            record.attempts.iter_mut().for_each(|it| it.marks.uncertain = false);
+            record.mark_uncertain();
+        }
+        assert_eq!(gateway.timed(), timed, "seed {seed}");
+        let doubted = expected.iter().filter(|is_uncertain| **is_uncertain).count() as u64;
+        assert_eq!(gateway.report(60_000).job_types[0].jobs.uncertain, doubted, "seed {seed}");
+    }
+}
+
+#[test]
+fn the_gateway_of_a_late_worker_marks_the_result_that_it_forwards() {
+    for (next, is_uncertain) in [("a", false), ("b", true)] {
+        let [mut first, mut second] = [(); 2].map(|()| Gateway::recording(10, true));
+        first.begin(worker("t", "a"), (1, 10), "e", 0);
+        second.begin(worker("t", next), (1, 10), "e", 1_100);
+        let result = result_of(10, 1_100, Outcome::Completed, 1_200);
+        first.seen.finished(result, Some(worker("t", next)));
+        first.update(1_300);
+        first.ledger.take_results_to_forward().into_iter().for_each(|it| second.seen.forwarded(it));
+        second.update(1_400);
+        assert_eq!(second.record(1).attempts[0].marks.uncertain, is_uncertain);
+        assert_eq!(second.timed(), u64::from(!is_uncertain));
+    }
+}
+
+#[test]
+fn an_operators_result_ends_a_running_attempt_but_does_not_undo_a_timeout() {
+    for in_fleet in [false, true] {
+        for (at, expected) in [(500, (Completed, 500)), (1_500, (TimedOut, 1_000))] {
+            let mut gateway = Gateway::recording(10, in_fleet);
+            gateway.begin(worker("t", "w"), (1, 10), "e", 0);
+            gateway.update(at - 1);
+            let result = result_of(10, 0, Outcome::Completed, at);
+            gateway.seen.finished(JobResult { by_operator: true, ..result }, None);
+            gateway.update(60_000);
+            let record = gateway.record(1);
+            assert_eq!(outcomes(&record), [expected]);
+            assert_eq!(record.attempts[0].marks.by_operator, at == 500);
+            assert_eq!(gateway.timed(), 0);
+        }
+    }
+}
+
+#[test]
+fn the_marks_are_optional_fields_between_gateways() {
+    let mut attempt = json!({"job": 10, "element": "e", "element_instance": 9, "job_type": "t",
+        "worker": "w", "start": 0, "end": 5, "broker_deadline": null, "outcome": "completed",
+        "is_gone": false});
+    let mut read: Recorded = serde_json::from_value(attempt.clone()).unwrap();
+    assert_eq!(json!(read), attempt);
+    read.marks.by_operator = true;
+    attempt["by_operator"] = true.into();
+    assert_eq!(json!(read), attempt, "the outcome is one that 0.3.0 knows");
+
+    let result = json!({"key": 10, "physical_tenant": 1, "outcome": "result_failed", "at": 5,
+        "micros": 0, "broker_deadline": null});
+    assert_eq!(json!(serde_json::from_value::<JobResult>(result.clone()).unwrap()), result);
 }

@@ -105,3 +105,20 @@ fn a_worker_counts_as_polling_at_every_gateway_while_it_holds_a_polled_job() {
     gateway.report(26_000);
     assert_eq!(pollers.latest(poller, Millis(21_001)), None);
 }
+
+#[test]
+fn long_locks_are_counted_once_they_have_held_their_slots_for_a_while() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("a", &[1, 2, 3], 0);
+    gateway.activate("b", &[4], 0);
+    let _rules = limited(&mut gateway, None);
+    for (name, key, lock) in [("a", 1, HOUR), ("a", 2, HOUR + Millis(1)), ("b", 4, HOUR + HOUR)] {
+        gateway.finish(name, key, Outcome::Extended(lock), 0);
+    }
+    let counts = |gateway: &mut Gateway, now| gateway.report(now).job_types.remove(0).long_locks;
+    assert!(counts(&mut gateway, 19_999).is_empty());
+    assert_eq!(counts(&mut gateway, 20_000), [("a".into(), 1), ("b".into(), 1)].into());
+    gateway.ledger.release_worker("b", None);
+    let fleet = Report::merge([gateway.report(20_000), gateway.report(20_000)]);
+    assert_eq!(fleet.job_types[0].long_locks, [("a".into(), 2)].into());
+}

@@ -27,16 +27,8 @@ impl Gateway {
         let at = Millis(call.at);
         let broker_deadline = Some(Millis(call.deadline));
         if let Some(outcome) = call.outcome {
-            let result = JobResult {
-                key: JOB,
-                physical_tenant: TenantId::of("default"),
-                outcome,
-                at,
-                micros: 0,
-                broker_deadline,
-                tenants: None,
-            };
-            self.seen.finished(result, Some(worker("t", "w")));
+            let result = JobResult::without_reply(TenantId::of("default"), JOB, outcome, at);
+            self.seen.finished(JobResult { broker_deadline, ..result }, Some(worker("t", "w")));
         } else {
             let job = NewJob {
                 key: JOB,

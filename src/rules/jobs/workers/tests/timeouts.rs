@@ -116,6 +116,7 @@ fn a_fleet_adds_up_the_timeouts_of_a_job_until_it_gets_a_result() {
         workers: vec!["a".into(), "b".into()],
         last_ms_ago: 14_980,
         timeout_ms: TIMEOUT,
+        refusal: None,
     };
     assert_eq!(fleet.job_types[0].timed_out, [expected]);
     second.finish("b", JOB.0, Outcome::Completed, 21_000);
@@ -224,5 +225,24 @@ fn the_job_of_a_replaced_cluster_does_not_inherit_the_timeouts_of_its_key() {
         gateway.report(2_500);
         gateway.ledger.cluster_replaced(TenantId::of(replaced));
         assert_eq!(gateway.attempt("w", 3, 4_000), expected, "{replaced}");
+    }
+}
+
+#[test]
+fn an_attempt_whose_result_is_refused_counts_even_if_that_is_late() {
+    for in_fleet in [false, true] {
+        for at in [500, 1_100, 8_000] {
+            let mut gateway = Gateway::new(in_fleet);
+            gateway.attempt("w", 3, -10_000);
+            gateway.attempt("w", 3, 0);
+            gateway.report(at - 100);
+            let tenant = TenantId::of("default");
+            let failed = JobResult::without_reply(tenant, JOB, Outcome::ResultFailed, Millis(at));
+            let refusal = Some(ResultRefusal::TooLarge);
+            gateway.seen.finished(JobResult { refusal, ..failed }, None);
+            assert_eq!(gateway.attempt("w", 3, 9_000), 2, "{in_fleet} {at}");
+            assert_eq!(gateway.listed(9_500)[0].refusal, refusal, "{in_fleet} {at}");
+            assert_eq!(gateway.listed(20_000)[0].refusal, None, "the last one has sent nothing");
+        }
     }
 }
