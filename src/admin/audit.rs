@@ -20,7 +20,10 @@ pub(super) fn begin(
     let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
     let headers = Headers { user_agent, ..Headers::default() };
     let client = Client::new(session.unwrap_or(0), request.peer_addr(), None);
-    gateway.request_log().begin(&client, Frontend::Rest, operation, headers)
+    let mut entry = gateway.request_log().begin(&client, Frontend::Rest, operation, headers);
+    // A failed action says nothing about clients' calls, so it must raise no problem.
+    entry.note().blame = Blame::Counted;
+    entry
 }
 
 /// Serves a request below `/actuator`, and enters it if it tries to change something.
@@ -35,10 +38,9 @@ pub(super) async fn actuator(
         Method::DELETE => "DELETE",
         _ => return serving.await,
     };
-    // A slow or failed operation says nothing about clients' calls, so it must raise no problem.
+    // Nor must a slow operation raise a problem.
     let operation = Operation { waits: true, ..Operation::of_operator(verb, "/actuator/**") };
     let mut entry = begin(request, gateway, operation, None);
-    entry.note().blame = Blame::Counted;
     entry.note().name("path", request.path());
     let response = entry.during(pin!(serving)).await;
     entry.end(Status::Http(response.status().as_u16()));

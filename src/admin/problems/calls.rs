@@ -14,7 +14,7 @@ pub(super) const PROVIDER_DOWN: &str = "The identity provider is unavailable";
 const REPEATED: u64 = 3;
 
 pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
-    found.extend(facts.failures.iter().filter_map(|failure| judge(failure, facts.calls)));
+    found.extend(facts.failures.iter().filter_map(|failure| judge(failure, facts)));
     for LimitUsage { key, limit, used, waiting, is_reached, .. } in &facts.limits {
         if *is_reached {
             let evidence = match waiting {
@@ -29,17 +29,17 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     found.extend(failing(facts));
 }
 
-/// The calls that keep failing on the server's side, with the most common method and status.
+/// The calls that fail on the server's side. They are a problem if some keep failing.
 fn failing(facts: &Facts) -> Option<Finding> {
-    let lasting = facts.failures.iter().filter(|it| it.cause == Cause::Other && it.is_persistent);
-    let count: u64 = lasting.clone().map(|failure| failure.count).sum();
-    let Failure { subject, detail, .. } = lasting.max_by_key(|failure| failure.count)?;
-    let evidence =
-        format!("{count} failed in the last minute, most often {subject}. Example: {detail}");
+    let all = facts.failures.iter().filter(|it| it.cause == Cause::Other);
+    let count = all.clone().map(|it| it.count).sum();
+    let lasting: u64 = all.clone().filter(|it| it.is_persistent).map(|it| it.count).sum();
+    let Failure { subject, detail, .. } = all.max_by_key(|it| (it.is_persistent, it.count))?;
+    let rest = format!("failed in the last minute, such as {subject}. Example: {detail}");
     let severity =
-        if percent(count, facts.calls) >= 5 { Severity::Critical } else { Severity::Warning };
-    let finding = Finding::new(Kind::CallsFailing, "", "Calls fail".into(), evidence);
-    Some(Finding { severity, age: PERSISTENT, ..finding })
+        if percent(lasting, facts.calls) >= 5 { Severity::Critical } else { Severity::Warning };
+    let finding = Finding::counted(Kind::CallsFailing, "", "Calls fail".into(), count, &rest);
+    Some(Finding { severity, age: PERSISTENT, is_enough: lasting > 0, ..finding })
 }
 
 /// The share of a minute's `count` in all calls, which are counted for 15 s.
@@ -47,23 +47,18 @@ fn percent(count: u64, calls: Calls) -> u64 {
     count * 100 / (calls.total * 4).max(1)
 }
 
-fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
-    let Failure { cause, subject, detail, private, count, is_persistent } = failure;
-    let is_persistent = *is_persistent;
-    let is_repeated = is_persistent || *count >= REPEATED;
-    // A busy cluster sheds a few calls, which clients retry.
-    let is_frequent = (is_persistent || *count >= 10) && percent(*count, calls) >= 1;
-    let (kind, summary) = match cause {
+/// The kind and the summary of the problem that failures with this cause and subject can be.
+fn describe(cause: Cause, subject: &str) -> Option<(Kind, String)> {
+    Some(match cause {
         Cause::AccessRefused => {
             (Kind::AccessRefused, format!("Access rule {subject} refuses calls"))
         }
         Cause::AccessReported => {
             (Kind::AccessReported, format!("Access rule {subject} would refuse calls"))
         }
-        _ if !is_repeated => return None,
-        Cause::Backpressure if is_frequent => (Kind::Backpressure, "Brokers are overloaded".into()),
+        Cause::Backpressure => (Kind::Backpressure, "Brokers are overloaded".into()),
         Cause::Limit => (Kind::GatewayLimit, format!("{subject} is reached")),
-        Cause::Quota if is_frequent => (Kind::Quota, format!("{subject} is exceeded")),
+        Cause::Quota => (Kind::Quota, format!("{subject} is exceeded")),
         Cause::DiskFull => (Kind::DiskFull, "A broker's disk is full".into()),
         Cause::ClaimRefused => (Kind::ClaimsRefused, "Brokers refuse idempotency keys".into()),
         Cause::RestApi => (Kind::RestApiDown, REST_API_DOWN.into()),
@@ -74,27 +69,49 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
         Cause::Http1 => (Kind::Http1, "A client or proxy speaks HTTP/1.1 on the gRPC port".into()),
         Cause::ProxyHeader => (Kind::ProxyHeader, "A PROXY protocol header is refused".into()),
         Cause::TooLarge => (Kind::TooLarge, format!("Requests are too large for {subject}")),
-        _ if !is_persistent => return None,
         Cause::Refused => (Kind::CallerRefused, format!("{subject} is refused")),
         Cause::Handshake => (Kind::Handshakes, "TLS handshakes fail".into()),
         Cause::Starved => (Kind::CpuStarved, "The gateway is short of CPU".into()),
         Cause::LoggedError | Cause::LoggedWarning | Cause::LoggedReminder => {
             (Kind::ErrorsLogged, format!("The log repeats {subject}"))
         }
-        _ if !is_frequent => return None,
         Cause::Rejected => (Kind::CallsRejected, format!("Calls are rejected for {subject}")),
         Cause::Abandoned | Cause::WaitEnded => {
             (Kind::CallsAbandoned, format!("A client or proxy stops waiting for {subject}"))
         }
         Cause::Slow => (Kind::CallsSlow, format!("Calls are slow in {subject}")),
-        _ => return None,
+        Cause::Other => return None,
+    })
+}
+
+fn judge(failure: &Failure, facts: &Facts) -> Option<Finding> {
+    let Failure { cause, subject, detail, private, count, is_persistent } = failure;
+    let is_persistent = *is_persistent;
+    let rule = matches!(cause, Cause::AccessRefused | Cause::AccessReported).then_some(subject);
+    let subject = match rule {
+        Some(id) => &facts.rule_numbers.get(id)?.to_string(),
+        None => subject,
     };
-    let evidence = format!("{count} in the last minute. Example: {detail}");
-    let age = if is_persistent { PERSISTENT } else { Millis(0) };
+    let (kind, summary) = describe(*cause, subject)?;
+    // A busy cluster sheds a few calls, which clients retry.
+    let is_frequent = (is_persistent || *count >= 10) && percent(*count, facts.calls) >= 1;
+    let is_enough = match kind {
+        Kind::AccessRefused | Kind::AccessReported => true,
+        Kind::Backpressure | Kind::Quota => is_frequent,
+        Kind::Handshakes | Kind::CpuStarved | Kind::ErrorsLogged => is_persistent,
+        Kind::CallerRefused if *cause == Cause::Refused => is_persistent,
+        Kind::CallsRejected | Kind::CallsAbandoned | Kind::CallsSlow => {
+            is_persistent && is_frequent
+        }
+        _ => is_persistent || *count >= REPEATED,
+    };
+    let rest = format!("in the last minute. Example: {detail}");
     let mut finding = Finding {
+        rule: rule.cloned(),
+        is_enough,
         job_error: private.clone(),
-        age,
-        ..Finding::new(kind, subject, summary, evidence)
+        age: if is_persistent { PERSISTENT } else { Millis(0) },
+        ..Finding::counted(kind, subject, summary, *count, &rest)
     };
     if kind == Kind::TooLarge && subject.contains("/documents") {
         finding.next_step = "Send smaller documents, or raise documents.max_document_size.";

@@ -60,7 +60,8 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     }
     found.extend(facts.actors.iter().filter_map(stuck));
     found.extend(restarted(&facts.actors));
-    found.extend(facts.gateways.iter().filter_map(|member| unreachable(member, facts)));
+    let asked = facts.gateways.iter().filter(|member| !member.is_absent);
+    found.extend(asked.filter_map(|member| unreachable(member, facts)));
     found.extend(facts.fleet.vanished.iter().map(vanished));
     found.extend(skew(&facts.gateways));
     found.extend(facts.fleet.unauthenticated.iter().map(unauthenticated));
@@ -132,14 +133,12 @@ fn restarted(actors: &[ActorSnapshot]) -> impl Iterator<Item = Finding> {
         }
     }
     kinds.into_iter().map(|(kind, (panics, (latest, panic)))| {
-        let (summary, counted) = match latest.state {
-            ActorState::Stopped => {
-                ("A session failed and its connection was closed".to_owned(), "Sessions")
-            }
-            _ => (format!("{kind} failed and was restarted"), "Restarts"),
+        let summary = match latest.state {
+            ActorState::Stopped => "A session failed and its connection was closed".to_owned(),
+            _ => format!("{kind} failed and was restarted"),
         };
-        let evidence = format!("{counted}: {panics}. Last panic: {panic}");
-        Finding::new(Kind::ActorRestarted, kind, summary, evidence)
+        let rest = format!("in total. Last panic: {panic}");
+        Finding::counted(Kind::ActorRestarted, kind, summary, panics, &rest)
     })
 }
 

@@ -12,6 +12,9 @@ pub(super) const NEXT_STEP: &str = "Look at the instance with `beegate instances
     timeout if the job is only slow, and restart the worker if it hangs. `beegate job-types limit \
     TYPE --timeouts 3` turns such a job into an incident.";
 
+pub(super) const AFTER_REFUSAL: &str = "Make the worker send a smaller or valid result; its log has the \
+    broker's reason. `beegate job-types limit TYPE --timeouts 3` turns such a job into an incident.";
+
 /// Those jobs of a type, the one with the most timeouts first.
 pub(super) fn jobs<'a>(
     job_type: &'a JobType,
@@ -31,6 +34,14 @@ pub(super) fn jobs<'a>(
 fn precedes_standstill(job: &JobTimeouts, JobType { state, report, .. }: &JobType) -> bool {
     matches!(state, State::NoWorker | State::Stalled)
         && report.finished_ms_ago.is_none_or(|age| age >= job.last_ms_ago)
+}
+
+/// A sentence about a job that has timed out because its result was refused, preferably the `worst`.
+pub(super) fn refusal(job_type: &JobType, worst: Option<&JobTimeouts>) -> Option<String> {
+    let current = job_type.report.timed_out.iter().filter(|job| job.is_current());
+    worst.into_iter().chain(current).find_map(|JobTimeouts { job_key, refusal, .. }| {
+        Some(format!("The broker refused the result of job {job_key} as {}.", (*refusal)?.reason()))
+    })
 }
 
 /// The sentences about the `worst` job and the `others`.

@@ -4,6 +4,7 @@
 //! diagnosis ─▶ facts ─▶ rules (cluster, calls, jobs, …) ─▶ findings ─▶ tracker ─▶ problems
 //! ```
 //!
+//! `merging` joins the problems of the fleet's gateways, and adds up their counts.
 //! `observers` adds the failed calls and logged warnings to the facts.
 //! `team_status` applies the rules about jobs to the `team_view` of a client.
 //! Only `diagnosis`, `probe` and `team_status` do I/O.
@@ -17,6 +18,7 @@ mod hanging;
 mod incidents;
 mod jobs;
 mod kinds;
+mod merging;
 mod observers;
 mod owners;
 mod probe;

@@ -26,6 +26,10 @@ pub(super) fn weigh(mut finding: Finding, facts: &Facts) -> Finding {
     if !finding.evidence.ends_with('.') {
         finding.evidence.push('.');
     }
-    finding.evidence += &format!(" At least {percent} % of all calls were rejected.");
+    let place = match &facts.gateways[..] {
+        [own, _, ..] => format!(" at {}", own.member_id),
+        _ => String::new(),
+    };
+    finding.evidence += &format!(" At least {percent} % of all calls{place} were rejected.");
     finding.harmful_if(percent >= harmful_from)
 }

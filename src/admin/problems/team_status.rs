@@ -129,7 +129,10 @@ fn reason(JobType { report, state, .. }: &JobType, limit: Option<&str>) -> Strin
         _ if report.jobs.in_progress > 0 => format!(
             "No worker is asking for more {jobs}. Those that took some are busy, or have stopped."
         ),
-        _ => format!("A worker for {jobs} was connected a few seconds ago."),
+        _ if report.was_just_asked_for() => {
+            format!("A worker for {jobs} was connected a few seconds ago.")
+        }
+        _ => format!("No worker is asking beegate for {jobs}, but one has just been finished."),
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) fn seen_by(
     count: Count,
 ) -> JobType {
     report.breaker_open_ms.retain(|tenant, _| tenant == viewer.tenant);
+    report.long_locks.retain(|tenant, _| tenant == viewer.tenant);
     report.retrying.retain(|task| task.tenant == viewer.tenant);
     report.timed_out.retain(|job| job.tenant == viewer.tenant);
     // A cluster may have tenants that it has not revealed to this caller.

@@ -5,6 +5,7 @@ mod evidence;
 mod gateways;
 mod growth;
 mod jobs;
+mod sums;
 mod teams;
 
 use std::sync::{Arc, LazyLock, mpsc};
@@ -28,6 +29,7 @@ use beegate_model::{
 use beegate_request_log::{Blame, Client, Entry, Headers, Operation, RequestLog, Status, iso_time};
 use beegate_rest_model::admin::State;
 use beegate_rest_model::problems::{Problem, Severity};
+use beegate_rest_model::timeouts::ResultRefusal;
 use beegate_rest_model::workers::WorkerReport;
 use beegate_runtime::clock::Clock;
 
@@ -104,6 +106,12 @@ impl Stage<'_> {
 
     fn refuse(&self, cause: Cause, subject: &str) {
         self.failures.record(cause, subject, &"the reason", self.facts.now);
+    }
+
+    /// Always the same rule applies, and now it has this number.
+    fn apply_rule(&mut self, cause: Cause, number: usize) {
+        self.refuse(cause, "freeze");
+        self.facts.rule_numbers.insert("freeze".into(), number);
     }
 
     /// The caller `shop` sends an expired token, and then a caller succeeds.
@@ -277,8 +285,8 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("caller_refused", "% of all calls", |stage| {
         (0..50).for_each(|_| stage.expire("shop"));
     }),
-    ("access_refused", "rule 2 refuses", |stage| stage.refuse(Cause::AccessRefused, "2")),
-    ("access_reported", "rule 2 would", |stage| stage.refuse(Cause::AccessReported, "2")),
+    ("access_refused", "rule 2 refuses", |stage| stage.apply_rule(Cause::AccessRefused, 2)),
+    ("access_reported", "rule 2 would", |stage| stage.apply_rule(Cause::AccessReported, 2)),
     ("access_rules_differ", "No rules: g0.", |stage| stage.have_rules(&[0, 7])),
     ("http1_on_grpc_port", "HTTP/1.1", |stage| stage.refuse(Cause::Http1, "")),
     ("proxy_header_refused", "PROXY", |stage| stage.refuse(Cause::ProxyHeader, "")),
@@ -338,6 +346,26 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("jobs_retrying", "up to 90 s: 2 at charge in order", |stage| stage.retry(90_000)),
     ("rule_unused", "similar type 'pay'", |stage| stage.misspell_rule()),
     ("slots_held", "'billing' holds 2", |stage| stage.hold_slots(State::Stalled)),
+    ("slots_held", "last for over an hour", |stage| {
+        stage.hold_slots(State::Ok);
+        stage.facts.job_types[0].backlog.open = Some(0);
+        stage.facts.job_types[0].report.long_locks = [("a".into(), 1), ("b".into(), 1)].into();
+    }),
+    ("jobs_timing_out", "refused the result of job 7 as too large", |stage| {
+        stage.hang();
+        stage.facts.job_types[0].report.timed_out[0].refusal = Some(ResultRefusal::TooLarge);
+    }),
+    (
+        "jobs_timing_out",
+        "finished 600. The broker refused the result of job 7 as invalid",
+        |stage| {
+            stage.hang();
+            stage.worker().last_minute.timed_out = 90;
+            let job = &mut stage.facts.job_types[0].report.timed_out[0];
+            job.timeouts = 1;
+            job.refusal = Some(ResultRefusal::Invalid);
+        },
+    ),
     ("no_worker", "Open jobs: 5", |stage| stage.backlog(State::NoWorker, 5)),
     ("no_worker", "ask for the similar type 'Pay'", |stage| {
         stage.backlog(State::NoWorker, 5);
@@ -389,27 +417,6 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
             assert!(gateway.after(75, |_| {}).is_empty(), "{kind}");
         }
     }
-}
-
-#[test]
-fn a_crash_on_every_thread_is_one_problem() {
-    let problems = Gateway::new().after(5, |stage| {
-        (0..8).for_each(|_| stage.actor(false, Some("overflow".into())));
-        for (thread, actor) in stage.facts.actors.iter_mut().enumerate() {
-            (actor.name, actor.restarts.panic) = (format!("dispatcher[thread={thread}]"), 1);
-        }
-    });
-    assert_eq!(kinds(&problems), ["actor_restarted"]);
-    assert_eq!(problems[0].evidence, "Restarts: 8. Last panic: overflow");
-}
-
-#[test]
-fn a_crashed_session_is_not_said_to_be_restarted() {
-    let problems = Gateway::new().after(5, |stage| {
-        stage.actor(false, Some("overflow".into()));
-        stage.facts.actors.iter_mut().for_each(|actor| actor.state = ActorState::Stopped);
-    });
-    assert_eq!(problems[0].summary, "A session failed and its connection was closed");
 }
 
 #[test]
@@ -559,19 +566,6 @@ fn a_flood_of_names_is_bounded() {
     });
     assert!(problems.len() == 20 && problems.iter().all(|problem| problem.summary.len() < 300));
     assert!(problems[19].evidence.ends_with("80 more of this kind are not listed."));
-}
-
-#[test]
-fn without_job_counts_a_silent_worker_is_a_notice_that_names_the_setting() {
-    let problems = Gateway::new().after(900, |stage| {
-        stage.backlog(State::NoWorker, 5);
-        stage.facts.without_job_counts = Some("set [workers.backlog]");
-        let job_type = &mut stage.facts.job_types[0];
-        job_type.backlog = Default::default();
-        (job_type.report.without_worker, job_type.report.jobs.in_progress) = (true, 1);
-    });
-    assert_eq!((kinds(&problems), problems[0].severity), (vec!["no_worker"], Severity::Notice));
-    assert!(problems[0].evidence.ends_with("no alert fires: set [workers.backlog]."));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_request_log::iso_time;
 use beegate_rest_model::admin::JobType;
-use beegate_rest_model::problems::{Problem, Severity};
+use beegate_rest_model::problems::{Problem, ProblemCount, Severity};
 
 /// Maximum number of problems of one kind.
 const PER_KIND_MAX: usize = 20;
@@ -33,12 +33,14 @@ pub(super) struct Tracker {
     /// gives workers the time to reconnect.
     hidden_at: BTreeMap<Kind, Millis>,
     marks: jobs::Marks,
+    /// The counts of the last update's findings, including those that are no problems here.
+    pub(super) counts: Vec<ProblemCount>,
 }
 
 impl Tracker {
     pub(super) fn new(now: Millis) -> Self {
         let hidden_at = Kind::ALL.iter().map(|kind| (*kind, now)).collect();
-        Self { tracked: BTreeMap::new(), hidden_at, marks: jobs::Marks::new() }
+        Self { tracked: BTreeMap::new(), hidden_at, marks: jobs::Marks::new(), counts: Vec::new() }
     }
 
     /// Applies the rules, and returns the current problems, ordered by kind and severity.
@@ -48,6 +50,8 @@ impl Tracker {
         cluster::find(facts, &mut found);
         gateways::find(facts, &mut found);
         calls::find(facts, &mut found);
+        self.counts = found.iter().filter_map(count_of).collect();
+        found.retain(|finding| finding.is_enough);
         found = found.into_iter().map(|finding| shares::weigh(finding, facts)).collect();
         jobs::find(facts, &mut self.marks, &mut found);
         incidents::find(facts, &mut found);
@@ -71,7 +75,7 @@ impl Tracker {
         let mut earlier = std::mem::take(&mut self.tracked);
         for finding in found {
             let kind = finding.kind;
-            let key = (kind, finding.subject.clone());
+            let key = (kind, finding.id().to_owned());
             let start = (now - finding.age).max(self.hidden_at[&kind]);
             let known = earlier.remove(&key).map(|entry| (entry.since, entry.since_wall));
             let (since, since_wall) = known.unwrap_or((start, wall - (now - start)));
@@ -95,6 +99,12 @@ impl Tracker {
     }
 }
 
+fn count_of(finding: &Finding) -> Option<ProblemCount> {
+    let count = finding.count?;
+    let kind = finding.kind.definition().name.to_owned();
+    Some(ProblemCount { kind, id: finding.id().to_owned(), count })
+}
+
 impl Tracked {
     /// After a refused handshake, the usual step would blame a server that works. The evidence of
     /// other kinds may quote callers.
@@ -115,9 +125,11 @@ impl Tracked {
             kind: kind.definition().name.to_owned(),
             severity: self.finding.severity,
             subject: self.finding.subject.clone(),
+            rule: self.finding.rule.clone(),
             job_type: self.finding.job_type.as_ref().map(|name| name.job_type.clone()),
             summary: self.finding.summary.clone(),
             evidence: self.finding.evidence.clone(),
+            count: self.finding.count,
             job_error: self.finding.job_error.clone(),
             next_step: self.handshake_fix().unwrap_or_else(|| next_step.to_owned()),
             since: iso_time(self.since_wall),
@@ -143,26 +155,4 @@ pub(super) async fn listed(problems: &[Problem], job_types: &[JobType]) -> Vec<P
         }
     }
     listed
-}
-
-pub(super) fn is_same(a: &Problem, b: &Problem) -> bool {
-    a.kind == b.kind && a.subject == b.subject
-}
-
-/// Adds a problem of another gateway.
-pub(super) fn merge(problems: &mut Vec<Problem>, mut other: Problem) {
-    match problems.iter_mut().find(|known| is_same(known, &other)) {
-        Some(known) => {
-            if other.severity < known.severity {
-                std::mem::swap(known, &mut other);
-            }
-            known.gateways.extend(other.gateways);
-            if other.age_ms > known.age_ms {
-                (known.since, known.age_ms) = (other.since, other.age_ms);
-            }
-        }
-        // This gateway has just judged the whole fleet's jobs, from newer facts.
-        None if other.job_type.is_some() => {}
-        None => problems.push(other),
-    }
 }

@@ -323,16 +323,17 @@ impl Denial {
 
     /// Shows it in `doctor` and in the log, without counting it.
     pub(super) fn show(&self, gateway: &Gateway) {
-        let Self { rules, refusal: Refusal { rule, message, .. }, call } = self;
-        let detail = format_args!("{call}. {message}");
-        gateway.failures().record(Cause::AccessRefused, &rule.to_string(), &detail, gateway.now());
+        let Self { rules, refusal: Refusal { rule, explanation, .. }, call } = self;
+        // Without the rule's number, which a reload may change.
+        let detail = format_args!("{call}. The rule {explanation}");
+        gateway.failures().record(Cause::AccessRefused, rules.id(*rule), &detail, gateway.now());
         if rules.is_news(*rule, call, gateway.now()) {
             event!(Warn as Significance::Ignored, "access_refused", rule, call = escaped(call));
         }
     }
 
     pub(super) fn error(&self) -> GatewayError {
-        GatewayError::AccessDenied(self.refusal.message.clone())
+        GatewayError::AccessDenied(self.refusal.message())
     }
 }
 
@@ -346,7 +347,7 @@ fn report(gateway: &Gateway, rules: &RuleSet, rule: usize, request: &Request<'_>
     if is_new {
         rules.count(rule);
         let call = described(request);
-        gateway.failures().record(Cause::AccessReported, &rule.to_string(), &call, gateway.now());
+        gateway.failures().record(Cause::AccessReported, rules.id(rule), &call, gateway.now());
         if rules.is_news(rule, &call, gateway.now()) {
             event!(Warn as Significance::Ignored, "access_reported", rule, call = escaped(call));
         }

@@ -1,6 +1,7 @@
 //! Decides on a call by the rules, in their order.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -49,10 +50,17 @@ pub struct Decision {
 pub struct Refusal {
     /// The number of the rule.
     pub rule: usize,
-    /// The error message for the caller.
-    pub message: String,
+    /// What the rule does and why. It begins with "denies".
+    pub explanation: String,
     /// Whether a call whose facts are all known might pass.
     pub lacks_fact: bool,
+}
+
+impl Refusal {
+    /// The error message for the caller.
+    pub fn message(&self) -> String {
+        format!("Access rule {} {}", self.rule, self.explanation)
+    }
 }
 
 /// A list of rules, prepared for deciding.
@@ -61,6 +69,10 @@ pub struct RuleSet {
     rules: Vec<AccessRule>,
     /// The `from` and `until` of each rule.
     periods: Vec<std::ops::Range<Millis>>,
+    /// What identifies each rule, whatever its number, and at every gateway.
+    ids: Vec<String>,
+    /// The number of the rule with each id.
+    numbers: HashMap<String, usize>,
     /// How many calls each rule has refused or reported.
     counts: Vec<Arc<AtomicU64>>,
     index: RuleIndex<4>,
@@ -76,12 +88,17 @@ pub struct RuleSet {
 }
 
 impl RuleSet {
-    /// Prepares other rules. One that is unchanged and keeps its number also keeps its count.
+    /// Prepares other rules. One that is unchanged keeps its count, even if its number changes.
     pub fn replaced_by(&self, rules: &[AccessRule]) -> Self {
         let mut new = Self { rules: rules.to_vec(), digest: digest(rules), ..Self::default() };
+        let mut copies = HashMap::<u64, usize>::new();
         for (index, rule) in rules.iter().enumerate() {
-            let is_unchanged = self.rules.get(index) == Some(rule);
-            new.counts.push(if is_unchanged { self.counts[index].clone() } else { Arc::default() });
+            let content = digest(std::slice::from_ref(rule));
+            let copy = copies.entry(content).and_modify(|count| *count += 1).or_default();
+            let id = format!("{content:016x}-{copy}");
+            new.counts.push(self.number_of(&id).map_or_default(|old| self.counts[old - 1].clone()));
+            new.numbers.insert(id.clone(), index + 1);
+            new.ids.push(id);
             new.index.add(index, rule.lists());
             let from = rule.from.map(UtcTime::millis);
             let until = rule.until.map(UtcTime::millis);
@@ -148,9 +165,8 @@ impl RuleSet {
         unknown: Option<UnknownFact>,
         now: Millis,
     ) -> Refusal {
-        let rule = index + 1;
         let operation = request.operation.name();
-        let mut message = format!("Access rule {rule} denies the operation '{operation}'");
+        let mut message = format!("denies the operation '{operation}'");
         if let Some(id) = self.refused_id(index, request, now) {
             message += &format!(" for the id '{}'", shortened(id));
         }
@@ -162,7 +178,7 @@ impl RuleSet {
             message += if message.ends_with('.') { " " } else { ". " };
             message += advice;
         }
-        Refusal { rule, message, lacks_fact: unknown.is_some() }
+        Refusal { rule: index + 1, explanation: message, lacks_fact: unknown.is_some() }
     }
 
     /// The id for which a deployment is refused: one that the `deny` lists, or else one that is in
@@ -199,6 +215,16 @@ impl RuleSet {
     /// The rules, as they were configured.
     pub fn rules(&self) -> &[AccessRule] {
         &self.rules
+    }
+
+    /// The id of the rule with this number.
+    pub fn id(&self, rule: usize) -> &str {
+        &self.ids[rule - 1]
+    }
+
+    /// The number of the rule with this id, if it is one of these.
+    pub fn number_of(&self, id: &str) -> Option<usize> {
+        self.numbers.get(id).copied()
     }
 
     /// Counts a call that the rule with this number has refused or reported.

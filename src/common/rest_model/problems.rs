@@ -28,9 +28,15 @@ pub struct Problem {
     pub severity: Severity,
     /// Distinguishes the problems of one kind.
     pub subject: String,
+    /// Identifies an access rule, whose number is the subject and may change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
     pub job_type: Option<String>,
     pub summary: String,
     pub evidence: String,
+    /// The number that the evidence begins with, if that of each gateway adds to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
     /// The error of a job or call. It is not part of the evidence, because it may quote variables.
     pub job_error: Option<String>,
     pub next_step: String,

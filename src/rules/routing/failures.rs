@@ -34,7 +34,7 @@ pub enum Cause {
     Revoked,
     /// Any other refusal of a named caller, including an expired token or a missing permission.
     Refused,
-    /// An access rule has refused a call. The subject is its number.
+    /// An access rule has refused a call. The subject is its id.
     AccessRefused,
     /// An access rule has reported a call, which went on.
     AccessReported,

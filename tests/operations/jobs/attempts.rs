@@ -1,11 +1,12 @@
 //! The attempts of one instance: in a fleet, in `describe`, and in the logs and metrics.
 
+use beegate_api::grpc::proto as pb;
 use harness::process::{Broker, Process, address, beegate, run, stream};
 use harness::{Retry, models, soon};
 use serde_json::{Value, json};
 
 use super::fleet::{SECRET, fleet, member, sees};
-use super::support::{admin, post, registered, until};
+use super::support::{admin, change, post, registered, until};
 use crate::dev_process::assert_has;
 use crate::requests::{request, response};
 
@@ -57,13 +58,17 @@ async fn listed(gateway: &Process, instance: &str, expected: &[&str]) -> Value {
     .await
 }
 
-fn describe(gateway: &Process, instance: &str) -> String {
-    let grpc = address(&gateway.grpc);
-    let rest = &gateway.rest;
-    let arguments = ["instances", "describe", instance, "--address", grpc, "--rest-address", rest];
-    let (code, out, errors) = run(beegate().args(arguments).args(["--timeout", "60s"]));
+/// The output of a command that succeeds, on one line.
+fn command(gateway: &Process, line: &str) -> String {
+    let addresses = ["--address", address(&gateway.grpc), "--rest-address", &gateway.rest];
+    let (code, out, errors) =
+        run(beegate().args(line.split(' ')).args(addresses).args(["--timeout", "60s"]));
     assert_eq!(code, 0, "{errors}");
     Vec::from_iter(out.split_whitespace()).join(" ")
+}
+
+fn describe(gateway: &Process, instance: &str) -> String {
+    command(gateway, &format!("instances describe {instance}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -93,8 +98,14 @@ async fn the_fleet_lists_each_attempt_and_says_what_may_be_missing() {
     }
 
     complete(&gateways[1], &job).await;
-    listed(&gateways[0], &instance, &["alpha failed", "bravo timed_out", "charlie completed"])
-        .await;
+    let ended = ["alpha failed", "bravo timed_out", "charlie completed"];
+    let body = listed(&gateways[0], &instance, &ended).await;
+    assert_eq!(
+        [0, 1, 2].map(|index| body["items"][index]["uncertain"] == true),
+        [false, false, true]
+    );
+    assert_has(&text(&body["items"][2]["note"]), "may be from a worker that had timed out");
+    gateways[0].metrics().show(r#"beegate_job_working_seconds_count{type="pay"} 1"#).await;
     let rest = ["alpha failed", "charlie completed"];
     gateways[1].freeze().await;
     let frozen = listed(&gateways[0], &instance, &rest).await;
@@ -191,7 +202,11 @@ async fn an_attempt_ends_with_its_cancelled_instance() {
     assert_has(&describe(&gateway, &instance), "0ms none recorded");
     let job = take(&gateway, "alpha", LONG).await;
     post(&gateway, &format!("process-instances/{instance}/cancellation"), json!({})).await;
-    assert_has(&describe(&gateway, &instance), "(its element ended without a result");
+    let described = describe(&gateway, &instance);
+    for part in ["alpha: no result, ", "(its element ended without a result"] {
+        assert_has(&described, part);
+    }
+    assert_has(&describe(&gateway, &format!("{instance} --json")), r#""no_result""#);
     assert_eq!(post(&gateway, &format!("jobs/{job}/completion"), json!({})).await.0, 404);
     let body = listed(&gateway, &instance, &["alpha failed"]).await;
     assert_has(&text(&body["items"][0]["note"]), "no longer existed");
@@ -208,4 +223,89 @@ async fn a_job_that_another_gateway_may_have_has_worked_for_an_unknown_time() {
     for part in ["at most", "unknown none recorded", "such as Camunda's"] {
         assert_has(&described, part);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_worker_is_credited_with_the_result_of_a_command_or_of_the_page() {
+    let gateway = Process::embedded("").await;
+    for action in ["--complete {}", "--fail stuck", "--throw STUCK", "page"] {
+        let instance = start(&gateway).await;
+        let job = take(&gateway, "stuck", LONG).await;
+        if action == "page" {
+            let call =
+                request(&gateway.rest, &format!("POST /v2/jobs/{job}/completion"), json!({}));
+            assert_eq!(response(call.header("x-beegate-tool", "page")).await.0, 204);
+        } else {
+            command(&gateway, &format!("jobs --key {job} {action}"));
+        }
+        listed(&gateway, &instance, &["stuck ended_by_operator"]).await;
+        assert_has(&describe(&gateway, &instance), "stuck: ended by operator, ");
+    }
+    let instance = start(&gateway).await;
+    command(&gateway, "jobs pay --complete {}");
+    listed(&gateway, &instance, &["beegate jobs completed"]).await;
+    gateway.metrics().show(r#"beegate_job_working_seconds_count{type="pay"} 1"#).await;
+
+    // No worker has ever had this one.
+    let filter = json!({"filter": {"processInstanceKey": start(&gateway).await}});
+    complete(&gateway, &text(&post(&gateway, "jobs/search", filter).await.1["items"][0]["jobKey"]))
+        .await;
+    let body = gateway.admin_json("/workers").await;
+    let workers = body["job_types"][0]["workers"].as_array().expect("workers").iter();
+    let counts = workers.map(|it| {
+        let jobs = &it["jobs"];
+        json!([
+            it["name"],
+            jobs["activated"],
+            jobs["completed"],
+            jobs["failed"],
+            jobs["errors_thrown"]
+        ])
+    });
+    assert_eq!(
+        json!(Vec::from_iter(counts)),
+        json!([["beegate jobs", 1, 1, 0, 0], ["stuck", 4, 0, 0, 0]])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_result_at_another_gateway_is_doubted_wherever_it_counts() {
+    let gateways = fleet(&Broker::start(), 2, SECRET).await;
+    let instance = start(&gateways[0]).await;
+    let job = take(&gateways[0], "slow", 1_000).await;
+    take(&gateways[1], "second", LONG).await;
+    listed(&gateways[0], &instance, &["slow timed_out", "second running"]).await;
+    until(&gateways[0], "/workers", |it| it["job_types"][0]["jobs"]["timed_out"] == 1).await;
+    complete(&gateways[0], &job).await;
+    let body = listed(&gateways[0], &instance, &["slow timed_out", "second completed"]).await;
+    assert_eq!(body["items"][1]["uncertain"], true);
+    let timed =
+        gateways[1].metrics().value(r#"beegate_job_working_seconds_count{type="pay"}"#).await;
+    assert_eq!(timed, None);
+    let (_, _, warnings) =
+        run(beegate().args(["workers", "--address", address(&gateways[0].admin)]));
+    assert_has(&warnings, "1 result of pay may be from another worker");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_result_is_a_timeout_with_its_cause_wherever_it_is_sent() {
+    let gateways = fleet(&Broker::start(), 2, SECRET).await;
+    let instance = start(&gateways[0]).await;
+    let mut client = gateways[1].client().await;
+    for _ in 0..2 {
+        let job_key = take(&gateways[0], "reporter", 3_000).await.parse().expect("a key");
+        let variables = json!({"report": "x".repeat(3_000_000)}).to_string();
+        let completion = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
+        client.complete_job(completion).await.expect_err("too large");
+    }
+    let body =
+        until(&gateways[1], "/problems", |it| it.to_string().contains("timed out 2 times")).await;
+    assert_has(&body.to_string(), "as too large.");
+    listed(&gateways[1], &instance, &["reporter timed_out"; 2]).await;
+
+    change(&gateways[0], "PUT", "pay/limit", json!({"timeouts": 2})).await;
+    let poll =
+        json!({"type": "pay", "timeout": LONG, "maxJobsToActivate": 1, "requestTimeout": 1_000});
+    assert_eq!(post(&gateways[0], "jobs/activation", poll).await.1["jobs"], json!([]));
+    gateways[0].logged("event=job_timeout_limit_reached").await;
 }

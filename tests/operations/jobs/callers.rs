@@ -1,9 +1,9 @@
 //! The refusals and the usage by caller of a whole fleet.
 
 use harness::process::{Process, address, beegate, creation, run};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::support::until;
+use super::support::{change, until};
 
 const RULE: &str = "[[access.rules]]\neffect = 'deny'\noperations = ['start']\n";
 
@@ -36,11 +36,21 @@ async fn the_counts_add_up_the_fleet_and_name_the_gateways_that_they_lack() {
         until(gateway, "/access", |it| it["rules"][0]["refusals"] == 5).await;
         until(gateway, "/callers", |it| denied(it) == 5).await;
     }
+    let refusals = |body: &Value| {
+        let mut problems = body["problems"].as_array().expect("a list").iter();
+        problems.find(|it| it["kind"] == "access_refused").cloned().unwrap_or_default()
+    };
+    let problem = refusals(&until(&first, "/problems", |it| refusals(it)["count"] == 5).await);
+    assert!(problem["evidence"].as_str().expect("text").starts_with("5 in the last"), "{problem}");
+    assert_eq!(refusals(&first.admin_json("/problems?scope=local").await)["count"], 2);
     assert_eq!(denied(&first.admin_json("/callers?scope=local").await), 2);
     assert!(first.get(&first.admin, "/metrics").await.contains("outcome=\"denied\"} 2"));
     first.metrics().show(r#"beegate_access_refusals_total{rule="1",effect="deny"} 2"#).await;
 
-    set_rules(&second, &RULE.repeat(2), 2).await;
+    set_rules(&second, &(RULE.replace("start", "deploy") + RULE), 2).await;
+    assert_eq!(second.admin_json("/access?scope=local").await["rules"][1]["refusals"], 3);
+    let moved = refusals(&second.admin_json("/problems?scope=local").await);
+    assert!(moved["subject"] == "2" && !moved.to_string().contains("rule 1"), "{moved}");
     let access = first.admin_json("/access").await;
     assert_eq!(access["rules"][0]["refusals"], 2);
     assert_eq!(access["gateways"][1]["error"], "it has other access rules");
@@ -48,4 +58,24 @@ async fn the_counts_add_up_the_fleet_and_name_the_gateways_that_they_lack() {
     second.freeze().await;
     let (code, _, warnings) = run(beegate().args(["callers", "--address", address(&first.admin)]));
     assert!(code == 0 && warnings.contains("second is missing from these counts"), "{warnings}");
+
+    until(&first, "/fleet", |it| it["vanished"][0]["member_id"] == "second").await;
+    for path in ["/callers", "/access", "/workers"] {
+        let gateway = &first.admin_json(path).await["gateways"][1];
+        assert_eq!(
+            [&gateway["member_id"], &gateway["error"]],
+            ["second", "it has stopped responding"]
+        );
+    }
+    let problems = first.admin_json("/problems").await.to_string();
+    assert!(
+        problems.contains("gateway_vanished") && !problems.contains("gateway_unreachable"),
+        "{problems}"
+    );
+    let paused = change(&first, "POST", "pay/pause", json!({})).await;
+    assert_eq!(
+        paused["gateways"].as_array().map(Vec::len),
+        Some(1),
+        "it need not confirm a change"
+    );
 }

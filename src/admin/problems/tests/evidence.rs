@@ -3,7 +3,7 @@
 use beegate_actors::gateway::LimitUsage;
 
 use super::*;
-use crate::problems::tracker::merge;
+use crate::problems::merging::merge;
 
 impl Stage<'_> {
     /// Adds the worker `mail` beside `billing`.
@@ -175,4 +175,25 @@ fn a_fleets_problem_has_the_worst_severity_and_the_earliest_start() {
     let [merged, _] = &problems[..] else { panic!("{problems:?}") };
     assert_eq!((merged.severity, &*merged.since), (Severity::Warning, "earlier"));
     assert_eq!(merged.gateways, ["b", "a"]);
+}
+
+#[test]
+fn a_crash_on_every_thread_is_one_problem() {
+    let problems = Gateway::new().after(5, |stage| {
+        (0..8).for_each(|_| stage.actor(false, Some("overflow".into())));
+        for (thread, actor) in stage.facts.actors.iter_mut().enumerate() {
+            (actor.name, actor.restarts.panic) = (format!("dispatcher[thread={thread}]"), 1);
+        }
+    });
+    assert_eq!(kinds(&problems), ["actor_restarted"]);
+    assert_eq!(problems[0].evidence, "8 in total. Last panic: overflow");
+}
+
+#[test]
+fn a_crashed_session_is_not_said_to_be_restarted() {
+    let problems = Gateway::new().after(5, |stage| {
+        stage.actor(false, Some("overflow".into()));
+        stage.facts.actors.iter_mut().for_each(|actor| actor.state = ActorState::Stopped);
+    });
+    assert_eq!(problems[0].summary, "A session failed and its connection was closed");
 }

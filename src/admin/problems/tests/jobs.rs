@@ -194,3 +194,36 @@ fn a_hanging_job_is_named_beside_the_other_problem_of_its_type() {
         }
     }
 }
+
+#[test]
+fn long_locks_are_a_problem_only_if_they_hold_all_slots_of_a_limit() {
+    let scenarios: [Scenario; 2] = [
+        |stage| stage.facts.job_types[0].report.long_locks = [("a".into(), 1)].into(),
+        |stage| {
+            stage.facts.job_types[0].report.long_locks = [("a".into(), 1), ("b".into(), 5)].into()
+        },
+    ];
+    for (scenario, tenant) in scenarios.into_iter().zip([None, Some("a")]) {
+        let mut gateway = Gateway::new();
+        let mut stage = Stage { facts: healthy(Millis(600_000)), failures: &gateway.failures };
+        stage.hold_slots(State::Ok);
+        stage.facts.job_types[0].backlog.open = Some(0);
+        stage.facts.job_types[0].rules[0].tenant = tenant.map(str::to_owned);
+        scenario(&mut stage);
+        let problems = gateway.tracker.update(&stage.facts);
+        assert!(problems.is_empty(), "{problems:?}");
+    }
+}
+
+#[test]
+fn without_job_counts_a_silent_worker_is_a_notice_that_names_the_setting() {
+    let problems = Gateway::new().after(900, |stage| {
+        stage.backlog(State::NoWorker, 5);
+        stage.facts.without_job_counts = Some("set [workers.backlog]");
+        let job_type = &mut stage.facts.job_types[0];
+        job_type.backlog = Default::default();
+        (job_type.report.without_worker, job_type.report.jobs.in_progress) = (true, 1);
+    });
+    assert_eq!((kinds(&problems), problems[0].severity), (vec!["no_worker"], Severity::Notice));
+    assert!(problems[0].evidence.ends_with("no alert fires: set [workers.backlog]."));
+}

@@ -41,8 +41,8 @@ fn the_first_allow_or_deny_decides_and_a_report_does_not() {
     let allowed = Decision { reported_by: vec![1], ..Decision::default() };
     assert_eq!(rules.decide(&request(), Millis(0)), allowed);
     let bob = Request { caller: names("bob"), ..request() };
-    let message = "Access rule 4 denies the operation 'deploy'".to_owned();
-    let refusal = Some(Refusal { rule: 4, message, lacks_fact: false });
+    let explanation = "denies the operation 'deploy'".to_owned();
+    let refusal = Some(Refusal { rule: 4, explanation, lacks_fact: false });
     let denied = Decision { reported_by: vec![1, 3], refusal, ..Decision::default() };
     assert_eq!(rules.decide(&bob, Millis(0)), denied);
     assert_eq!(refused_by(&rules, &Request { operation: AccessOperation::Read, ..bob }), None);
@@ -78,7 +78,7 @@ fn a_refused_deployment_names_an_id_only_if_that_is_the_cause() {
         (format!("{foreign}, {own}, {{effect = 'deny'}}"), "'deploy' for the id 'partner'"),
         (format!("{foreign}, {{effect = 'deny'}}, {own}"), "'deploy'"),
     ] {
-        let message = set(&rules).decide(&deployment, Millis(0)).refusal.unwrap().message;
+        let message = set(&rules).decide(&deployment, Millis(0)).refusal.unwrap().message();
         assert!(message.ends_with(expected), "{rules}: {message}");
     }
 }
@@ -124,7 +124,7 @@ fn an_unknown_fact_concerns_only_the_callers_of_its_rule_and_is_explained() {
     let rules = set("{effect = 'allow', callers = ['ann'], names = ['a-*']}, \
                      {effect = 'deny', callers = ['ann'], reason = 'Only a-*'}");
     let unknown = Request { names: names("?"), ..request() };
-    let message = rules.decide(&unknown, Millis(0)).refusal.unwrap().message;
+    let message = rules.decide(&unknown, Millis(0)).refusal.unwrap().message();
     assert_eq!(message, "Access rule 2 denies the operation 'deploy': Only a-*. Send more.");
     assert_eq!(refused_by(&rules, &Request { caller: names("bob"), ..unknown }), None);
     assert_eq!(refused_by(&rules, &Request { caller: names("?"), ..request() }), Some(2));
@@ -162,6 +162,17 @@ fn a_reload_keeps_the_counts_of_unchanged_rules() {
     assert_ne!(new.digest(), old.digest());
     assert_eq!(old.digest(), set("{effect = 'report'}, {effect = 'deny'}").digest());
     assert_eq!(set("").digest(), 0);
+}
+
+#[test]
+fn a_rule_keeps_its_count_and_its_id_when_it_moves() {
+    let old = set("{effect = 'report'}, {effect = 'report'}, {effect = 'deny'}");
+    [1, 2, 2, 3, 3, 3].into_iter().for_each(|rule| old.count(rule));
+    let new = old.replaced_by(&rules(
+        "{effect = 'allow'}, {effect = 'deny'}, {effect = 'report'}, {effect = 'report'}, {effect = 'report'}",
+    ));
+    assert_eq!(new.counted().map(|(.., count)| count).collect::<Vec<_>>(), [0, 3, 1, 2, 0]);
+    assert_eq!((new.number_of(old.id(3)), old.number_of(new.id(1))), (Some(2), None));
 }
 
 #[test]
