@@ -19,6 +19,6 @@ pub(super) fn file(request: &HttpRequest) -> Option<&'static File> {
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        harness::page::check(super::PAGE.files().map(|file| (file.name, file.body)), 155_000);
+        harness::page::check(super::PAGE.files().map(|file| (file.name, file.body)), 158_000);
     }
 }

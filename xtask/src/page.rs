@@ -45,6 +45,7 @@ pub fn run_tour() -> Result<()> {
         "completion_tour.py",
         "input_tour.py",
         "counts_tour.py",
+        "statements_tour.py",
         "releases_tour.py",
         "login_tour.py",
     ] {

@@ -166,6 +166,7 @@ function draw(cluster, partitions, clients, fleet, all) {
   const brokers = brokerLanes(cluster, partitions);
   if ($('map-grid').classList.toggle('dense', brokers.length > ROOMY_LANES))
     brokers.sort((a, b) => Number(!a.tone) - Number(!b.tone));
+  $('map-clients').dataset.empty = 'None in the last minute';
   drawLanes('map-clients', clientLanes(clients));
   drawLanes('map-brokers', brokers);
   drawFleet(fleet);

@@ -1,7 +1,7 @@
 // Runs the operator's actions, and shows their outcomes over every view: one may arrive after its view was left.
 
 import { isBusy, runAction, wireActions } from './action.js';
-import { $, button, make } from './dom.js';
+import { $, button, make, withCode } from './dom.js';
 import { refreshNow, show } from './gateway.js';
 
 /** @import { Outcome } from './action.js' */
@@ -28,7 +28,8 @@ function remove(isOver) {
 /** @param {Outcome} outcome */
 function report(outcome) {
   const dismiss = () => remove((one) => one === outcome);
-  const notice = make('p', {}, make('span', { class: outcome.tone }, outcome.message), button('Dismiss', dismiss));
+  const message = make('span', { class: outcome.tone }, ...withCode(outcome.message));
+  const notice = make('p', {}, message, button('Dismiss', dismiss));
   shown.set(notice, outcome);
   $('notices').append(notice);
   if (outcome.tone === 'good') setTimeout(dismiss, SUCCESS_MS);

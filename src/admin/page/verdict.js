@@ -1,6 +1,6 @@
 // Shows the list of /problems below the map, and their summaries in one line above every view.
 
-import { $, fill, make, text, tone } from './dom.js';
+import { $, fill, make, text, tone, withCode } from './dom.js';
 import { plural } from './format.js';
 import { show } from './gateway.js';
 
@@ -36,8 +36,8 @@ function draw({ problems, is_joining: isJoining }) {
     const since = new Date(problem.since).toLocaleString();
     tone(summary, toneOf(problem), problem.summary);
     text(evidence, problem.evidence);
-    text(error, problem.job_error ? `Most common error: ${problem.job_error}` : '');
-    fill(next.lastChild, ...problem.next_step.split('`').map((part, n) => (n % 2 ? make('code', {}, part) : part)));
+    text(error, problem.job_error ? `One of the errors: ${problem.job_error}` : '');
+    fill(next.lastChild, ...withCode(problem.next_step));
     text(origin, `${problem.kind} since ${since}, reported by ${problem.gateways.join(', ')}`);
   });
 }

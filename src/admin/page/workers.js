@@ -1,9 +1,9 @@
 // Job types and their workers, and the controls that pause, throttle and protect them.
 
 import { $, alarming, buttons, free, num, rows, state, text } from './dom.js';
-import { NONE, count, plural, span } from './format.js';
+import { NONE, count, plural, span, sum } from './format.js';
 import { change, queries, show } from './gateway.js';
-import { readNumber } from './input.js';
+import { readNumber, readWholeNumber } from './input.js';
 import { removeOutdated, rowButton, submit } from './notices.js';
 import { onAddress } from './router.js';
 import { steadyRows } from './steady.js';
@@ -80,6 +80,13 @@ const effect = (rule) =>
 /** Whether a rule makes jobs wait. A closed circuit breaker and a limit of timeouts do not. */
 const restricts = (rule) => !['breaker', 'timeouts'].includes(rule.kind);
 
+/** When a rule ends; empty if it lasts until it is removed. */
+function endOf(rule) {
+  const inMemory = rule.source !== 'configuration' && !rule.stored;
+  const ends = [rule.expires_at && `in ${span(rule.expires_in_ms)}`, inMemory && 'when all gateways stop'];
+  return ends.filter(Boolean).join(', or ');
+}
+
 const ruleKey = (rule) => JSON.stringify([keyOf(rule), rule.tenant, rule.kind]);
 const forTenant = ({ tenant }) => (tenant ? ` for the tenant ${tenant}` : '');
 const allRules = () => latest.job_types.flatMap((type) => type.rules);
@@ -105,6 +112,7 @@ async function setRule(rule, options) {
   const applied = response.rules.find((one) => ruleKey(one) === ruleKey(rule));
   if (!applied) return { tone: 'warn', message: `The ${KINDS[rule.kind].noun} of ${nameOf(rule)} has already ended.` };
   const result = outcome(`${nameOf(rule)} is ${effect(applied)}${forTenant(rule)}`, response);
+  result.message += endOf(applied) ? ` The rule ends ${endOf(applied)}.` : ' The rule has no end.';
   if (rule.kind === 'breaker' && !applied.grace_ms) result.message += ` ${WITHOUT_GRACE}`;
   return { ...result, holds: () => exists(rule) };
 }
@@ -227,15 +235,13 @@ function workerRow(type, worker) {
 
 function ruleRow(rule) {
   const fixed = rule.source === 'configuration';
-  const inMemory = !fixed && !rule.stored;
-  const ends = [rule.expires_at && `in ${span(rule.expires_in_ms)}`, inMemory && 'when all gateways stop'];
   return {
     key: ruleKey(rule),
     cells: [
       free(nameOf(rule)),
       rule.tenant ? `only ${rule.tenant}` : state('idle', 'every tenant'),
       effect(rule),
-      { text: ends.filter(Boolean).join(', or ') || 'never', title: rule.expires_at, class: 'wrap' },
+      { text: endOf(rule) || 'never', title: rule.expires_at, class: 'wrap' },
       fixed ? `configuration of ${rule.gateway}` : rule.set_by,
       free(rule.reason),
       fixed ? NONE : buttons(removeButton(rule)),
@@ -256,6 +262,7 @@ function draw() {
   const { gateways, truncated } = latest;
   const isCut = types.length > ROWS_MAX || types.some((type) => type.unlisted.workers > 0);
   const uncounted = types.find((type) => type.backlog.error)?.backlog.error;
+  const uncertain = sum(types, (type) => type.jobs.uncertain);
   const missing = gateways.filter((one) => !one.responded).map((one) => one.member_id);
   text(
     $('workers-note'),
@@ -264,6 +271,7 @@ function draw() {
       missing.length > 0 ? `No response from ${missing.join(', ')}.` : '',
       isCut ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
       truncated ? 'There are more names than a gateway lists.' : '',
+      uncertain > 0 ? `${plural(uncertain, 'result')} may be from another worker, which had timed out.` : '',
       uncounted ? `Open jobs are not counted: ${uncounted}.` : '',
     ]
       .join(' ')
@@ -281,7 +289,20 @@ function draw() {
   steadyRows($('rule-rows'), allRules().map(ruleRow), 'no job type has a rule');
 }
 
+/** The rule that the form has set last, until another kind is chosen. */
+let lastSet = null;
+
+/** Another kind of rule must not inherit the duration and the reason of that one. */
+function clearInherited() {
+  if (!lastSet || lastSet.kind === $('rule-kind').value) return;
+  for (const name of ['duration', 'reason']) {
+    if ($(`rule-${name}`).value.trim() === lastSet[name]) $(`rule-${name}`).value = '';
+  }
+  lastSet = null;
+}
+
 $('rule-kind').addEventListener('change', () => {
+  clearInherited();
   $('rule-rate').disabled = $('rule-kind').value !== 'limit';
   $('rule-concurrent').disabled = $('rule-kind').value !== 'concurrency';
   $('rule-timeouts').disabled = $('rule-kind').value !== 'timeouts';
@@ -299,13 +320,17 @@ $('rule-form').addEventListener('submit', (event) => {
   const options = { grace: value('rule-grace'), duration: value('rule-duration'), reason: value('rule-reason') };
   const [rate, concurrent, timeouts] = ['rule-rate', 'rule-concurrent', 'rule-timeouts'].map(value);
   const subject = `Setting the ${KINDS[rule.kind].noun} of ${nameOf(rule)}`;
-  const perform = () =>
-    setRule(rule, {
+  const perform = async () => {
+    const result = await setRule(rule, {
       ...options,
       jobs_per_second: readNumber(rate),
-      concurrent: readNumber(concurrent),
-      timeouts: readNumber(timeouts),
+      concurrent: readWholeNumber(concurrent),
+      timeouts: readWholeNumber(timeouts),
     });
+    lastSet = { kind: rule.kind, ...options };
+    clearInherited();
+    return result;
+  };
   submit($('rule-apply'), [rule, options, rate, concurrent, timeouts], subject, perform);
 });
 onAddress(draw);

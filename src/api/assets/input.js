@@ -21,3 +21,13 @@ export function decimalText(typed) {
  * @type {(typed: string | null) => number | null}
  */
 export const readNumber = (typed) => (typed?.trim() ? Number(decimalText(typed)) : null);
+
+/**
+ * Like `readNumber`, for a field without decimals. There, “1.000” may mean a thousand.
+ * @param {string | null} typed
+ */
+export function readWholeNumber(typed) {
+  if (/[.,]/.test(typed ?? ''))
+    throw new Error(`“${typed.trim()}” is ambiguous. Write a whole number, with digits only.`);
+  return readNumber(typed);
+}

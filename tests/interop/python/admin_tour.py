@@ -5,6 +5,7 @@ TEST_BINARY is the binary to start. Screenshots go to TEST_ARTIFACTS.
 
 import http.client
 import re
+import signal
 import tempfile
 import time
 import urllib.error
@@ -159,13 +160,45 @@ def ambiguous_numbers(page: Page, gate: Gateway) -> None:
         page.focus("#rule-kind")
         page.browser.write(kind)
         page.focus(f"#rule-{id}")
-        page.browser.write("1,000")
-        submit_rule(page, type=id)
-        shows(page, "notices", f"of {id} failed: “1,000” is ambiguous. Write 1000, or 1.000")
+        for typed in ["1,000"] if id == "rate" else ["1,000", "1.000"]:
+            page.browser.run("document.getElementById(arguments[0]).select()", f"rule-{id}")
+            page.focus(f"#rule-{id}")
+            page.browser.write(typed)
+            submit_rule(page, type=id)
+            advice = "1000, or 1.000" if id == "rate" else "a whole number"
+            shows(page, "notices", f"of {id} failed: “{typed}” is ambiguous. Write {advice}")
+            await_idle(page)
     check(not rules(gate), "no limit is set", rules(gate))
     load(page, gate, "requests?min_ms=1,000")
     click(page, "#tap-start")
     shows(page, "tap-state", "is ambiguous")
+    page.focus("#tap-min")
+    page.browser.run("document.activeElement.select()")
+    page.browser.write("1000")
+    shows(page, "tap-state", "^not watching$")
+
+
+def rules_in_a_row(page: Page, gate: Gateway) -> None:
+    load(page, gate, "workers")
+    page.focus("#rule-reason")
+    page.browser.write("outage")
+    submit_rule(page, type="mail", duration="40s")
+    shows(page, "notices", r"mail is paused.* The rule ends in [\d.]+ s")
+    await_idle(page)
+    page.focus("#rule-kind")
+    page.browser.write("Limit t")
+    page.focus("#rule-rate")
+    page.browser.write("5")
+    page.browser.press("ENTER")
+    shows(page, "notices", "mail is limited to 5/s.* The rule (has no end|ends when all gateways stop)")
+    (limit,) = [rule for rule in request(f"{gate.admin}/job-types")["rules"] if rule["kind"] == "limit"]
+    check(not limit["expires_at"] and not limit["reason"], "a rule inherits nothing from the one before", limit)
+    await_idle(page)
+    while rules(gate):
+        shown = page.rows("rule-rows")
+        click(page, "#rule-rows button")
+        eventually("a rule is removed", lambda: page.rows("rule-rows") < shown, TIMEOUT)
+        await_idle(page)
 
 
 def limit_of_timeouts(page: Page, gate: Gateway) -> None:
@@ -214,7 +247,7 @@ def late_responses(page: Page, gate: Gateway) -> None:
     await_held(page)
     page.tab("Cluster")
     page.browser.run("release()")
-    shows(page, "notices", "pause of late failed: no job has the tenant `all`")
+    shows(page, "notices", "pause of late failed: no job has the tenant all")
     check(rules(gate) == ["late pause"], "a rule for an impossible tenant is not set", rules(gate))
     request(f"{gate.admin}/job-types/late/resume", {})
 
@@ -239,6 +272,11 @@ def log_levels(page: Page, gate: Gateway) -> None:
     page.browser.run("release()")
     level = lambda: request(f"{gate.admin}/loggers/tour")["configuredLevel"]
     eventually("the last of several quick choices counts", lambda: level() == "INFO", TIMEOUT)
+    page.focus("#level-module")
+    page.browser.write("io.atomix")
+    page.browser.press("ENTER")
+    shows(page, "notices", "io.atomix has the level DEBUG")
+    request(f"{gate.admin}/loggers/io.atomix", {"configuredLevel": None})
 
 
 def live_requests(page: Page, gate: Gateway) -> None:
@@ -267,6 +305,10 @@ def live_requests(page: Page, gate: Gateway) -> None:
     check(page.rows("tap-rows") == 1, "paused, the rows stand still")
     click(page, "#pause")
     eventually("afterwards the call is there", lambda: page.rows("tap-rows") == 2, TIMEOUT)
+    click(page, "#tap-start")
+    page.focus("#tap-method")
+    page.browser.press("x")
+    shows(page, "tap-state", "the rows match the earlier filter")
 
 
 def lost_gateway(page: Page, gate: Gateway) -> None:
@@ -340,15 +382,30 @@ def refusals(page: Page, gate: Gateway) -> None:
         return re.search(r"refused\s+[1-9]", page.text("chart-errors")) is not None
 
     eventually("calls that a rule refuses are in the chart", is_charted, TIMEOUT)
+    shows(page, "chart-errors", "Without calls that were invalid, found nothing")
 
 
 def refusals_of_another(page: Page, gate: Gateway, config: Path) -> None:
     with gateway(*member(gate, "one"), config=config) as one, gateway(*member(gate, "two"), config=config) as two:
-        for _ in range(3):
-            call(one, "signals/broadcast", {"signalName": "go"})
         load(page, two, "access")
-        shows(page, "access-rows", r"in effect\s+3\s")
         shows(page, "access-note", "From 2 of 2 gateways")
+        for refusing in (one, one, one, two):
+            call(refusing, "signals/broadcast", {"signalName": "go"})
+        shows(page, "access-rows", r"in effect\s+4\s")
+        page.tab("Map")
+        shows(page, "problem-list", r"Access rule 1 refuses calls\s+4 in the last minute")
+
+        config.write_text(RULES.replace("message", "deploy") + RULES)
+        for reloading in (one, two):
+            reloading.process.send_signal(signal.SIGHUP)
+        shows(page, "problem-list", r"Access rule 2 refuses calls\s+4 in the last minute")
+        check("rule 1" not in page.text("problem-list"), "nothing has its old number", page.text("problem-list"))
+        page.tab("Access")
+        shows(page, "access-rows", r"(?s)Rule 2.*in effect\s+4\s")
+
+        one.process.kill()
+        for note in ("access-note", "callers-note"):
+            shows(page, note, "From 1 of 2 gateways. Without one: it has stopped responding")
 
 
 def narrow_window(page: Page, gate: Gateway) -> None:
@@ -365,9 +422,9 @@ def main() -> None:
         config.write_text(RULES)
         with gateway("broker.partitions=1", config=config) as gate, tour("admin", 1400) as page:
             for step in (
-                address, repeated_clicks, quick_submissions, ambiguous_numbers, limit_of_timeouts, moving_rows,
-                late_responses, stale_notices, log_levels, live_requests, lost_gateway, clients, explanations, refusals,
-                narrow_window,
+                address, repeated_clicks, quick_submissions, ambiguous_numbers, rules_in_a_row, limit_of_timeouts,
+                moving_rows, late_responses, stale_notices, log_levels, live_requests, lost_gateway, clients,
+                explanations, refusals, narrow_window,
             ):
                 step(page, gate)
             refusals_of_another(page, gate, config)

@@ -1,9 +1,10 @@
 // The dialog that starts a process instance.
 
 import { send, withJson } from '../client/api.js';
+import { loadRelease, supports } from '../client/embedded.js';
 import { extension } from '../model/bpmn.js';
 import { done } from '../ui/act.js';
-import { Dialog } from '../ui/dialog.js';
+import { Dialog, field } from '../ui/dialog.js';
 import { draftOf } from '../ui/drafts.js';
 import { make } from '../dom.js';
 import { formFields } from '../forms/form.js';
@@ -60,14 +61,22 @@ export async function startDialog(definition, { given = undefined, at = undefine
     processDefinitionVersion: version,
     startInstructions: at && [{ elementId: at.id }],
     tenantId: definition.tenantId,
-    businessId: given?.businessId,
     tags: given?.tags,
   };
+  await loadRelease();
+  const businessId = field('Business id (optional)', { value: given?.businessId ?? '' });
+  businessId.element.hidden = !supports('businessIds');
   const title = `Start ${withTenant(name || id, definition)}${at ? ` at “${at.name || at.id}”` : ''}`;
-  return new Dialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], async () => {
-    const variables = await fields.read();
-    const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
-    last.write(variables);
-    return started(made);
-  });
+  return new Dialog(
+    title,
+    'Start',
+    [make('p', { class: 'warn' }, note ?? ''), remark, fields, businessId],
+    async () => {
+      const variables = await fields.read();
+      const named = { ...request, businessId: businessId.read() || undefined };
+      const made = await send('POST', 'process-instances', withJson(named, 'variables', variables));
+      last.write(variables);
+      return started(made);
+    },
+  );
 }

@@ -6,7 +6,7 @@ import { HttpError, get, search } from './api.js';
 const UNSUPPORTED = [400, 404, 405, 501];
 
 /** The minor number of the first release of Camunda 8 that has each function. */
-const SINCE = { expressions: 9, expressionsInScope: 10, formsByKey: 10, suspension: 10 };
+const SINCE = { businessIds: 9, expressions: 9, expressionsInScope: 10, formsByKey: 10, suspension: 10 };
 
 let known = null;
 /** The newest release whose commands the gateway accepts from this page. */
@@ -30,7 +30,7 @@ export async function hasExplanations(signal) {
 
 /**
  * Asks the gateway for its release, which `supports` needs.
- * @param {AbortSignal} signal
+ * @param {AbortSignal} [signal]
  */
 export async function loadRelease(signal) {
   if (release) return;

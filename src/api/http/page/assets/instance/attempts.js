@@ -3,7 +3,7 @@
 import { $, buttons, make, rows, text } from '../dom.js';
 import { plural, span } from '../format.js';
 import { pathOf } from './nodes.js';
-import { exactly } from '../ui/times.js';
+import { exactly, withLocalTimes } from '../ui/times.js';
 
 const ROWS_MAX = 50;
 const TONES = { failed: 'bad', timed_out: 'bad', returned: 'muted' };
@@ -21,7 +21,7 @@ function summary({ waitingMs, workingMs, isComplete }) {
 
 /** @type {(attempt: Record<string, any>) => HTMLElement} */
 function line({ startTime, worker, outcome, durationMs, note }) {
-  const result = make('span', { class: TONES[outcome] }, outcome.replace('_', ' '));
+  const result = make('span', { class: TONES[outcome] }, outcome.replaceAll('_', ' '));
   const rest = `, ${duration(durationMs)}${note ? ` (${note})` : ''}`;
   return make('div', {}, make('span', { class: 'muted' }, exactly(startTime)), ` ${worker || '–'}: `, result, rest);
 }
@@ -54,5 +54,5 @@ export function drawAttempts({ node: top, inside, select }, notices) {
     'No attempt is known.',
   );
   const more = omitted > 0 ? [`Select one of the ${plural(omitted, 'earlier task')} in the tree to see it.`] : [];
-  text($('attempts-notices'), [...more, ...notices].join(' '));
+  text($('attempts-notices'), [...more, ...notices.map(withLocalTimes)].join(' '));
 }

@@ -79,10 +79,11 @@ async function row([key, group], { message, isPartial }, signal) {
   // The oldest incident keeps the link stable.
   const href = linkToList({ incident: group.at(-1).incidentKey, message, state: 'all' });
   const kind = make('div', { class: 'muted' }, newest.errorType.toLowerCase().replaceAll('_', ' '));
+  const brief = make('div', { class: 'brief', title: newest.errorMessage }, newest.errorMessage);
   return {
     key,
     cells: [
-      { parts: [newest.errorMessage, ...otherMessages(newest, group), kind], class: 'pre' },
+      { parts: [brief, ...otherMessages(newest, group), kind], class: 'pre' },
       link(href, withTenant(`${nameOf(newest.elementId)} in ${nameOf(newest.processDefinitionId)}`, newest), 'wrap'),
       num(all({ totalItems: group.length, hasMoreTotalItems: isPartial })),
       num(since(group.at(-1).creationTime)),

@@ -38,7 +38,8 @@ function linkProcesses(processes) {
     .map((one) => linkToProcess(one))
     .map(({ href, text }) => make('a', { href }, text));
   const more = processes.length > LINKS_MAX ? `, and ${processes.length - LINKS_MAX} more` : '';
-  $('found-processes').replaceChildren('Matching processes: ', ...links.flatMap((one) => [', ', one]).slice(1), more);
+  const names = links.flatMap((one) => [', ', one]).slice(1);
+  $('found-processes').replaceChildren('Matching processes, whose instances are listed too: ', ...names, more);
   $('found-processes').hidden = links.length === 0;
 }
 
