@@ -7,8 +7,6 @@
 mod offers;
 mod reports;
 
-pub use reports::Series;
-
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,6 +57,19 @@ struct ClientState {
     worker: u64,
     client: Client,
     open: usize,
+}
+
+/// The metrics of one worker.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Series {
+    /// Its open polls.
+    pub polls: usize,
+    /// Its open streams.
+    pub streams: usize,
+    /// When it was last seen.
+    pub last_seen: Millis,
+    /// Its jobs.
+    pub jobs: JobCounts,
 }
 
 /// The end of a job that has a trace context.

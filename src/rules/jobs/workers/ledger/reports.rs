@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{ClientState, Ledger};
+use super::{ClientState, Ledger, Series};
 use beegate_model::{DEFAULT_TENANT, Millis};
 use beegate_rest_model::recent_jobs::RecentJobs;
 use beegate_rest_model::workers::{
@@ -12,19 +12,6 @@ use beegate_rest_model::workers::{
 
 /// A job that is canceled under a longer lock keeps its slot for too long to wait for.
 const LONG_LOCK: Millis = Millis(3_600_000);
-
-/// The metrics of one worker.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Series {
-    /// Its open polls.
-    pub polls: usize,
-    /// Its open streams.
-    pub streams: usize,
-    /// When it was last seen.
-    pub last_seen: Millis,
-    /// Its jobs.
-    pub jobs: JobCounts,
-}
 
 impl Ledger {
     /// The counts of each worker of the `wanted` job types, including the jobs in progress.
