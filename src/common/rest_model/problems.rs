@@ -28,9 +28,15 @@ pub struct Problem {
     pub severity: Severity,
     /// Distinguishes the problems of one kind.
     pub subject: String,
+    /// Identifies an access rule, whose number is the subject and may change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
     pub job_type: Option<String>,
     pub summary: String,
     pub evidence: String,
+    /// The number that the evidence begins with, if that of each gateway adds to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
     /// The error of a job or call. It is not part of the evidence, because it may quote variables.
     pub job_error: Option<String>,
     pub next_step: String,
@@ -38,6 +44,15 @@ pub struct Problem {
     pub age_ms: i64,
     /// The gateways that report it.
     pub gateways: Vec<String>,
+}
+
+/// One gateway's part of a problem's count, even if it is too small to be a problem there.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct ProblemCount {
+    pub kind: String,
+    /// The problem's rule, or else its subject.
+    pub id: String,
+    pub count: u64,
 }
 
 #[derive(
