@@ -1,6 +1,7 @@
 //! Control of the embedded broker for process tests, as Camunda Process Test uses it: moving the
 //! clock (`/actuator/clock`) and purging all data (`/actuator/cluster/purge`). `beegate test` also
-//! waits for the engines (`/actuator/idle`). Only clients on this machine may use it.
+//! waits for the engines (`/actuator/idle`), and ends a lag (`/actuator/searches/catch-up`). Only
+//! clients on this machine may use it.
 
 use std::fmt;
 use std::future::Future;
@@ -52,6 +53,8 @@ pub struct TestBroker {
     pub time: Box<dyn Fn(Time) -> Pending<Millis> + Send + Sync>,
     /// Deletes all its data and returns the change id.
     pub purge: Box<dyn Fn() -> Pending<i64> + Send + Sync>,
+    /// Lets its searches show all changes so far.
+    pub catch_up: Box<dyn Fn() -> Pending<()> + Send + Sync>,
     /// Its time, and when its engines next have work without a new input.
     pub schedule: Box<dyn Fn() -> (Millis, Option<Millis>) + Send + Sync>,
     /// Lists its job streams, as a JVM broker does.
@@ -124,6 +127,17 @@ async fn idleness(broker: &TestBroker, timeout: Duration) -> Value {
     }
 }
 
+/// `POST /actuator/searches/catch-up`.
+pub(super) async fn catch_up(request: &HttpRequest, broker: &TestBroker) -> HttpResponse {
+    if request.method() != Method::POST {
+        return wrong_method(request, Method::POST);
+    }
+    match (broker.catch_up)().await {
+        Ok(()) => HttpResponse::Ok().content_type(ACTUATOR).body("{}"),
+        Err(reason) => not_stored(&reason),
+    }
+}
+
 /// `POST /actuator/cluster/purge`.
 pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> HttpResponse {
     if request.method() != Method::POST {
@@ -187,6 +201,7 @@ mod tests {
         TestBroker {
             time: Box::new(|_| Box::pin(async { Ok(Millis(0)) })),
             purge: Box::new(|| Box::pin(async { Ok(1) })),
+            catch_up: Box::new(|| Box::pin(async { Ok(()) })),
             schedule: Box::new(move || (Millis(5), Some(Millis(due())))),
             streams: Box::new(Vec::new),
             problem: Box::new(|| None),

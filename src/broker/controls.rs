@@ -1,4 +1,4 @@
-//! Controls for process tests: moving the clock, and purging the broker between tests.
+//! Controls for process tests: moving the clock, ending a lag, and purging the broker between tests.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -101,6 +101,16 @@ impl Controls {
             Ok(time.now())
         })
         .await
+    }
+
+    /// Lets the searches show all changes so far, despite a lag or a pause.
+    ///
+    /// # Errors
+    /// The reason why the search database cannot be written.
+    pub async fn catch_up(&self) -> Result<(), String> {
+        let Some(search) = &self.context.search else { return Ok(()) };
+        search.feed.release_all();
+        search.committed().await.map_err(|reason| reason.to_string())
     }
 
     /// Deletes all data but the clock's setting. Returns the id of this change, which the cluster

@@ -175,6 +175,7 @@ fn status(Components { context, jobs, exporting, sinks, .. }: &Components) -> se
         "exporters": sinks.exporters.status(),
         "search": sinks.search.as_ref().map(|search| serde_json::json!({
             "queued_records": search.backlog().records(),
+            "held_records": search.feed.held_records(),
             "failure": search.failure(),
         })),
         "partitions": partitions.collect::<Vec<_>>(),

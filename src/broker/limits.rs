@@ -34,7 +34,11 @@ pub struct Limits {
     pub backlog_bytes: usize,
     /// Records that wait for a working search database before the partitions pause. A search
     /// waits until all of them are indexed.
-    pub search_lag: usize,
+    pub unindexed: usize,
+    /// Records that `broker.search_lag` or a pause of exporting holds back from the searches.
+    pub held_records: usize,
+    /// Total size of the variables, messages and resources in those records.
+    pub held_bytes: usize,
     /// Size of a partition's events above which a snapshot replaces them.
     pub log_bytes: usize,
 }
@@ -54,7 +58,9 @@ impl Default for Limits {
             members: 1000,
             backlog: 100_000,
             backlog_bytes: 256 << 20,
-            search_lag: 20_000,
+            unindexed: 20_000,
+            held_records: 3_000_000,
+            held_bytes: 512 << 20,
             log_bytes: 32 << 20,
         }
     }

@@ -121,17 +121,18 @@ impl RecordSink for Sinks {
         Box::pin(async { try_join_all(consumers).await.is_ok() })
     }
 
-    /// Search catches up within moments, unless it cannot write.
+    /// Search catches up within moments, unless it cannot write. Held records do not count.
     fn is_behind(&self) -> bool {
         self.search.as_ref().is_some_and(|search| {
             let backlog = search.backlog();
-            let is_long = backlog.records() > self.limits.search_lag;
+            let is_long = backlog.records() > self.limits.unindexed;
             (is_long || backlog.exceeded(&self.limits).is_some()) && search.failure().is_none()
         })
     }
 
     fn refusal(&self) -> Option<String> {
-        self.exporters.refusal(&self.limits).or_else(|| {
+        let of_feed = || self.search.as_ref()?.feed.refusal();
+        self.exporters.refusal(&self.limits).or_else(of_feed).or_else(|| {
             let search = self.search.as_ref()?;
             let limit = search.backlog().exceeded(&self.limits)?;
             let cause = search.failure()?;

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::data::{DataDirectory, SEARCH};
-use crate::export::Exporters;
+use crate::export::{CurrentMode, Exporters};
 use crate::limits::Limits;
 use crate::metadata::Metadata;
 use crate::partition::entry::{CLOCK, Entry, Fields};
@@ -16,7 +16,7 @@ use crate::partition::store::{StoreError, WAY_OUT};
 use crate::partition::{
     Engines, LeadError, LeaderState, Leadership, Partitions, Processor, Recovered,
 };
-use crate::search::{self, Database, Retention, Search};
+use crate::search::{self, Database, Lag, Retention, Search};
 use beegate_config as config;
 use beegate_model::{PartitionId, event};
 use beegate_runtime::clock::Clock;
@@ -41,7 +41,7 @@ pub fn recover<P: Processor>(
     (config, limits): (&config::Broker, &Limits),
     data: Option<&DataDirectory>,
     (partitions, engines): (&Partitions, &Engines<P>),
-    exporters: &Exporters,
+    (exporters, exporting): (&Exporters, &Arc<CurrentMode>),
 ) -> Result<Recovery<P>, LeadError> {
     let mut logs = read_logs(config, engines)?;
     let search_file = data.map(|data| data.path().join(SEARCH));
@@ -83,9 +83,11 @@ pub fn recover<P: Processor>(
     let retention = Retention { finished: config.finished_instances as usize, bytes };
     let search = database.map(|mut database| {
         database.release = config.camunda_version.release();
-        Search::start(database, retention, Arc::clone(&metadata), (replays, entries)).map(Arc::new)
+        let exporting = Arc::clone(exporting);
+        let lag = Lag { duration: config.search_lag, exporting, limits: *limits };
+        Search::start(database, retention, lag, Arc::clone(&metadata), (replays, entries))
     });
-    let search = search.transpose()?;
+    let search = search.transpose()?.map(Arc::new);
     let start = |log: Recovered<P>| Ok((log.partition(), log.start(now, limits.log_bytes)?));
     let leaders = logs.into_iter().map(start).collect::<Result<_, LeadError>>()?;
     Ok(Recovery { leaders, metadata, search, clock })

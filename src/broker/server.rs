@@ -130,8 +130,9 @@ impl Components {
         let exporting = Arc::new(CurrentMode::default());
         let path = data.as_deref().map(DataDirectory::path);
         let exporters = Exporters::start(&config.export_to, path, &exporting)?;
+        let export = (&exporters, &exporting);
         let Recovery { leaders, metadata, search, clock } =
-            recover((config, limits), data.as_deref(), (&node.partitions, engines), &exporters)?;
+            recover((config, limits), data.as_deref(), (&node.partitions, engines), export)?;
         let authority = Arc::new(Authority::new(config, Arc::clone(&metadata))?);
         let jobs = Jobs::new(
             node.partitions.clone(),
@@ -309,6 +310,7 @@ impl<P: Processor> Server<P> {
         spawn_optional("batch operations", &stop, batches::run(Arc::clone(&context)));
         spawn_optional("the deletion of history", &stop, history::run(Arc::clone(&context)));
         if let Some(search) = context.search.clone() {
+            spawn_optional("the lag of searches", &stop, Arc::clone(&search.feed).run());
             let rebuilds = rebuild::run(search, context.node.partitions.clone(), self.engines);
             spawn_optional("the rebuild of the index", &stop, rebuilds);
         }

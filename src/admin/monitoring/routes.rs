@@ -32,6 +32,7 @@ pub(super) static ROUTES: &[Route] = &[
     row(Access::OnlyErrors, Segment("/actuator/clock/{other}"), Endpoint::UnknownClockOperation),
 
     row(Access::OnlyLocalWithBroker, Exact("/actuator/idle"), Endpoint::WaitUntilIdle),
+    row(Access::OnlyLocalWithBroker, Exact("/actuator/searches/catch-up"), Endpoint::CatchUp),
     row(Access::OnlyLocalWithBroker, Exact("/actuator/cluster/purge"), Endpoint::Purge),
     row(Access::OnlyLocalWithBroker, Segment("/actuator/cluster/changes/{id}"), Endpoint::PurgeStatus),
 
@@ -96,6 +97,7 @@ pub(super) enum Endpoint {
     PinClock,
     UnknownClockOperation,
     WaitUntilIdle,
+    CatchUp,
     Purge,
     PurgeStatus,
     ReadConfiguration,

@@ -128,6 +128,7 @@ impl Development {
         let broker = self.broker.as_ref()?;
         let for_time = broker.controls();
         let for_purge = broker.controls();
+        let for_searches = broker.controls();
         let for_health = broker.controls();
         let for_schedule = broker.controls();
         let next_due = broker.next_due();
@@ -154,6 +155,10 @@ impl Development {
                     cleared.map_err(|error| format!("the documents cannot be deleted: {error}"))
                 };
                 Box::pin(async move { controls.purge_with(clear).await })
+            }),
+            catch_up: Box::new(move || {
+                let controls = for_searches.clone();
+                Box::pin(async move { controls.catch_up().await })
             }),
             schedule: Box::new(move || (for_schedule.now(), next_due())),
             streams: Box::new(broker.job_streams()),

@@ -109,7 +109,10 @@ async fn deleted(
         };
         return Ok(reply::response(partition, rejection));
     }
-    if response.record_type == RecordType::Event && search.is_draining(key).await.map_err(kept)? {
+    // Searches that lag would miss some of its instances.
+    if response.record_type == RecordType::Event
+        && (!search.feed.status().is_current || search.is_draining(key).await.map_err(kept)?)
+    {
         return search.delete_later(key).await.map(|()| payload).map_err(kept);
     }
     let started = search.delete_history(context.time.now(), key, caller).await.map_err(kept)?;

@@ -18,15 +18,21 @@ use beegate_engine::{ClusterVariables, Groups, TaskListener, VariableChange};
 use beegate_model::{Key, PartitionId};
 use beegate_runtime::{clock, task};
 
-/// Receives each change once it is in the log.
-type Mirror = Box<dyn Fn(Arc<[Entry]>) + Send + Sync>;
+/// A copy of the metadata.
+pub trait Mirror: Send + Sync {
+    /// Receives a change once it is in the log.
+    fn write(&self, entries: Arc<[Entry]>);
+
+    /// Why it can take no more changes for the time being, if that is so.
+    fn refusal(&self) -> Option<String>;
+}
 
 /// The metadata of a broker.
 pub struct Metadata {
     /// The partition whose log holds them; `None` without a data directory.
     log: Option<Partition>,
     directory: watch::Sender<Arc<Directory>>,
-    mirror: OnceLock<Mirror>,
+    mirror: OnceLock<Arc<dyn Mirror>>,
     /// The last key that was assigned. Whoever holds it may make a change.
     last_key: Arc<Mutex<Key>>,
 }
@@ -60,7 +66,7 @@ impl Metadata {
     }
 
     /// Passes all later changes to `mirror`. Only the first call has an effect.
-    pub fn mirror_to(&self, mirror: Mirror) {
+    pub fn mirror_to(&self, mirror: Arc<dyn Mirror>) {
         self.mirror.get_or_init(|| mirror);
     }
 
@@ -156,7 +162,7 @@ impl Metadata {
             self.directory.send_modify(|directory| Arc::make_mut(directory).apply(&entries));
         }
         if let Some(mirror) = self.mirror.get() {
-            mirror(entries);
+            mirror.write(entries);
         }
     }
 }
@@ -172,10 +178,13 @@ impl Transaction {
     /// Writes entries to the log, then publishes them.
     ///
     /// # Errors
-    /// The log cannot be written. Nothing was changed.
+    /// The log cannot be written, or the mirror is full. Nothing was changed.
     pub async fn commit(self, entries: Vec<Entry>) -> Result<(), Unavailable> {
         if entries.is_empty() {
             return Ok(());
+        }
+        if let Some(reason) = self.metadata.mirror.get().and_then(|mirror| mirror.refusal()) {
+            return Err(Unavailable::Search(reason));
         }
         // In a task, because what the log has must be published even if the caller goes away.
         let commit = task::spawn(async move {
@@ -193,7 +202,7 @@ impl Transaction {
     /// Empties the directory, after a purge has deleted its entries from the log.
     pub fn clear(self) {
         if let Some(mirror) = self.metadata.mirror.get() {
-            mirror(Directory::default().to_entries().into());
+            mirror.write(Directory::default().to_entries().into());
         }
         self.metadata.directory.send_modify(|directory| Arc::make_mut(directory).clear());
     }

@@ -24,7 +24,7 @@ mod tests;
 pub use cluster_variables::ClusterVariable;
 pub use directory::Directory;
 pub use entity::{Entity, EntityType, Membership};
-pub use handle::Metadata;
+pub use handle::{Metadata, Mirror};
 pub use identities::{Authorization, Container, Scope, User};
 pub use item::{Collection, Item};
 pub use rules::{Change, DirectoryError};

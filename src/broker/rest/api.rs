@@ -19,7 +19,7 @@ use crate::search::visibility::Visible;
 /// The size of a request above which its statements are too large to be worth caching.
 const CACHED_BYTES: usize = 8 << 10;
 
-/// Executes a request, which sees every command that was acknowledged before. Dropping the future
+/// Executes a request, which sees every earlier command unless searches lag. Dropping the future
 /// interrupts it. A response with a large page comes with the memory for it.
 pub async fn respond(
     backend: Backend<'_>,

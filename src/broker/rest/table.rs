@@ -105,6 +105,7 @@ pub static ROUTES: &[Route] = &[
     Route::search("gateway-evaluations/search", READ_INSTANCE, &GATEWAY_EVALUATIONS),
     Route::search("timers/search", READ_INSTANCE, &TIMERS),
     Route::get("clock/status", OPEN, Direct(system::clock), Custom(describe::clock)),
+    Route::get("searches/status", OPEN, Direct(system::searches), Custom(describe::searches)),
 
     // Statistics.
     Route::post("process-definitions/statistics/process-instances",

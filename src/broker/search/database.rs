@@ -14,6 +14,7 @@ use rand::RngExt as _;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 use tokio::sync::RwLock;
 
+use super::mirror;
 use super::readers::CONNECTIONS;
 use super::schema::{self, FORMAT};
 use crate::partition::store::{StoreError, check_pages};
@@ -105,6 +106,7 @@ impl Database {
                 format!("has format {format}, of a later release; this one reads up to {FORMAT}");
             StoreError::Foreign { path: path.to_owned(), problem }
         })?;
+        mirror::create_working_copy(&writer).map_err(failed)?;
         writer.busy_timeout(WRITE_LOCK_TIMEOUT).map_err(failed)?;
         let readers = (0..CONNECTIONS).map(|_| reader(path)).collect::<Result<_, _>>();
         let readers = readers.map_err(failed)?;

@@ -1,4 +1,5 @@
-//! Deletions of history that wait for the last instance of a draining process.
+//! Deletions of history that wait for the last instance of a draining process, or for searches
+//! that lag.
 //!
 //! Each is an entry of the metadata, so it survives a restart.
 
@@ -40,6 +41,10 @@ impl Search {
     /// Starts deleting the history of the noted processes that have drained.
     pub async fn delete_drained(&self, now: Millis) -> Result<(), Unavailable> {
         let keys = BTreeSet::clone(&self.draining.borrow());
+        // The searches must show the deletions and the last instances. A purge ends the wait.
+        if keys.is_empty() || self.synced().await.is_err() {
+            return Ok(());
+        }
         for key in keys {
             if !self.is_draining(key).await? {
                 self.delete_history(now, key, Access::UNRESTRICTED).await?;

@@ -3,11 +3,13 @@
 //! The search database is only read here. Changes go to the metadata, which it mirrors.
 
 use rusqlite::Connection;
+use tokio::sync::oneshot;
 
 use super::batches::{self, NewBatch, StartedBatch};
 use super::handle::{Search, unreadable};
 use super::progress::{self, ActionError, BatchAction, Item, Outcome};
 use super::visibility::{self, Visible};
+use super::writer::Task;
 use crate::partition::entry::Entry;
 use crate::unavailable::Unavailable;
 use beegate_engine::Access;
@@ -99,14 +101,19 @@ impl Search {
         result
     }
 
-    /// Commits the entries that `decide` derives from the current batch operations.
+    /// Commits the entries that `decide` derives from the working copy of the batch operations.
     async fn update<T: Send + 'static>(
         &self,
         decide: impl FnOnce(&Connection) -> rusqlite::Result<(T, Vec<Entry>)> + Send + 'static,
     ) -> Result<T, Unavailable> {
         let transaction = self.metadata().begin().await?;
-        let (result, entries) =
-            self.read(&self.lookups, Visible::ALL, decide).await?.map_err(unreadable)?;
+        self.committed().await?;
+        let (done, decided) = oneshot::channel();
+        // The caller may have gone away.
+        let query = move |database: &Connection| drop(done.send(decide(database)));
+        self.feed.send(Task::Query(Box::new(query)));
+        let decided = decided.await.map_err(|_| Unavailable::ShuttingDown)?;
+        let (result, entries) = decided.map_err(unreadable)?;
         transaction.commit(entries).await?;
         Ok(result)
     }

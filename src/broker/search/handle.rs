@@ -9,10 +9,11 @@ use rusqlite::Connection;
 use tokio::sync::{Notify, oneshot, watch};
 
 use super::database::Database;
+use super::feed::{Feed, Lag};
 use super::page_memory::PageMemory;
 use super::readers::{FOR_LOOKUPS, Readers};
 use super::visibility::Visible;
-use super::writer::{DAMAGED, ENOUGH, Retention, Shared, Task, Write, Writer, describe};
+use super::writer::{DAMAGED, Retention, Shared, Task, Write, Writer, describe};
 use super::{deployments, mirror, schema};
 use crate::backlog::Backlog;
 use crate::metadata::{Directory, Metadata};
@@ -30,7 +31,8 @@ pub(super) const DRAINING: &str = "draining-definitions";
 /// The handle of the search database.
 #[derive(Debug)]
 pub struct Search {
-    queue: mpsc::Sender<Task>,
+    /// The way of changes to the writer.
+    pub feed: Arc<Feed>,
     pub(super) shared: Arc<Shared>,
     /// The connections for lookups of single rows.
     pub lookups: Readers,
@@ -51,12 +53,14 @@ pub struct Search {
 
 impl Search {
     /// Starts the writer, and queues what the database lacks of these logs and their entries.
+    /// That is not held back.
     ///
     /// # Errors
     /// The database cannot be upgraded, or the thread cannot be spawned.
     pub fn start(
         database: Database,
         retention: Retention,
+        lag: Lag,
         metadata: Arc<Metadata>,
         (replays, entries): (Vec<Replay>, Vec<Entry>),
     ) -> Result<Self, StoreError> {
@@ -78,14 +82,12 @@ impl Search {
         let thread = Subsystem::optional("the embedded broker's index for searches")
             .start_thread("search", move || writer.run(&work, turns.as_deref()))
             .map_err(|source| StoreError::Io { path: path.unwrap_or_default(), source })?;
-        let mirrored = queue.clone();
-        // An error means that the writer has stopped. The next start mirrors everything again.
-        metadata.mirror_to(Box::new(move |entries| {
-            mirrored.send(Task::Write(Write::Entries(entries))).unwrap_or_default();
-        }));
+        let feed = Arc::new(Feed::new(queue, thread.thread().clone(), Arc::clone(&shared), lag));
+        metadata.mirror_to(feed.clone());
         let entries = all_entries(entries, &metadata);
-        let search = Self {
-            queue,
+        writes.into_iter().chain([entries]).for_each(|write| feed.send(Task::Write(write)));
+        Ok(Self {
+            feed,
             shared,
             searches,
             lookups,
@@ -96,9 +98,7 @@ impl Search {
             draining: watch::Sender::new(draining),
             obsolete,
             thread: Some(thread),
-        };
-        writes.into_iter().chain([entries]).for_each(|it| search.write(it));
-        Ok(search)
+        })
     }
 
     /// Opens the tables in a file or a temporary one, without logs.
@@ -106,7 +106,8 @@ impl Search {
     pub fn open(path: Option<&Path>, retention: Retention) -> Result<Self, StoreError> {
         let temporary = || Database::temporary(&std::env::temp_dir());
         let database = path.map_or_else(temporary, Database::open)?;
-        Self::start(database, retention, Metadata::new(None, &[]), Default::default())
+        let metadata = Metadata::new(None, &[]);
+        Self::start(database, retention, Lag::default(), metadata, Default::default())
     }
 
     /// The metadata that it mirrors.
@@ -135,7 +136,7 @@ impl Search {
     pub fn publish(&self, partition: PartitionId, records: Vec<Record>) {
         let has_deletion =
             records.iter().any(|record| matches!(record.change, Change::ProcessDeleted(..)));
-        self.write(Write::Records(partition, records));
+        self.feed.publish(Write::Records(partition, records));
         if has_deletion {
             self.draining.send_modify(|_| ());
         }
@@ -144,20 +145,36 @@ impl Search {
     /// Notes that all records of a partition up to this position are published. The receiver is
     /// notified when they are on disk.
     pub fn checkpoint(&self, partition: PartitionId, position: u64) -> oneshot::Receiver<()> {
+        self.feed.send_after_records(Task::Write(Write::Position(partition, position)));
+        self.synced()
+    }
+
+    /// The receiver is notified when the records that are published by now are on disk. A purge
+    /// may close it instead.
+    pub(super) fn synced(&self) -> oneshot::Receiver<()> {
         let (done, synced) = oneshot::channel();
-        self.write(Write::Position(partition, position));
-        self.send(Task::Sync(done));
+        self.feed.send_after_records(Task::Sync(done));
         synced
+    }
+
+    /// Waits until the writer has committed what the feed has passed on.
+    ///
+    /// # Errors
+    /// The reason why the database is not available.
+    pub async fn committed(&self) -> Result<(), Unavailable> {
+        let (done, committed) = oneshot::channel();
+        self.feed.send(Task::Commit(done));
+        committed.await.map_err(|_| Unavailable::ShuttingDown)?.map_err(Unavailable::Search)
     }
 
     /// Deletes all data.
     pub fn clear(&self) {
-        self.write(Write::Clear);
+        self.feed.clear();
         self.draining.send_modify(BTreeSet::clear);
     }
 
-    /// Runs a query in one transaction. It sees the `visible` rows of everything that was published
-    /// before this call.
+    /// Runs a query in one transaction. It sees the `visible` rows of everything that the feed has
+    /// passed on before this call.
     ///
     /// # Errors
     /// The reason why the database is not available.
@@ -167,9 +184,7 @@ impl Search {
         visible: Visible,
         query: impl FnOnce(&Connection) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        let (done, committed) = oneshot::channel();
-        self.send(Task::Commit(done));
-        committed.await.map_err(|_| Unavailable::ShuttingDown)?.map_err(Unavailable::Search)?;
+        self.committed().await?;
         let reader = readers.acquire().await.ok_or(Unavailable::ShuttingDown)?;
         let result = reader.run(move |database| {
             visible.apply(database)?;
@@ -178,28 +193,6 @@ impl Search {
         });
         let result = result.await.map_err(Unavailable::Search)?;
         result.map_err(|error| self.notice_damage(&error).unwrap_or_else(|| unreadable(error)))
-    }
-
-    fn write(&self, write: Write) {
-        self.shared.backlog.add(write.records());
-        if let Err(mpsc::SendError(Task::Write(write))) = self.queue.send(Task::Write(write)) {
-            // The writer has exited, and partitions must not wait for it.
-            self.shared.backlog.remove(write.records());
-        }
-        if self.shared.backlog.records() >= ENOUGH {
-            self.wake_writer();
-        }
-    }
-
-    pub(super) fn send(&self, task: Task) {
-        if self.queue.send(task).is_err() {
-            event!(Debug, "search_ended");
-        }
-        self.wake_writer();
-    }
-
-    fn wake_writer(&self) {
-        self.thread.iter().for_each(|writer| writer.thread().unpark());
     }
 }
 
@@ -269,7 +262,8 @@ impl Drop for Search {
         // The writer closes last, because only it can checkpoint the WAL.
         self.lookups.close();
         self.searches.close();
-        self.send(Task::Stop);
+        // The next start finds the held changes in the logs.
+        self.feed.send(Task::Stop);
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
             event!(Error, "search_panicked");
         }

@@ -2,6 +2,9 @@
 //!
 //! A marker keeps a rebuild from bringing back what a user deleted. It is needed as long as a log
 //! has the events of what it marks.
+//!
+//! Batch operations must not wait for searches that lag. So their two tables have a working copy,
+//! which is always current. It is temporary, and hides the tables on the writer's connection.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,6 +26,9 @@ const DELETED_INSTANCES: &str = "deleted-process-instances";
 const DELETED_DECISIONS: &str = "deleted-decision-instances";
 /// The markers of processes and decision graphs that were deleted with their history.
 const DELETED_DEFINITIONS: &str = "deleted-definitions";
+
+/// The tables that have a working copy.
+static PROGRESS: [&Table; 2] = [&BATCH_OPERATIONS, &BATCH_OPERATION_ITEMS];
 
 /// The entry that deletes a process or a decision graph from the history.
 pub fn delete_definition(key: i64) -> Entry {
@@ -79,33 +85,51 @@ fn tables() -> impl Iterator<Item = &'static Table> {
     })
 }
 
-/// Empties the mirroring tables.
+/// Creates the working copy.
+pub fn create_working_copy(database: &Connection) -> rusqlite::Result<()> {
+    let schema = PROGRESS.map(Table::schema).concat();
+    database.execute_batch(&schema.replace("CREATE TABLE", "CREATE TEMP TABLE"))
+}
+
+/// Empties the mirroring tables and the working copy.
 pub fn clear(database: &Connection) -> rusqlite::Result<()> {
-    tables()
-        .try_for_each(|table| database.execute_batch(&format!("DELETE FROM \"{}\"", table.name)))
+    let mut all = tables().map(|table| ("main", table)).chain(PROGRESS.map(|it| ("temp", it)));
+    all.try_for_each(|(schema, Table { name, .. })| {
+        database.execute_batch(&format!("DELETE FROM {schema}.\"{name}\""))
+    })
+}
+
+/// Whether an entry is a batch operation or one of its items.
+pub fn is_progress(entry: &Entry) -> bool {
+    PROGRESS.iter().any(|table| table.name == entry.table)
+}
+
+/// Applies an entry to the working copy, if that has its table.
+pub fn write_progress(database: &Connection, entry: &Entry) -> rusqlite::Result<()> {
+    if is_progress(entry) { write_row(database, "temp", entry) } else { Ok(()) }
 }
 
 /// Applies an entry. Fields without a column, such as a password's hash, are left out.
-pub fn write(database: &Connection, Entry { table, id, fields }: &Entry) -> rusqlite::Result<()> {
-    match (table.as_str(), id.parse(), fields) {
-        (DELETED_INSTANCES, Ok(key), Some(_)) => {
-            return retention::delete_instances(database, &[key]);
-        }
-        (DELETED_DECISIONS, Ok(key), Some(_)) => return retention::delete_decision(database, key),
-        (DELETED_DEFINITIONS, Ok(key), Some(_)) => {
-            return deployments::delete_definition(database, key);
-        }
-        _ => {}
+pub fn write(database: &Connection, entry: &Entry) -> rusqlite::Result<()> {
+    match (entry.table.as_str(), entry.id.parse(), &entry.fields) {
+        (DELETED_INSTANCES, Ok(key), Some(_)) => retention::delete_instances(database, &[key]),
+        (DELETED_DECISIONS, Ok(key), Some(_)) => retention::delete_decision(database, key),
+        (DELETED_DEFINITIONS, Ok(key), Some(_)) => deployments::delete_definition(database, key),
+        _ => write_row(database, "main", entry),
     }
+}
+
+fn write_row(database: &Connection, schema: &str, entry: &Entry) -> rusqlite::Result<()> {
+    let Entry { table, id, fields } = entry;
     let Some(table) = ALL.into_iter().find(|known| known.name == table) else { return Ok(()) };
     let Table { name, key, .. } = table;
     let Some(fields) = fields else {
-        let sql = format!("DELETE FROM \"{name}\" WHERE \"{key}\" = ?");
+        let sql = format!("DELETE FROM {schema}.\"{name}\" WHERE \"{key}\" = ?");
         return database.prepare_cached(&sql)?.execute([id]).map(drop);
     };
     let names: Vec<_> = table.stored_columns().map(|column| column.name).collect();
     let sql = format!(
-        "INSERT OR REPLACE INTO \"{name}\" (\"{}\") VALUES (?{})",
+        "INSERT OR REPLACE INTO {schema}.\"{name}\" (\"{}\") VALUES (?{})",
         names.join("\", \""),
         ", ?".repeat(names.len() - 1)
     );

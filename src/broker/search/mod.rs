@@ -1,13 +1,14 @@
 //! The search database: the embedded broker's equivalent of a cluster's secondary storage.
 //!
 //! ```text
-//! partitions ─ records ─┬─▶ writer ─▶ tables (SQLite) ◀─ readers ◀─ queries ◀─ rest
+//! partitions ─ records ─┬─▶ feed ─▶ writer ─▶ tables (SQLite) ◀─ readers ◀─ queries ◀─ rest
 //! metadata ─── entries ─┘
 //! ```
 //!
 //! Everything in it is derived from the partitions' logs. It records how far it has indexed each,
 //! catches up at startup, and is rebuilt if that is impossible. A query first waits for the writer
-//! to commit, so it reflects every command that was acknowledged before it began.
+//! to commit, so it reflects every command that was acknowledged before it began, unless
+//! the feed still holds that back.
 
 mod agents;
 pub mod batches;
@@ -23,6 +24,7 @@ mod draining;
 mod execution;
 pub mod explain;
 mod failures;
+mod feed;
 pub mod filter;
 mod handle;
 pub mod incidents;
@@ -56,6 +58,7 @@ pub mod writer;
 
 pub use change::{Change, JobChanges};
 pub use database::Database;
+pub use feed::Lag;
 pub use handle::Search;
 pub use mirror::import as import_metadata;
 pub use progress::{ActionError, BatchAction, Item, Outcome};

@@ -1,6 +1,6 @@
 //! The progress of batch operations: pending items and their outcomes.
 //!
-//! It reads their mirror in the search database, and returns the entries to write.
+//! It reads their working copy (see `mirror`), and returns the entries to write.
 //! `commands::batches` applies the changes that are commands. A deletion from the history is
 //! written with its outcome.
 

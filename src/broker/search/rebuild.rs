@@ -61,7 +61,7 @@ async fn rebuild<P: Processor>(
     let _lookups = search.lookups.drain().await.ok_or(STOPPING)?;
     let _searches = search.searches.drain().await.ok_or(STOPPING)?;
     let (done, replaced) = oneshot::channel();
-    search.send(Task::Rebuild(writes, done));
+    search.feed.send(Task::Rebuild(writes, done));
     let mut readers = replaced.await.map_err(|_| STOPPING)??;
     search.searches.refill(readers.split_off(FOR_LOOKUPS));
     search.lookups.refill(readers);

@@ -29,7 +29,7 @@ const OF_ELEMENTS: [(&str, &str); 13] = [
 pub fn clear(database: &Connection) -> Written {
     let names = ALL.into_iter().map(|table| table.name).chain(AUXILIARY.map(|(name, _)| name));
     let names = names.chain(["partitions", "told"]);
-    let all: String = names.map(|name| format!("DELETE FROM \"{name}\"; ")).collect();
+    let all: String = names.map(|name| format!("DELETE FROM main.\"{name}\"; ")).collect();
     database.execute_batch(&all)
 }
 

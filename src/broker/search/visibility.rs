@@ -9,7 +9,7 @@ use rusqlite::{Connection, OptionalExtension as _};
 use serde_json::json;
 
 use super::columns::Table;
-use super::tables::{ALL, AUXILIARY, BATCH_OPERATIONS};
+use super::tables::{ALL, AUXILIARY};
 use beegate_engine::{Access, Permission};
 use beegate_model::{Key, Tenants};
 
@@ -44,10 +44,10 @@ pub enum Hidden {
 /// Whether a batch operation is within the tenants of a caller.
 pub fn shows_batch(database: &Connection, access: &Access, key: Key) -> rusqlite::Result<bool> {
     let visible = Visible::new(access, RowFilter::Everything);
-    let Some(condition) = visible.by_tenant(&BATCH_OPERATIONS) else { return Ok(true) };
-    let sql = format!(
-        "SELECT 1 FROM \"batch-operations\" own WHERE batchOperationKey = ? AND {condition}"
-    );
+    let Some(tenants) = visible.tenants() else { return Ok(true) };
+    let condition = visible.batch_condition(&tenants);
+    let sql =
+        format!("SELECT 1 FROM \"batch-operations\" o WHERE batchOperationKey = ? AND {condition}");
     database.prepare(&sql)?.exists([key.0])
 }
 
@@ -172,19 +172,22 @@ impl Visible {
             "tenants" | "members" if self.access.grants.is_some() => return None,
             "members" => format!("ownerType <> 'TENANT' OR ownerId IN {tenants}"),
             "cluster-variables" => format!("tenantId IS NULL OR {own}"),
-            "batch-operations" | "batch-operation-items" => self.batches(&tenants),
+            "batch-operations" | "batch-operation-items" => format!(
+                "(SELECT {} FROM main.\"batch-operations\" o \
+                 WHERE o.batchOperationKey = own.batchOperationKey)",
+                self.batch_condition(&tenants)
+            ),
             _ if has(table, "tenantId") => own,
             _ if has(table, "processInstanceKey") => of_instances(&own),
             _ => return None,
         })
     }
 
-    /// A batch operation needs all its tenants. One that has none recorded is its creator's.
-    fn batches(&self, tenants: &str) -> String {
+    /// The batch operation `o` needs all its tenants. One that has none recorded is its creator's.
+    fn batch_condition(&self, tenants: &str) -> String {
         format!(
-            "(SELECT iif(o.tenantIds IS NULL, o.actorId IN {}, NOT EXISTS (SELECT 1 FROM \
-             json_each(o.tenantIds) e WHERE e.value NOT IN {tenants})) \
-             FROM main.\"batch-operations\" o WHERE o.batchOperationKey = own.batchOperationKey)",
+            "iif(o.tenantIds IS NULL, o.actorId IN {}, NOT EXISTS (SELECT 1 FROM \
+             json_each(o.tenantIds) e WHERE e.value NOT IN {tenants}))",
             one_of(self.access.name.as_deref().as_slice())
         )
     }

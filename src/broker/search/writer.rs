@@ -53,6 +53,8 @@ pub enum Write {
     Position(PartitionId, u64),
     /// Mirrors changes to the metadata.
     Entries(Arc<[Entry]>),
+    /// Applies changes of batch operations to the working copy of their tables.
+    Progress(Arc<[Entry]>),
     /// Replaces the mirror of the metadata.
     AllEntries(Vec<Entry>),
     /// Deletes everything.
@@ -77,10 +79,22 @@ pub enum Task {
     Commit(oneshot::Sender<Result<(), String>>),
     /// Reports when the earlier changes would survive a crash of the machine.
     Sync(oneshot::Sender<()>),
+    /// Runs a short query at once, on the only connection that has the working copy.
+    Query(Box<dyn FnOnce(&Connection) + Send>),
     /// Replaces a damaged file, and returns the connections for queries.
     Rebuild(Vec<Write>, oneshot::Sender<Result<Vec<Connection>, String>>),
     /// Commits and exits.
     Stop,
+}
+
+impl Task {
+    /// The records of its change.
+    pub fn records(&self) -> &[Record] {
+        match self {
+            Self::Write(write) => write.records(),
+            _ => &[],
+        }
+    }
 }
 
 /// The state that the writer shares with the broker.
@@ -195,6 +209,7 @@ impl Writer {
             Task::Rebuild(writes, done) => drop(done.send(self.rebuild(writes))),
             Task::Commit(done) => self.commits.push(done),
             Task::Sync(done) => self.syncs.push(done),
+            Task::Query(query) => query(&self.database),
             Task::Stop => self.is_stopping = true,
         }
     }
@@ -357,6 +372,8 @@ fn apply(
 ) -> rusqlite::Result<()> {
     let index = |all: &[_]| mode.write(all, |some| records::write(database, some, release));
     let put = |entries: &[Entry]| entries.iter().try_for_each(|one| mirror::write(database, one));
+    let put_progress =
+        |entries: &[Entry]| entries.iter().try_for_each(|it| mirror::write_progress(database, it));
     let mut run: Vec<(PartitionId, &Record)> = Vec::new();
     for write in batch {
         if !matches!(write, Write::Records(..) | Write::Position(..)) {
@@ -366,11 +383,16 @@ fn apply(
             Write::Records(partition, all) => run.extend(all.iter().map(|one| (*partition, one))),
             Write::Position(..) => {}
             Write::Entries(entries) => mode.write(entries, put)?,
+            Write::Progress(entries) => mode.write(entries, put_progress)?,
             Write::AllEntries(entries) => {
                 mirror::clear(database)?;
                 mode.write(entries, put)?;
+                mode.write(entries, put_progress)?;
             }
-            Write::Clear => retention::clear(database)?,
+            Write::Clear => {
+                retention::clear(database)?;
+                mirror::clear(database)?;
+            }
         }
     }
     index(&run)
@@ -386,7 +408,7 @@ fn write_positions(database: &Connection, batch: &[Write]) -> rusqlite::Result<(
             }
             Write::Position(partition, position) => drop(positions.insert(*partition, *position)),
             Write::Clear => positions.clear(),
-            Write::Entries(_) | Write::AllEntries(_) => {}
+            Write::Entries(_) | Write::Progress(_) | Write::AllEntries(_) => {}
         }
     }
     for (partition, position) in positions {

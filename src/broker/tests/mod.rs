@@ -12,6 +12,7 @@ mod exports;
 mod extensions;
 mod formats;
 mod groups;
+mod lag;
 mod limits;
 mod members;
 mod migration;

@@ -31,6 +31,15 @@ pub struct ClockStatus {
     pub pinned_at: Option<i64>,
 }
 
+#[derive(Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SearchStatus {
+    /// Whether a search shows every command that was acknowledged before it.
+    pub is_current: bool,
+    /// `broker.search_lag`. While exporting is paused, changes wait longer.
+    pub lag_millis: u64,
+}
+
 /// An element instance or, with the type PROCESS, a process instance.
 #[derive(Debug, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

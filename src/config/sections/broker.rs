@@ -1,8 +1,9 @@
 //! `[broker]`: the embedded broker.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::authentication::User;
 use crate::id_pattern::IdPattern;
@@ -26,6 +27,8 @@ pub struct Broker {
     pub finished_instances: u32,
     #[serde(with = "value::size")]
     pub finished_size: usize,
+    #[serde(serialize_with = "value::duration::serialize", deserialize_with = "search_lag")]
+    pub search_lag: Duration,
     #[serde(with = "value::size")]
     pub variables_size: usize,
     pub expression_steps: usize,
@@ -50,6 +53,14 @@ pub struct Broker {
     pub host: String,
     pub command_port: u16,
     pub internal_port: u16,
+}
+
+fn search_lag<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+    let lag = value::duration::deserialize(from)?;
+    if lag > Duration::from_mins(5) {
+        return Err(de::Error::custom("the limit is 5m; for a longer lag, pause exporting"));
+    }
+    Ok(lag)
 }
 
 /// What the embedded broker must know about the callers of its gateway.

@@ -249,7 +249,7 @@ static EXEMPT: &[(&str, &[&str])] = &[
     ("It describes the gateway or the cluster", &[
         "GET /v2/topology", "GET /v1/topology", "rpc Topology", "GET /v2/license", "GET /v2/status",
         "GET /cluster/gateways", "GET /v2/openapi.json", "GET /v2/system/configuration",
-        "GET /v2/clock/status", "GET /cluster/v2/status",
+        "GET /v2/clock/status", "GET /v2/searches/status", "GET /cluster/v2/status",
         "POST /v2/job-types/status",
     ]),
     ("It converts the request and reads nothing", &["POST /page/markdown", "POST /page/spellings"]),

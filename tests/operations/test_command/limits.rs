@@ -14,6 +14,7 @@ async fn a_caller_from_outside_learns_why_it_may_not_control_the_broker() {
         "POST /actuator/cluster/purge",
         "POST /actuator/clock/add",
         "GET /actuator/idle",
+        "POST /actuator/searches/catch-up",
         "GET /actuator/cluster",
         "GET /actuator/cluster/changes/1",
     ] {

@@ -135,6 +135,7 @@ pub(in crate::http) static ENDPOINTS: &[Endpoint] = &[
     read(Method::POST, "/v2/variable-changes/search"),
     read(Method::POST, "/v2/timers/search"),
     read(Method::GET, "/v2/clock/status"),
+    read(Method::GET, "/v2/searches/status"),
     read(Method::POST, "/v2/secrets/list"),
     read(Method::POST, "/v2/secrets/resolve"),
     change(Method::POST, "/v2/process-instances/cancellation"),

@@ -36,6 +36,11 @@ pub fn clock(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
     Box::pin(ready(Ok(ApiResponse::Json(json!(status)))))
 }
 
+/// Whether the searches lag.
+pub fn searches(backend: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
+    Box::pin(ready(Ok(ApiResponse::Json(json!(backend.search.feed.status())))))
+}
+
 /// The response about a document to a caller who has the route's permission.
 pub fn no_document(_: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
     Box::pin(ready(Err(ApiError::NotFound("There is no such document".to_owned()))))

@@ -15,7 +15,7 @@ use crate::search::{explain, job_statistics, members, statistics, waits};
 use beegate_rest_model::explanation::{ExplainedDecision, Explanation, SeenVariable};
 use beegate_rest_model::items::Items;
 use beegate_rest_model::schema;
-use beegate_rest_model::tree::{ClockStatus, Tree};
+use beegate_rest_model::tree::{ClockStatus, SearchStatus, Tree};
 
 fn text() -> Json {
     value(Kind::Text)
@@ -147,6 +147,11 @@ pub fn tree(operation: &mut Operation<'_>) {
 /// The status of the clock.
 pub fn clock(operation: &mut Operation<'_>) {
     operation.responds("Find out whether the clock is stopped.", schema::<ClockStatus>());
+}
+
+/// The status of the searches.
+pub fn searches(operation: &mut Operation<'_>) {
+    operation.responds("Find out whether the searches lag.", schema::<SearchStatus>());
 }
 
 /// An instance as a test case.

@@ -89,8 +89,14 @@ async fn without_a_temporary_directory_the_database_is_in_memory() {
     for parent in [dir.path().to_owned(), dir.path().join("missing")] {
         let database = Database::temporary(&parent);
         let metadata = crate::metadata::Metadata::new(None, &[]);
-        fixture.search =
-            Search::start(database.unwrap(), keep(10), metadata, Default::default()).unwrap();
+        fixture.search = Search::start(
+            database.unwrap(),
+            keep(10),
+            Lag::default(),
+            metadata,
+            Default::default(),
+        )
+        .unwrap();
         fixture.create("o-1");
         assert_eq!(fixture.items("process-instances/search", json!({})).await.len(), 1);
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0, "a kill would leave files");
@@ -106,7 +112,8 @@ async fn in_memory_a_query_waits_for_the_writer_and_never_finds_the_database_loc
         reader.busy_timeout(std::time::Duration::ZERO).unwrap();
     }
     let metadata = crate::metadata::Metadata::new(None, &[]);
-    fixture.search = Search::start(database, keep(10), metadata, Default::default()).unwrap();
+    fixture.search =
+        Search::start(database, keep(10), Lag::default(), metadata, Default::default()).unwrap();
     let count = |database: &mut Connection| {
         database.query_row("SELECT count(*) FROM jobs", [], |row| row.get::<_, i64>(0))
     };

@@ -196,14 +196,15 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
     let database = Database::temporary(&dir.path().join("missing")).unwrap();
     let turns = database.turns.clone().unwrap();
     let metadata = crate::metadata::Metadata::new(None, &[]);
-    let search = Search::start(database, keep(10), metadata, Default::default()).unwrap();
+    let search =
+        Search::start(database, keep(10), Lag::default(), metadata, Default::default()).unwrap();
     let sinks = Sinks {
         exporters: Default::default(),
         subscribers: Default::default(),
         incident_subscribers: Default::default(),
         search: Some(Arc::new(search)),
         has_closed_search: false,
-        limits: Limits { search_lag: 20, ..Limits::default() },
+        limits: Limits { unindexed: 20, ..Limits::default() },
         warned: Default::default(),
     };
     let reading = turns.read().await;
