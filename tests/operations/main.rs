@@ -34,6 +34,7 @@ mod reload;
 mod repairs;
 mod requests;
 mod saved_keys;
+mod search_lag;
 mod security;
 mod selection;
 mod settings;

@@ -317,8 +317,15 @@ impl Arguments {
             Some(Task::Test(test)) => test.camunda.clone(),
             _ => None,
         };
+        let search_lag = match &self.task {
+            Some(Task::Dev(dev)) => dev.search_lag.clone(),
+            #[cfg(feature = "broker")]
+            Some(Task::Test(test)) => test.search_lag.clone(),
+            _ => None,
+        };
         let short = [
             ("broker.camunda_version", camunda),
+            ("broker.search_lag", search_lag),
             ("broker.partitions", self.dev().and_then(|dev| dev.partitions).map(|n| n.to_string())),
             ("broker.data", self.data.clone()),
             ("broker.seed", self.dev().and_then(|dev| dev.seed.clone()).or(self.seed.clone())),

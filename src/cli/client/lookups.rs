@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::gateway::{Client, NEEDS_8_8};
-use crate::error::CallError;
+use crate::error::{CallError, optional};
 use crate::output::warn;
 use beegate_config::DevCluster;
 use beegate_model::UtcTime;
@@ -18,7 +18,7 @@ use beegate_operations::{INSTANCES_MAX, ITEMS_MAX, Rest as _, if_served};
 use beegate_rest_model::explanation::ExpressionResult;
 use beegate_rest_model::items::{Instance, Items, PublishedMessage};
 use beegate_rest_model::job_status::{JobTypeStatus, JobTypes};
-use beegate_rest_model::tree::{Tree, WaitKind};
+use beegate_rest_model::tree::{SearchStatus, Tree, WaitKind};
 use beegate_rest_model::{Key, WithRaw, object};
 
 /// Maximum number of job types in one request for their status.
@@ -63,14 +63,35 @@ impl Client {
         Ok(problem.filter(|it| is_refused && it.detail.contains("secondary storage")))
     }
 
-    /// Whether the searches are a cluster's. Only the embedded broker lists messages, and its
-    /// searches show every command that it has acknowledged.
+    /// Whether the searches may lack a command that was acknowledged. A cluster's always may. Only
+    /// the embedded broker lists messages, and it says whether it holds changes back.
     pub(crate) async fn searches_lag(&self) -> bool {
         let probe = self.first::<PublishedMessage>(json!({"messageKey": Key(0)})).await;
-        matches!(if_served(probe), Ok(None))
+        match if_served(probe) {
+            Ok(None) => true,
+            Ok(Some(_)) => self.embedded_lag().await.is_some(),
+            Err(_) => false,
+        }
     }
 
-    /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.
+    /// The least lag of an embedded broker's searches, if it states that they are not current.
+    pub(crate) async fn embedded_lag(&self) -> Option<Duration> {
+        let status = self.get("searches/status").await;
+        let status: SearchStatus = optional(status, "cannot check whether the searches lag")?;
+        (!status.is_current).then(|| Duration::from_millis(status.lag_millis))
+    }
+
+    /// Adds to the 404 of a lookup that lag may be its cause, unless the searches are current.
+    pub(crate) async fn mention_lag(&self, mut error: CallError) -> CallError {
+        if let CallError::Status { status: StatusCode::NOT_FOUND, detail, .. } = &mut error
+            && self.searches_lag().await
+        {
+            detail.push_str("\nsearches may lag, so if it is new, try again later");
+        }
+        error
+    }
+
+    /// Repeats a lookup while the lag of searches may be the reason why it lacks something.
     pub(crate) async fn after_export<T>(
         &self,
         lookup: impl AsyncFn() -> T,
@@ -98,7 +119,10 @@ impl Client {
             }
             found
         };
-        self.after_export(lookup, is_unknown).await
+        match self.after_export(lookup, is_unknown).await {
+            Err(error) => Err(self.mention_lag(error).await),
+            found => found,
+        }
     }
 
     /// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.

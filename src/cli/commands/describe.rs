@@ -10,7 +10,7 @@ use super::listing::report_omitted;
 use crate::client::{Client, not_ended, open_tasks};
 use crate::error::CallError;
 use crate::output::{
-    attempts, cell, explanation, json_line, print, print_json, shortened, table, tree,
+    attempts, cell, explanation, json_line, print, print_json, shortened, table, tree, warn,
 };
 use beegate_operations::attempts::add_times;
 use beegate_operations::tree::{Searcher, open_incidents};
@@ -61,6 +61,9 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
     let instance = client.find_instance(key).await?;
     let explanation: Option<WithRaw<Explanation>> =
         if_served(client.get(&format!("process-instances/{key}/explanation")).await)?;
+    if explanation.is_some() && client.embedded_lag().await.is_some() {
+        warn("the searches lag, so the latest changes may be missing");
+    }
     if !client.json {
         print(text(client, &instance, explanation.map(|whole| whole.known)).await?);
         return Ok(ExitCode::SUCCESS);

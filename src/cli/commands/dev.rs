@@ -48,6 +48,10 @@ pub struct DevArguments {
     #[arg(long, value_name = "N")]
     pub(crate) partitions: Option<u16>,
 
+    /// Lets searches lag, as on a cluster; short for `--set broker.search_lag=DURATION`.
+    #[arg(long, value_name = "DURATION")]
+    pub(crate) search_lag: Option<String>,
+
     /// Runs a cluster with this many brokers, each in its own process. See `beegate fault`.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=40))]
     pub(crate) brokers: Option<u16>,
@@ -239,6 +243,7 @@ impl DevArguments {
             ("Monitoring", monitoring.map(|monitoring| format!("{monitoring}/actuator"))),
             ("Admin", admin),
             ("Data", Some(data)),
+            ("Searches", search_lag(config)),
             ("Clock", stopped_clock),
             ("Watching", Some(printable(&watched.join(", "))).filter(|list| !list.is_empty())),
         ];
@@ -250,6 +255,12 @@ impl DevArguments {
             self.advice()
         )
     }
+}
+
+/// Such as "lag by 2s", if the searches do.
+pub(crate) fn search_lag(config: &Config) -> Option<String> {
+    let lag = config.broker.search_lag;
+    (!lag.is_zero()).then(|| format!("lag by {lag:?}"))
 }
 
 /// Refuses a configuration that connects to a cluster.

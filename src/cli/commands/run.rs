@@ -228,9 +228,30 @@ pub(crate) async fn start(
     }
 }
 
+/// Waits until the searches show a new instance.
+async fn await_export(client: &Client, key: Key, limit: Option<Duration>) -> Result<(), CallError> {
+    let began = Instant::now();
+    let mut limit = limit;
+    loop {
+        let error = match client.instance(key).await {
+            Err(error) if error.is_not_found() => error,
+            found => return found.map(drop),
+        };
+        if limit.is_none() {
+            limit = Some(PROPAGATION + client.embedded_lag().await.unwrap_or_default());
+        }
+        if limit.is_some_and(|limit| began.elapsed() >= limit) {
+            return Err(client.mention_lag(error).await);
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
 /// Prints an instance's progress.
 async fn follow(client: &Client, key: Key, limit: Option<Duration>) -> Result<Outcome, CallError> {
     let began = Instant::now();
+    // Until then, the embedded broker's tree gets 404 like a cluster's.
+    await_export(client, key, limit).await?;
     let mut progress = Progress::default();
     let mut cluster: Option<Searcher<'_, Client>> = None;
     loop {

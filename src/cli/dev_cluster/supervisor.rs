@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use super::cluster::{Cluster, ClusterError};
 use super::messages::{Fault, Status, control_address};
-use crate::commands::dev::{DevArguments, Urls};
+use crate::commands::dev::{DevArguments, Urls, search_lag};
 use crate::error::{BAD_CONFIGURATION, execute};
 use crate::output::{json_line, print, printable, warn};
 use beegate_config::{Config, Loaded};
@@ -128,6 +128,7 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
         Some(notice) => format!("Clock     {notice}\n"),
         None => String::new(),
     };
+    let searches = search_lag(config).map_or_default(|lag| format!("Searches  {lag}\n"));
     // Broker 0 also deploys the watched files.
     let victim = usize::from(status.brokers.len() > 1);
     let limit = match status.brokers.len() {
@@ -139,7 +140,7 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
          Live map  {map}\n\
          Faults    beegate fault kill broker {victim}\n\
          Data      {data}\n\
-         {clock}\n\
+         {searches}{clock}\n\
          {limit}",
         status.tables()
     )

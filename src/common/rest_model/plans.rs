@@ -93,6 +93,13 @@ pub struct RerunPlan {
     pub tags: Vec<String>,
 }
 
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+pub struct ResolutionOptions {
+    /// Whether to give lagging searches a few seconds to show the result.
+    #[serde(default)]
+    pub waits: bool,
+}
+
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Resolution {

@@ -52,6 +52,7 @@ pub(super) fn generate(base_path: &str) -> Json {
         ("Answer", schema::<plans::Answer>()),
         ("AnswerOutcome", schema::<plans::AnswerOutcome>()),
         ("RerunPlan", schema::<plans::RerunPlan>()),
+        ("ResolutionOptions", schema::<plans::ResolutionOptions>()),
         ("ResolutionOutcome", schema::<plans::Resolution>()),
     ] {
         // The generator for Python drops variants that have no name of their own.

@@ -1,9 +1,12 @@
 //! Runs the operations that the page shares with the commands. Their calls are those of the page's
 //! user, with that user's permissions and tenants.
 
+use std::time::Duration;
+
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde_json::{Value, from_slice, json};
+use tokio::time::{Instant, sleep};
 
 use super::super::endpoint::PageAction;
 use super::super::internal::{Api, Outcome};
@@ -13,9 +16,14 @@ use super::retrying::Retrying;
 use beegate_operations::incidents::Check;
 use beegate_operations::tree::Searcher;
 use beegate_operations::{Rest as _, attempts, incidents, is_outage, plans, stand_in};
-use beegate_rest_model::plans::{Resolution, TreeOptions};
+use beegate_rest_model::plans::{Resolution, ResolutionOptions, TreeOptions};
 use beegate_rest_model::{Key, Object};
 use beegate_runtime::clock::wall;
+
+/// How long lagging searches get to show what became of a resolved incident, and the pause between
+/// two lookups. The page gives up a request after 15 s.
+const CHECK_WAIT: Duration = Duration::from_secs(4);
+const CHECK_PAUSE: Duration = Duration::from_millis(500);
 
 /// Responds with the result, or with the error of the call that failed.
 pub(in crate::http) async fn respond(
@@ -61,13 +69,23 @@ async fn run(
             ok.json(stand_in::answer(api, &job, &answer).await?)
         }
         PageAction::Resolve => {
+            let ResolutionOptions { waits } = match body {
+                [] => ResolutionOptions::default(),
+                body => from_slice(body).map_err(invalid)?,
+            };
+            let deadline = Instant::now() + CHECK_WAIT;
             let incident = api.get(&format!("incidents/{key}")).await.map_err(before_commands)?;
             // The first call has used up quota, which starting again would waste.
             let api = &Retrying::new(api);
             let retries =
                 incidents::new_retries(api, &incident, None).await.map_err(before_commands)?;
             incidents::send_commands(api, &incident, retries).await?;
-            ok.json(match incidents::check(api, &incident).await {
+            let mut check = incidents::check(api, &incident).await;
+            while waits && matches!(check, Ok(Check::NotYetKnown)) && Instant::now() < deadline {
+                sleep(CHECK_PAUSE).await;
+                check = incidents::check(api, &incident).await;
+            }
+            ok.json(match check {
                 Ok(Check::Gone) => Resolution { recurrence: None, is_unchecked: false },
                 Ok(Check::Recurred(next)) => {
                     Resolution { recurrence: Some(next.error_message), is_unchecked: false }

@@ -143,10 +143,10 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         Handler::Page(PageAction::PlanRerun),
         doc("planRerun", "Get the newest version, and the variables that an instance started with.")
             .tag("page").returns("RerunPlan")),
-    extra(Method::POST, "/page/incidents/{incidentKey}/resolution", Body::None,
+    extra(Method::POST, "/page/incidents/{incidentKey}/resolution", Body::Optional,
         Handler::Page(PageAction::Resolve),
         doc("retryIncident", "Resolve an incident, and give its job a retry if it has none.")
-            .tag("page").returns("ResolutionOutcome")),
+            .tag("page").takes("ResolutionOptions").returns("ResolutionOutcome")),
     extra(Method::POST, "/page/jobs/{jobKey}/answer", Body::Required,
         Handler::Page(PageAction::Answer),
         doc("answerJob", "End a job in place of its connector or agent.")

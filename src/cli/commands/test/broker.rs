@@ -10,6 +10,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 
 use crate::client::Client;
+use crate::commands::dev::search_lag;
 use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::{Config, Loader, Preset};
@@ -33,6 +34,8 @@ pub(super) struct Broker {
     pub(super) addresses: Addresses,
     /// The sources of its configuration.
     pub(super) loader: Loader,
+    /// The configured lag in words, even if it does not apply.
+    pub(super) search_lag: Option<String>,
     _process: Process,
 }
 
@@ -76,8 +79,9 @@ impl Drop for Process {
 }
 
 impl Broker {
-    /// Starts a broker with one partition, like Camunda's container.
-    pub(super) fn start(loader: &Loader) -> Result<Self, CallError> {
+    /// Starts a broker with one partition, like Camunda's container. `broker.search_lag` applies
+    /// only if it `may_lag`.
+    pub(super) fn start(loader: &Loader, may_lag: bool) -> Result<Self, CallError> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["dev", "--ephemeral", "--set", "broker.partitions=1"]);
         command.args(["--set", "slow_log.log=false"]);
@@ -97,6 +101,9 @@ impl Broker {
                 command.arg("--set").arg(format!("{key}={value}"));
             }
         }
+        if !may_lag {
+            command.args(["--set", "broker.search_lag=0s"]);
+        }
         // In a group of its own it outlives Ctrl-C, so that it can still be asked what happened.
         os::detach(&mut command).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = Process(command.spawn()?);
@@ -113,7 +120,11 @@ impl Broker {
         // With this preset, as in `dev`, Spring's files and variables are left to the workers.
         let fixed = vec![("broker.enabled", "true".to_owned())];
         let loader = Loader { preset: Preset { fixed, ..Preset::default() }, ..loader.clone() };
-        Ok(Self { client, addresses, loader, _process: process })
+        let mut as_broker = loader.clone();
+        as_broker.preset.is_ephemeral = true;
+        let loaded = as_broker.load_for_client().map_err(CallError::Configuration)?;
+        let search_lag = search_lag(&loaded.config);
+        Ok(Self { client, addresses, loader, search_lag, _process: process })
     }
 
     /// The Camunda release that it announces.
@@ -172,6 +183,11 @@ impl Broker {
         self.control(Method::POST, "clock/pin", Some(&json!({"epochMilli": time})))
             .await
             .map(|IgnoredAny| ())
+    }
+
+    /// Lets the searches show what a lag or a pause still holds back.
+    pub(super) async fn catch_up(&self) -> Result<(), CallError> {
+        self.control(Method::POST, "searches/catch-up", None).await.map(|IgnoredAny| ())
     }
 
     /// Deletes all data.

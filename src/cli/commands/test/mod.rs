@@ -97,6 +97,10 @@ pub struct TestArguments {
     #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
     pub(crate) camunda: Option<String>,
 
+    /// Lets the searches of a COMMAND lag; short for `--set broker.search_lag=DURATION`.
+    #[arg(long, value_name = "DURATION")]
+    pub(crate) search_lag: Option<String>,
+
     /// Writes the results as JUnit XML.
     #[arg(long, value_name = "FILE", conflicts_with = "command")]
     junit: Option<PathBuf>,
@@ -166,7 +170,9 @@ fn start(arguments: &TestArguments, loader: &Loader) -> Result<(Broker, Project)
         // The broker would look in the working directory, which may be another project's.
         loader.file = Some(NULL_DEVICE.into());
     }
-    Ok((Broker::start(&loader)?, project))
+    // The assertions of JSON cases read the searches once, and trust them.
+    let may_lag = !arguments.command.is_empty();
+    Ok((Broker::start(&loader, may_lag)?, project))
 }
 
 async fn run_command(
@@ -175,7 +181,9 @@ async fn run_command(
     project: &Project,
 ) -> Result<ExitCode, CallError> {
     let (code, observer) = command::run(broker, project, &arguments.command).await?;
+    let lag = broker.search_lag.as_ref().map(|lag| format!("with searches that {lag}"));
     if broker.needs_credentials().await {
+        lag.into_iter().for_each(|lag| print(format!("tested {lag}")));
         warn(format!("no coverage and no check of the models: {NO_CREDENTIALS}"));
         observer.warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
         let needs_coverage = arguments.min_coverage.is_some_and(|minimum| minimum > 0.0);
@@ -184,7 +192,8 @@ async fn run_command(
     }
     let coverage = observer.hits.coverage();
     print(coverage.text());
-    print(format!("tested for Camunda {}", broker.release().await?));
+    let lag = lag.map_or_default(|lag| format!(", {lag}"));
+    print(format!("tested for Camunda {}{lag}", broker.release().await?));
     if project.models.is_empty() {
         warn(format!(
             "no coverage: no model is in {}; name their folder before `--`",
@@ -298,6 +307,9 @@ async fn run_cases(
         print(format!(
             "\n{passed} passed, {failed} failed{count} in {seconds:.2} s, for Camunda {release}"
         ));
+        if let Some(lag) = &broker.search_lag {
+            print(format!("searches {lag} only for a command after `--`, not for JSON cases"));
+        }
     }
     if let Some(file) = &arguments.junit {
         write(file, &report::junit(&outcomes, &warnings))?;

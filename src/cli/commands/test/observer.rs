@@ -52,6 +52,7 @@ impl<'a> Observer<'a> {
         if broker.needs_credentials().await {
             return Ok(());
         }
+        broker.catch_up().await?;
         self.hits.collect(broker).await?;
         self.warnings.extend(warnings::of_gateways(broker).await?);
         let lines = diagnosis::describe(broker, Extent::Open, None).await?;

@@ -14,10 +14,11 @@ export const verbOf = ({ jobKey }) => (jobKey ? 'Retry' : 'Resolve');
 /**
  * Resolves an incident. After a refusal it starts again, which is safe because the resolution is its last change.
  * @param {{ incidentKey: string }} incident
+ * @param {boolean} [waits] Whether lagging searches get a few seconds to show if it came back.
  * @returns {Promise<{ recurrence: string | null, isUnchecked?: boolean }>}
  */
-export const resolveIncident = ({ incidentKey }) =>
-  withBackoff(() => send('POST', `${OPERATIONS}/incidents/${incidentKey}/resolution`));
+export const resolveIncident = ({ incidentKey }, waits = false) =>
+  withBackoff(() => send('POST', `${OPERATIONS}/incidents/${incidentKey}/resolution`, { waits }));
 
 /**
  * The line for resolved incidents of which the searches show nothing yet; empty if there are none.
@@ -50,7 +51,7 @@ export function copiesLine(names) {
 
 /** Resolves an incident. `hint` says which corrections do not reach its job. */
 export async function resolveOne(incident, hint) {
-  const { recurrence, isUnchecked } = await resolveIncident(incident);
+  const { recurrence, isUnchecked } = await resolveIncident(incident, true);
   if (recurrence !== null) return { tone: 'bad', message: `The incident occurred again: ${recurrence}` };
   const runs = incident.jobKey && !isUnchecked ? ', and the job can run again' : '';
   const caveat = isUnchecked && 'Whether it occurred again cannot be checked yet.';

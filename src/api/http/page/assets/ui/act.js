@@ -6,7 +6,7 @@ import { NO_CHANGE, isBusy, runAction, wireActions } from '../action.js';
 import { sinceShift } from '../dom.js';
 import { address, go } from './address.js';
 import { Dialog } from './dialog.js';
-import { keepFocus, reload, viewHeading } from './live.js';
+import { expectView, keepFocus, reload, viewHeading } from './live.js';
 import { retire, notice } from './notice.js';
 
 /** The milliseconds that a user needs to notice that a row has moved, and to hold back a click. */
@@ -58,6 +58,7 @@ export async function act({ control, subject, perform, showFailure, dialog }) {
   const report = (outcome) => {
     const message = address().path === began.path ? outcome.message : `${began.heading}: ${outcome.message}`;
     const link = outcome.link ?? (isLate && outcome.go && [outcome.go, 'Open']);
+    expectView(outcome.go ?? outcome.link?.[0]);
     if (outcome.go && !isLate) go(outcome.go);
     notice({ tone: outcome.tone, message, link }, isLate);
   };

@@ -8,11 +8,22 @@ import { onlyNewest } from '../newest.js';
 import { isLoginVisible, login } from '../token.js';
 
 const INTERVAL = 3000;
+/** In milliseconds: how long lagging searches get to show a new item, and the pause between two tries. */
+const [EXPECTED_WITHIN, EXPECTED_PAUSE] = [30000, 500];
 
 const newest = onlyNewest();
 let view = null;
 let section = null;
 let timer = 0;
+let expected = { fragment: '', until: 0 };
+
+/**
+ * Notes the view of an item that an action has just created. It waits instead of calling the item missing.
+ * @param {string} [fragment]
+ */
+export function expectView(fragment) {
+  if (fragment) expected = { fragment, until: performance.now() + EXPECTED_WITHIN };
+}
 
 /**
  * Switches to a view: a function that fetches and renders, given an abort signal. It returns false
@@ -43,6 +54,12 @@ async function load(signal) {
 }
 
 function loaded({ signal, began, problem, changes }) {
+  const isExpected = location.hash === expected.fragment && performance.now() < expected.until;
+  if (problem?.status === 404 && isExpected && section?.getAttribute('data-state') === 'loading') {
+    text(section.querySelector('h2'), 'Waiting for the searches…');
+    timer = setTimeout(reload, EXPECTED_PAUSE);
+    return;
+  }
   showItem(problem);
   showStatus(problem);
   if (!problem) {
@@ -78,7 +95,7 @@ function describe({ status, message }) {
   if (!status) return `The gateway is not responding (${message}).`;
   if (status !== 404) return `The gateway returned an error: ${message}`;
   return section
-    ? 'There is nothing with this key. It may have been deleted; on a cluster, recent changes can take a moment to appear.'
+    ? 'There is nothing with this key. It may have been deleted. If it is new, the searches may lag.'
     : 'There are no searches here. They need Camunda 8.8 or later.';
 }
 
