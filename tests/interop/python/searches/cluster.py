@@ -58,7 +58,8 @@ class Cluster:
         return self.relay.call("POST", path, body)
 
     def find(self, collection: str, **conditions: Any) -> list[Json]:
-        """What the broker has, whatever the relay shows."""
+        """What the broker has, which the relay then shows too."""
+        self.relay.catch_up()
         return list(self.post(f"{collection}/search", {"filter": conditions})["items"])
 
     def start(self, process: str, **variables: Any) -> str:
@@ -124,7 +125,7 @@ def cluster(name: str) -> Iterator[Cluster]:
     settings += ["workers.backlog.anonymous=true", "workers.backlog.interval=100ms"]
     with (
         gateway(*own, "rest.keys=string") as broker,
-        relay(broker.rest, release) as between,
+        relay(broker, release) as between,
         gateway(*member(broker, "front"), f"rest.reads_from={between.url}", *settings) as front,
         tempfile.TemporaryDirectory() as folder,
     ):

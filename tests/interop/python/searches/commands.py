@@ -84,6 +84,7 @@ def describes_and_finds(cluster: Cluster) -> None:
     cluster.relay.cap = 10_000
     if cluster.release.has("8.10"):
         cluster.run(f"instances suspend {key}", "is suspended")
+        cluster.relay.catch_up()
         cluster.run("instances --state suspended", key)
         cluster.run(f"instances resume {key}", "is resumed")
         cluster.run(f"evaluate order --instance {key}", "7")

@@ -1,7 +1,7 @@
 """A relay that makes the embedded broker's searches behave like those of a cluster, with the limits of each storage.
 
-New items appear late, and incidents are PENDING at first and stay open after their resolution. Other changes to an
-item appear at once. The broker must have one partition, so that its keys ascend.
+It pauses the broker's exporting, and so decides when changes appear. Incidents are PENDING at first, and
+stay open after their resolution.
 """
 
 import json
@@ -12,30 +12,17 @@ import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from launcher import TIMEOUT
+from launcher import TIMEOUT, Gateway
+from launcher import request as send
 from ports import free_port
 
 from .release import Json, Release, matching, mixes_types, scalars
 
 # Seconds from the first request that could have found an item until one does. So the first never finds it.
 LAG = 0.3
-# The field by which the items of a collection appear in order.
-KEYS = {
-    "process-definitions": "processDefinitionKey",
-    "process-instances": "processInstanceKey",
-    "element-instances": "elementInstanceKey",
-    "jobs": "jobKey",
-    "user-tasks": "userTaskKey",
-    "incidents": "incidentKey",
-    "message-subscriptions": "messageSubscriptionKey",
-    "variables": "variableKey",
-    "decision-definitions": "decisionDefinitionKey",
-    "decision-instances": "decisionEvaluationKey",
-}
 
 
 class Problem(Exception):
@@ -46,17 +33,10 @@ class Problem(Exception):
         self.detail = detail
 
 
-@dataclass(frozen=True)
-class Moment:
-    """The broker's state: its newest key, and its resolved incidents."""
-
-    key: int
-    resolved: frozenset[str]
-
-
 class Relay:
-    def __init__(self, broker: str, release: Release) -> None:
-        self.broker = broker
+    def __init__(self, broker: Gateway, release: Release) -> None:
+        self.broker = broker.rest
+        self.monitoring = broker.monitoring
         self.release = release
         self.url = ""
         # Where searches stop counting.
@@ -78,9 +58,10 @@ class Relay:
         self.resolved_of_instances = 0
         # A response shows one moment, so requests take turns.
         self.lock = threading.Lock()
-        self.updated = self.exported = Moment(0, frozenset())
-        # The moment that is being exported, and when it arrives.
-        self.next: tuple[Moment, float] | None = None
+        # The states of the incidents, as far as the background task has updated them.
+        self.incidents: dict[str, str] = {}
+        # When the next changes appear.
+        self.due: float | None = None
 
     def call(self, method: str, path: str, body: Json | None) -> Any:
         """The broker's JSON, or else its text."""
@@ -96,31 +77,30 @@ class Relay:
         except urllib.error.HTTPError as error:
             raise Problem(error.code, json.load(error)["detail"]) from None
 
-    def now(self) -> Moment:
-        # In this order, no resolution appears before the incident that has replaced it.
-        found = self.call("POST", "incidents/search", {"filter": {"state": "RESOLVED"}, "page": {"limit": 10_000}})
-        # A message without a lifetime has no effect, but takes the next key.
-        key = self.call("POST", "messages/publication", {"name": "relay", "correlationKey": ""})["messageKey"]
-        return Moment(int(key), frozenset(item["incidentKey"] for item in found["items"]))
+    def export(self) -> None:
+        send(f"{self.monitoring}/actuator/searches/catch-up", {})
+        self.due = None
+
+    def update_incidents(self) -> None:
+        if self.updates_incidents:
+            found = self.call("POST", "incidents/search", {"page": {"limit": 10_000}})
+            self.incidents = {item["incidentKey"]: item["state"] for item in found["items"]}
 
     def catch_up(self) -> None:
         """Shows everything that has happened, so that a test need not wait for it."""
         with self.lock:
-            self.exported, self.next = self.now(), None
-            if self.updates_incidents:
-                self.updated = self.exported
+            self.export()
+            self.update_incidents()
 
     def advance(self) -> None:
         if not self.lags:
-            self.updated = self.exported = self.now()
-            self.next = None
-            return
-        if self.next and time.monotonic() >= self.next[1]:
-            if self.updates_incidents:
-                self.updated = self.exported
-            self.exported, self.next = self.next[0], None
-        if not self.next:
-            self.next = (self.now(), time.monotonic() + LAG)
+            self.export()
+            self.update_incidents()
+        elif self.due is None:
+            self.due = time.monotonic() + LAG
+        elif time.monotonic() >= self.due:
+            self.update_incidents()
+            self.export()
 
     def respond(self, method: str, target: str, request: Json | None, is_forwarded: bool) -> Any:
         path = target.split("?")[0]
@@ -135,9 +115,6 @@ class Relay:
         if not self.has_storage:
             raise Problem(403, "This endpoint requires a secondary storage, but none is set.")
         self.advance()
-        if named := re.match(r"([a-z-]+)/(\d+)", path):
-            if named[1] in KEYS and int(named[2]) > self.exported.key:
-                raise Problem(404, f"Nothing with key '{named[2]}' was found")
         if pattern == "variables/search" and not self.release.has("8.9"):
             # 8.8.0 ignores `truncateValues`.
             target = path
@@ -155,11 +132,8 @@ class Relay:
             self.refused.add((pattern, "a number and a string in $in"))
             raise Problem(500, "operator does not exist: character varying = bigint")
         collection = pattern.split("/")[-2]
-        if pattern == f"{collection}/search" and collection in KEYS:
-            own = conditions.get(KEYS[collection], {})
-            own = own if isinstance(own, dict) else {"$eq": own}
-            newest = self.exported.key if self.is_permitted else 0
-            conditions[KEYS[collection]] = own | {"$lte": str(min(newest, int(own.get("$lte", newest))))}
+        if not self.is_permitted:
+            return {"items": [], "page": {"totalItems": 0, "hasMoreTotalItems": False, "endCursor": None}}
         if collection == "incidents":
             found = self.search_incidents(target, request, conditions)
         else:
@@ -178,7 +152,6 @@ class Relay:
         """Their states differ from the broker's, so the relay filters and pages them."""
         wanted = conditions.pop("state", {})
         items = self.call("POST", target, request | {"filter": conditions, "page": {"limit": 10_000}})["items"]
-        items = [item for item in items if int(item["incidentKey"]) <= self.exported.key]
         for operator, value in (wanted if isinstance(wanted, dict) else {"$eq": wanted}).items():
             is_listed = {"$eq": True, "$in": True, "$neq": False, "$notIn": False}[operator]
             items = [item for item in items if (self.state_of(item) in scalars(value)) == is_listed]
@@ -189,9 +162,7 @@ class Relay:
         return {"items": part, "page": {"totalItems": len(items), "hasMoreTotalItems": False, "endCursor": end}}
 
     def state_of(self, incident: Json) -> str:
-        if int(incident["incidentKey"]) > self.updated.key:
-            return "PENDING"
-        return "RESOLVED" if incident["incidentKey"] in self.updated.resolved else "ACTIVE"
+        return self.incidents.get(incident["incidentKey"], "PENDING")
 
     def shown(self, collection: str, item: Json) -> Json:
         if collection == "incidents":
@@ -203,8 +174,9 @@ class Relay:
 
 
 @contextmanager
-def relay(broker: str, release: Release) -> Iterator[Relay]:
-    """Serves a relay in front of the REST port at the URL `broker` until the block ends."""
+def relay(broker: Gateway, release: Release) -> Iterator[Relay]:
+    """Serves a relay in front of the REST port of `broker` until the block ends."""
+    send(f"{broker.admin}/actuator/exporting/pause", {})
     state = Relay(broker, release)
 
     class Handler(BaseHTTPRequestHandler):
