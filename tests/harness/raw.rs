@@ -81,6 +81,13 @@ pub fn get(path: &str) -> Vec<u8> {
     literals(NOT_INDEXED, &[&fixed[..], &[(":path", path)]].concat())
 }
 
+/// The headers of a POST request with JSON, encoded like [`headers`].
+pub fn post(path: &str) -> Vec<u8> {
+    let fixed = [(":method", "POST"), (":scheme", "http"), (":authority", "beegate")];
+    let own = [(":path", path), ("content-type", "application/json")];
+    literals(NOT_INDEXED, &[&fixed[..], &own].concat())
+}
+
 fn literals(indexing: u8, headers: &[(&str, &str)]) -> Vec<u8> {
     let mut out = Vec::new();
     for (name, value) in headers {

@@ -12,8 +12,8 @@ use super::abuse::{attack_on, series};
 use super::restart::{Backend, Balancer, DRAIN};
 use crate::process::Process;
 use harness::raw::{
-    CONTINUATION, END_HEADERS, END_STREAM, Ended, GOAWAY, HEADERS, PING, PREFACE, PRIORITY,
-    RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, get,
+    CONTINUATION, DATA, END_HEADERS, END_STREAM, Ended, GOAWAY, HEADERS, PING, PREFACE, PRIORITY,
+    RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, get, post, take_frames,
 };
 
 const TOPOLOGY: &str = "/v2/topology";
@@ -56,6 +56,25 @@ async fn frame_floods_close_the_connection() {
         raw.flood(|_| frame(CONTINUATION, 0, 1, &[]), 100_000).await
     })
     .await;
+}
+
+/// HAProxy makes a frame of each chunk, and a client that streams its JSON sends tiny ones.
+#[tokio::test]
+async fn a_fast_upload_in_tiny_frames_gets_its_response() {
+    let process = Process::start(&[]).await;
+    let mut raw = Raw::greeted(&process.rest).await;
+    let mut bytes = frame(HEADERS, END_HEADERS, 1, &post("/v2/signals/broadcast"));
+    bytes.extend(frame(DATA, 0, 1, b" ").repeat(150_000));
+    bytes.extend(frame(DATA, END_STREAM, 1, br#"{"signalName": "s"}"#));
+    for part in bytes.chunks(256 << 10) {
+        assert!(raw.send(part).await);
+    }
+    let mut received = Vec::new();
+    while !take_frames(&mut received).contains(&(HEADERS, 1)) {
+        let more = raw.read_some().await;
+        assert!(!more.is_empty(), "the connection was closed");
+        received.extend(more);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

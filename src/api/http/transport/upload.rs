@@ -3,17 +3,20 @@
 //! response arrives earlier.
 
 use std::cell::RefCell;
+use std::pin::Pin;
 use std::rc::Rc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use actix_web::http::{StatusCode, header};
 use actix_web::web::Payload;
 use actix_web::{FromRequest as _, HttpRequest, dev};
-use futures::{FutureExt as _, StreamExt as _, stream};
+use futures::{FutureExt as _, Stream, StreamExt as _, stream};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::super::request::body::announced_length;
+use crate::server::limits::frame_guard::TinyReads;
 
 /// How many responses may wait at once. Their callers need no credentials, and their headers stay
 /// in memory.
@@ -28,12 +31,34 @@ const EXCESS_MAX: u64 = 32 << 20;
 const FORWARDER_POLL: Duration = Duration::from_millis(10);
 
 /// The body of one request.
-pub(in crate::http) struct Upload(Rc<RefCell<Payload>>);
+pub(in crate::http) struct Upload(Rc<RefCell<Body>>);
+
+/// Tells its connection which pieces have left the buffer.
+pub(super) struct Body {
+    payload: Payload,
+    tiny_reads: Option<TinyReads>,
+}
+
+impl Stream for Body {
+    type Item = <Payload as Stream>::Item;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let polled = self.payload.poll_next_unpin(cx);
+        if let (Poll::Ready(Some(Ok(piece))), Some(reads)) = (&polled, &self.tiny_reads) {
+            reads.record(piece);
+        }
+        polled
+    }
+}
 
 impl Upload {
     /// Also returns the body for the handler, which must drop it before it waits for anything else.
-    pub(in crate::http) fn new(request: &HttpRequest, payload: Payload) -> (Self, Payload) {
-        let body = Rc::new(RefCell::new(payload));
+    pub(in crate::http) fn new(
+        request: &HttpRequest,
+        payload: Payload,
+        tiny_reads: Option<TinyReads>,
+    ) -> (Self, Payload) {
+        let body = Rc::new(RefCell::new(Body { payload, tiny_reads }));
         let upload = Self(Rc::clone(&body));
         let chunks = stream::poll_fn(move |cx| body.borrow_mut().poll_next_unpin(cx));
         let mut chunks: dev::Payload = dev::Payload::Stream { payload: Box::pin(chunks) };
@@ -42,7 +67,7 @@ impl Upload {
     }
 
     /// The rest of the body, or `None` while the handler or the forwarder still reads it.
-    pub(super) fn unread(&mut self) -> Option<&mut Payload> {
+    pub(super) fn unread(&mut self) -> Option<&mut Body> {
         Rc::get_mut(&mut self.0).map(RefCell::get_mut)
     }
 

@@ -6,7 +6,6 @@
 //! an open call, and the third strike closes the connection. Either way the count resets when the
 //! server sends headers or data, because clients then ping to estimate bandwidth.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::frames::{FrameHead, kind};
@@ -26,12 +25,11 @@ const OLD: Duration = Duration::from_secs(1);
 /// Below this length, a padded DATA frame may hold more padding than data.
 const MOSTLY_PADDING: usize = 512;
 /// Below this length, a buffered DATA frame takes several times the memory of its data.
-const TINY: usize = 64;
-/// How many tiny frames of one call count as one. A proxy sends many small bodies on one connection,
-/// and a slow client many pieces of one.
-const TINY_AS_ONE: u8 = 16;
-/// For how many calls of a connection they are counted. Each tiny frame of an older call counts fully.
-const TINY_CALLS_MAX: usize = 256;
+pub const TINY: usize = 64;
+/// How many tiny frames a connection may have that no call has read. They take about 4 MiB.
+const UNREAD_TINY_MAX: u32 = 32_000;
+/// How many further ones count as one frame.
+const TINY_AS_ONE: u32 = 16;
 
 /// The frame rates that a connection may send.
 #[derive(Clone, Debug)]
@@ -151,8 +149,7 @@ pub struct FloodWatch {
     window_updates: FrameLimit,
     others: FrameLimit,
     counts_small: bool,
-    /// By stream, the tiny frames of each unfinished upload that are not counted yet.
-    tiny: BTreeMap<u32, u8>,
+    unread_tiny: u32,
 }
 
 impl FloodWatch {
@@ -174,16 +171,13 @@ impl FloodWatch {
             window_updates: FrameLimit::new(allowance.window_updates),
             others: FrameLimit::new(allowance.others),
             counts_small: allowance.counts_small,
-            tiny: BTreeMap::new(),
+            unread_tiny: 0,
         }
     }
 
     /// Records a frame from the client, with `calls` open. Returns the limit that it exceeds, if
     /// any.
     pub fn received(&mut self, frame: FrameHead, calls: usize, now: Duration) -> Option<Reason> {
-        if frame.ends_stream() {
-            self.tiny.remove(&frame.stream);
-        }
         let (bucket, reason) = match frame.kind {
             // It uses no flow-control window, and h2 0.3, which REST uses, buffers each one.
             kind::DATA if !frame.ends_stream() && self.counts_as_empty(frame) => {
@@ -215,16 +209,27 @@ impl FloodWatch {
         if data.is_padded() {
             return data.length < MOSTLY_PADDING;
         }
-        data.length < TINY && self.count_tiny(data.stream)
+        data.length < TINY && self.count_tiny()
     }
 
     /// Records a tiny frame, and returns whether it counts.
-    fn count_tiny(&mut self, stream: u32) -> bool {
-        let count = self.tiny.entry(stream).or_default();
-        *count = (*count + 1) % TINY_AS_ONE;
-        let is_due = *count == 0;
-        let forgotten = if self.tiny.len() > TINY_CALLS_MAX { self.tiny.pop_first() } else { None };
-        is_due || forgotten.is_some_and(|(oldest, _)| oldest == stream)
+    fn count_tiny(&mut self) -> bool {
+        self.unread_tiny += 1;
+        let counts = self.unread_tiny == UNREAD_TINY_MAX + TINY_AS_ONE;
+        if counts {
+            self.unread_tiny = UNREAD_TINY_MAX;
+        }
+        counts
+    }
+
+    /// How many tiny frames are buffered, as far as they have not been counted.
+    pub fn unread_tiny(&self) -> u32 {
+        self.unread_tiny
+    }
+
+    /// Records that calls have read this many tiny frames, which therefore take no memory.
+    pub fn read_tiny(&mut self, frames: u32) {
+        self.unread_tiny = self.unread_tiny.saturating_sub(frames);
     }
 
     fn ping(&mut self, calls: usize, now: Duration) -> bool {
@@ -367,34 +372,30 @@ mod tests {
         }
     }
 
-    /// Sends DATA frames at this interval in microseconds, each with its stream, length and flags.
-    /// Returns how many pass before the close.
-    fn uploaded(every: u64, frames: impl Iterator<Item = (u32, usize, u8)>) -> Option<usize> {
+    /// Sends DATA frames of one length at this interval in microseconds, which a call reads in
+    /// batches, or never. Returns how many pass before the close.
+    fn uploaded(length: usize, every: u64, batch: Option<u32>) -> Option<u32> {
         let mut watch = FloodWatch::new(&Allowance::of_rest(&Config::defaults().abuse));
-        frames.zip(0..).position(|((stream, length, flags), n)| {
-            let data = FrameHead { length, kind: kind::DATA, flags, stream };
-            watch.received(data, 1, Duration::from_micros(n * every)).is_some()
+        let data = FrameHead { length, kind: kind::DATA, flags: 0, stream: 1 };
+        (1..200_000).find(|n: &u32| {
+            if let Some(batch) = batch.filter(|batch| n.is_multiple_of(*batch)) {
+                watch.read_tiny(batch);
+            }
+            watch.received(data, 1, Duration::from_micros(u64::from(*n) * every)).is_some()
         })
     }
 
     #[test]
-    fn a_flood_of_tiny_frames_is_ended_over_rest() {
-        let frames =
-            |calls: u32, length| (0..200_000u32).map(move |n| (2 * (n % calls) + 1, length, 0));
-        assert_eq!(uploaded(0, frames(1, 1)), Some(16_015));
-        assert_eq!(uploaded(0, frames(1, 63)), Some(16_015));
-        assert_eq!(uploaded(0, frames(1, 64)), None);
-        for calls in [2, 256, 257, 10_000] {
-            let passed = uploaded(0, frames(calls, 1)).expect("closed");
-            assert!(passed < 16_016 + 15 * calls as usize, "{passed} frames of {calls} calls");
-        }
+    fn a_flood_of_unread_tiny_frames_is_ended_over_rest() {
+        assert_eq!(uploaded(1, 0, None), Some(48_016));
+        assert_eq!(uploaded(63, 0, None), Some(48_016));
+        assert_eq!(uploaded(64, 0, None), None);
     }
 
     #[test]
-    fn a_slow_upload_and_many_small_bodies_are_no_flood() {
-        assert_eq!(uploaded(1000, std::iter::repeat_n((1, 1, 0), 200_000)), None);
-        let body = |call| std::iter::repeat_n((call, 2, 0), 15).chain([(call, 0, 1)]);
-        assert_eq!(uploaded(0, (1..40_000).step_by(2).flat_map(body)), None);
+    fn an_upload_that_is_slow_or_being_read_is_no_flood() {
+        assert_eq!(uploaded(1, 1000, None), None);
+        assert_eq!(uploaded(1, 0, Some(10_000)), None);
     }
 
     /// Opens calls and resets them after a delay. Fails with the round in which the limit is hit.

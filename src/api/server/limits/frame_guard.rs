@@ -8,13 +8,14 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
 use super::close_wait::CloseWait;
-use super::flood::FloodWatch;
+use super::flood::{FloodWatch, TINY};
 use super::frames::{FrameHead, Scanner, kind};
 use super::unsent::{SHARES, Unsent};
 use crate::server::proxies;
@@ -25,6 +26,20 @@ use beegate_metrics::connections::Reason;
 const ENHANCE_YOUR_CALM: u8 = 0x0b;
 /// The start of a TLS handshake record (RFC 8446, 5.1).
 const TLS_HELLO: &[u8] = &[0x16, 0x03];
+/// After a read with this many tiny frames, the calls get a turn to take them.
+const TINY_PER_TURN: u32 = 256;
+
+/// Counts the tiny pieces of bodies that a connection's calls have read, until its guard takes them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TinyReads(Arc<AtomicU32>);
+
+impl TinyReads {
+    pub(crate) fn record(&self, piece: &[u8]) {
+        if piece.len() < TINY {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
 
 /// An I/O wrapper that enforces frame rate limits, and the bound on unsent responses.
 #[allow(missing_debug_implementations, reason = "a closure has none")]
@@ -39,6 +54,8 @@ pub struct FrameGuard<T> {
     has_read: bool,
     on_abuse: Box<dyn FnMut(Reason) + Send>,
     resets: Option<watch::Sender<()>>,
+    tiny_reads: Option<TinyReads>,
+    should_yield: bool,
     /// Begins once our side of the connection is closed.
     close_wait: CloseWait,
 }
@@ -62,6 +79,8 @@ impl<T> FrameGuard<T> {
             has_read: false,
             on_abuse,
             resets: None,
+            tiny_reads: None,
+            should_yield: false,
             close_wait: CloseWait::default(),
         }
     }
@@ -74,6 +93,11 @@ impl<T> FrameGuard<T> {
     /// Changes when the client resets a stream, and closes with the connection.
     pub(crate) fn resets(&mut self) -> watch::Receiver<()> {
         self.resets.get_or_insert_default().subscribe()
+    }
+
+    /// Where the calls report what they have read.
+    pub(crate) fn tiny_reads(&mut self) -> TinyReads {
+        self.tiny_reads.get_or_insert_default().clone()
     }
 }
 
@@ -112,6 +136,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
         }
         let calls = self.activity.calls();
         let now = self.activity.age();
+        if let Some(TinyReads(reads)) = &self.tiny_reads {
+            self.watch.read_tiny(reads.swap(0, Ordering::Relaxed));
+        }
+        let unread_tiny = self.watch.unread_tiny();
         let mut has_advanced = false;
         self.incoming.feed(bytes, |frame: FrameHead| {
             has_advanced |= frame.kind != kind::CONTINUATION;
@@ -126,6 +154,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
                 self.violation = self.watch.received(frame, calls, now);
             }
         });
+        self.should_yield = self.watch.unread_tiny() > unread_tiny + TINY_PER_TURN;
         // Each head has its own timeout. In a burst, nearly every read ends inside another one.
         if has_advanced || !self.incoming.is_incomplete() {
             self.activity.set_incomplete(false);
@@ -172,6 +201,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for FrameGuard<T> {
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         this.check(cx)?;
+        if std::mem::take(&mut this.should_yield) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
         let before = buffer.filled().len();
         if Pin::new(&mut this.inner).poll_read(cx, buffer)?.is_pending() {
             // The timeout starts only now, so that a client is not blamed for bytes that wait unread.

@@ -15,7 +15,8 @@ fn upload(count: usize, pause: Duration) -> (Upload, Payload) {
     let chunks = chunks.then(move |chunk| sleep(pause).map(|()| Ok(chunk)));
     let mut chunks: dev::Payload = dev::Payload::Stream { payload: Box::pin(chunks) };
     let request = TestRequest::post().to_http_request();
-    Upload::new(&request, Payload::from_request(&request, &mut chunks).into_inner().unwrap())
+    let payload = Payload::from_request(&request, &mut chunks).into_inner().unwrap();
+    Upload::new(&request, payload, None)
 }
 
 /// How long a refusal waits if `rest.max_body_size` is 4 MiB.
