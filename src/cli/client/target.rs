@@ -5,7 +5,7 @@
 //! contradicts the file of `--config` is an error, because the user may mean either gateway.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::environment::{Environment, GRPC_ADDRESS, INSECURE, REST_ADDRESS, SECURE};
 use super::options::{AdminOptions, GatewayOptions, TlsOptions};
@@ -71,9 +71,15 @@ impl Endpoint {
     }
 
     fn has_host_of(&self, other: &Self) -> bool {
-        const LOCAL: [&str; 5] = ["localhost", "127.0.0.1", "[::1]", "0.0.0.0", "[::]"];
-        let [own, others] = [self, other].map(|endpoint| endpoint.host.to_ascii_lowercase());
-        own == others || (LOCAL.contains(&&*own) && LOCAL.contains(&&*others))
+        self.host.eq_ignore_ascii_case(&other.host) || (self.is_local() && other.is_local())
+    }
+
+    /// Another loopback address, such as 127.0.0.2, may have a listener of its own.
+    fn is_local(&self) -> bool {
+        match self.host.trim_matches(['[', ']']).parse::<IpAddr>().map(|ip| ip.to_canonical()) {
+            Ok(ip) => ip.is_unspecified() || ip == Ipv4Addr::LOCALHOST || ip == Ipv6Addr::LOCALHOST,
+            Err(_) => self.host.trim_end_matches('.').eq_ignore_ascii_case("localhost"),
+        }
     }
 }
 
@@ -119,6 +125,8 @@ struct Stated {
     at: Source,
     /// Whether gRPC and REST each have a specific host.
     has_host: [bool; 2],
+    /// Whether gRPC and REST each have a port or an offset.
+    has_port: [bool; 2],
 }
 
 impl Stated {
@@ -135,18 +143,34 @@ impl Stated {
         };
         let hosts = [("grpc.host", &config.grpc.host), ("rest.host", &config.rest.host)]
             .map(|(key, host)| line(key).filter(|_| !is_wildcard(host)));
-        let ports = ["port_offset", "grpc.port", "rest.port"].map(line);
+        let ports = ["grpc.port", "rest.port"].map(|key| line("port_offset").or(line(key)));
         let at = ports.into_iter().chain(hosts).flatten().next()?.clone();
-        Some(Self { at, has_host: hosts.map(|line| line.is_some()) })
+        let [has_host, has_port] = [hosts, ports].map(|lines| lines.map(|line| line.is_some()));
+        Some(Self { at, has_host, has_port })
     }
 
-    /// Whether an address is that of the listener with this index among the gRPC and REST listeners.
-    fn allows(&self, address: &Endpoint, listeners: [&Endpoint; 2], index: usize) -> bool {
+    /// Whether the address with this index belongs to the file's gateway. Both arrays have gRPC
+    /// first, and then REST.
+    fn allows(
+        &self,
+        addresses: &[Option<Endpoint>; 2],
+        listeners: [&Endpoint; 2],
+        index: usize,
+    ) -> bool {
+        let Some(address) = &addresses[index] else { return true };
+        let other = 1 - index;
         // A listener on every interface is on the machine of the other one.
-        let with_host = [index, 1 - index].into_iter().find(|index| self.has_host[*index]);
+        let is_on_its_host = match [index, other].into_iter().find(|index| self.has_host[*index]) {
+            Some(with_host) => address.has_host_of(listeners[with_host]),
+            None if self.has_port[index] => true,
+            // Every gateway has the default port, so that one tells nothing about a remote host.
+            None => {
+                let is_beside = |other: &Endpoint| address.has_host_of(other);
+                address.is_local() || addresses[other].as_ref().is_some_and(is_beside)
+            }
+        };
         // The port 0 is any free one.
-        [0, address.port].contains(&listeners[index].port)
-            && with_host.is_none_or(|index| address.has_host_of(listeners[index]))
+        is_on_its_host && [0, address.port].contains(&listeners[index].port)
     }
 }
 
@@ -186,7 +210,7 @@ impl Sources {
     pub(super) fn gateway(&self, options: &GatewayOptions) -> Result<Target, CallError> {
         let flags = [options.address.as_deref(), options.rest_address.as_deref()];
         let named = match flags {
-            [None, None] => self.variables(&options.tls)?,
+            [None, None] => self.variables(&options.tls, "--address")?,
             [grpc, rest] => [self.parse(grpc, &options.tls)?, self.parse(rest, &options.tls)?],
         };
         let [own_grpc, own_rest, _] = self.configured(&options.tls);
@@ -220,7 +244,7 @@ impl Sources {
             return Endpoint::parse(address, options.tls.is_requested());
         }
         let [own_grpc, own_rest, admin] = self.configured(&options.tls);
-        let (known, own) = match self.variables(&options.tls)? {
+        let (known, own) = match self.variables(&options.tls, "--admin-address")? {
             [Some(grpc), _] => (grpc, own_grpc),
             [None, Some(rest)] => (rest, own_rest),
             [None, None] => return Ok(admin),
@@ -237,20 +261,25 @@ impl Sources {
         )))
     }
 
-    /// The gRPC and REST addresses in the environment.
-    fn variables(&self, tls: &TlsOptions) -> Result<[Option<Endpoint>; 2], CallError> {
+    /// The gRPC and REST addresses in the environment. `option` names a gateway in their place.
+    fn variables(
+        &self,
+        tls: &TlsOptions,
+        option: &str,
+    ) -> Result<[Option<Endpoint>; 2], CallError> {
+        let variables = [GRPC_ADDRESS, REST_ADDRESS]
+            .map(|names| self.environment.find(names).filter(|_| !self.has_offset));
+        let [grpc, rest] = variables.map(|variable| self.parse(variable.map(|it| it.1), tls));
+        let addresses = [grpc?, rest?];
+        let Some(stated) = &self.stated else { return Ok(addresses) };
         let [grpc, rest, _] = self.configured(tls);
-        let mut addresses = [None, None];
-        for (index, names) in [GRPC_ADDRESS, REST_ADDRESS].into_iter().enumerate() {
-            let variable = self.environment.find(names).filter(|_| !self.has_offset);
-            let Some((name, text)) = variable else { continue };
-            addresses[index] = self.parse(Some(text), tls)?;
-            if let (Some(address), Some(stated)) = (&addresses[index], &self.stated)
-                && !stated.allows(address, [&grpc, &rest], index)
+        for index in 0..2 {
+            if let (Some((name, _)), Some(address)) = (variables[index], &addresses[index])
+                && !stated.allows(&addresses, [&grpc, &rest], index)
             {
                 return Err(CallError::Failed(format!(
                     "{name} names the gateway at {address}, but {} names another, with gRPC at \
-                     {grpc} and REST at {rest}; choose one with --address, or unset the variable",
+                     {grpc} and REST at {rest}; choose one with {option}, or unset the variable",
                     stated.at
                 )));
             }
@@ -353,6 +382,11 @@ mod tests {
             ("port_offset = 0", "ZEEBE_ADDRESS=any:26510", true),
             ("port_offset = 1\ngrpc.port = 1\nrest.port = 2", "ZEEBE_ADDRESS=any:11", false),
             ("grpc.port = 1", "CAMUNDA_REST_ADDRESS=https://production", true),
+            ("grpc.port = 1", "CAMUNDA_REST_ADDRESS=http://production:8080", true),
+            ("grpc.port = 1", "CAMUNDA_REST_ADDRESS=http://localhost:8080", false),
+            ("grpc.port = 1", "ZEEBE_ADDRESS=a:1 CAMUNDA_REST_ADDRESS=http://a:8080", false),
+            ("grpc.port = 1", "ZEEBE_ADDRESS=a:1 CAMUNDA_REST_ADDRESS=http://b:8080", true),
+            ("rest.port = 1", "ZEEBE_ADDRESS=production:26500", true),
             ("rest.port = 1", "CAMUNDA_REST_ADDRESS=http://any:1", false),
             ("grpc.port = 0", "ZEEBE_ADDRESS=any:1", false),
             ("grpc.host = 'staging'", "ZEEBE_ADDRESS=production:26500", true),
@@ -363,6 +397,8 @@ mod tests {
             ("grpc.host = 'a'\nrest.host = 'b'", "CAMUNDA_REST_ADDRESS=http://b:8080", false),
             ("grpc.host = '127.0.0.1'", "ZEEBE_ADDRESS=localhost:26500", false),
             ("grpc.host = 'localhost'", "ZEEBE_ADDRESS=[::1]:26500", false),
+            ("grpc.host = 'localhost'", "ZEEBE_ADDRESS=[0:0:0:0:0:0:0:1]:26500", false),
+            ("grpc.host = '::1'", "ZEEBE_ADDRESS=LocalHost.:26500", false),
             ("grpc.host = '127.0.0.1'", "ZEEBE_ADDRESS=127.0.0.2:26500", true),
             ("grpc.host = '::'\nrest.host = '0.0.0.0'", "ZEEBE_ADDRESS=any:1", false),
             ("admin.port = 1\nadmin.host = '127.0.0.1'", "ZEEBE_ADDRESS=any:1", false),
@@ -371,7 +407,8 @@ mod tests {
             let refused = refusals(variables, file).map(|error| error.is_some());
             assert_eq!(refused, [is_refused; 2], "{file} with {variables}");
         }
-        let [error, _] = refusals("ZEEBE_ADDRESS=production:26500", "\nport_offset = 1");
+        let [error, admin] = refusals("ZEEBE_ADDRESS=production:26500", "\nport_offset = 1");
+        assert!(admin.expect("refused").contains("choose one with --admin-address"));
         assert_eq!(
             error.expect("refused"),
             "ZEEBE_ADDRESS names the gateway at production:26500, but staging.toml:2 names another, \
