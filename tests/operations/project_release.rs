@@ -189,6 +189,17 @@ fn a_path_without_models_or_cases_chooses_only_for_files_without_settings() {
     expect(&folder, "--print-config dev --watch deploy --watch a", 0, "version = \"8.8\"");
     folder.write("other/config.toml", V8_9);
     expect(&folder, "test deploy other a", 2, "other/config.toml:2 differs from deploy/");
+    folder.write("a/config.toml", ORDERED);
+    expect(&folder, "test deploy a", 2, "deploy/config.toml:2 differs from a/config.toml");
+}
+
+#[test]
+fn a_project_that_is_only_found_makes_no_other_strict() {
+    let folder = services(&[("a", V8_10)]);
+    for (paths, is_chosen) in [(&["."][..], false), (&["a", "b"], true)] {
+        let (code, out, err) = run(beegate().current_dir(folder.path()).arg("test").args(paths));
+        assert_eq!((code, out.contains("using the release")), (0, is_chosen), "{out}{err}");
+    }
 }
 
 #[test]

@@ -147,13 +147,16 @@ pub(crate) fn find_sources(
     find_by(paths, is_of_kind, |root| {
         // The rules apply without a repository too, but not from above one.
         let is_in_git = resolved(root).ancestors().any(|folder| folder.join(".git").exists());
-        let mut sources = walker(root);
-        sources.git_ignore(true).require_git(is_in_git).parents(true);
+        let sources = |has_own_rules| {
+            let mut sources = walker(root);
+            sources.git_ignore(true).require_git(is_in_git).parents(true);
+            sources.git_exclude(has_own_rules).git_global(has_own_rules);
+            // A rule from above must not hide all of a folder that was named.
+            sources.build().flatten().any(|entry| is_file(&entry)).then_some(sources)
+        };
         let has_own_rules = is_in_git && ignored == Ignored::ByAnybody;
-        sources.git_exclude(has_own_rules).git_global(has_own_rules);
-        // A rule from above must not hide all of a folder that was named.
-        let has_files = sources.build().flatten().any(|entry| is_file(&entry));
-        if has_files { sources } else { walker(root) }
+        let with_own_rules = if has_own_rules { sources(true) } else { None };
+        with_own_rules.or_else(|| sources(false)).unwrap_or_else(|| walker(root))
     })
 }
 

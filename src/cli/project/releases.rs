@@ -54,15 +54,25 @@ impl<'a> Releases<'a> {
         files: impl IntoIterator<Item = &'p Path>,
         named: &'p [PathBuf],
     ) -> Result<ProjectRelease, ConfigError> {
-        let mut stated = self.stated(files)?;
+        let files = Vec::from_iter(files);
+        let mut stated = self.stated(files.iter().copied())?;
+        let has_unstated = stated.len() < files.len();
+        let of_named = self.stated(named.iter().map(PathBuf::as_path))?;
+        let is_named = !of_named.is_empty();
         if stated.is_empty() {
-            stated = self.stated(named.iter().map(PathBuf::as_path))?;
+            stated = of_named;
+        } else if stated.iter().all(|(_, release)| release.source == Source::Default) {
+            // The default release must not silently replace that of a named folder.
+            stated.extend(of_named.into_iter().filter(|(_, it)| it.source != Source::Default));
         }
         // The default comes first, because naming the same release would also refuse unknown fields.
         stated.sort_by_key(|(_, release)| release.source != Source::Default);
         let Some((first, chosen)) = stated.first() else { return self.of(".".as_ref()) };
         let Some((file, other)) = stated.iter().find(|(_, it)| !it.agrees_with(chosen)) else {
-            return Ok(chosen.clone());
+            // Nor does a project that was merely found refuse them for the files outside it.
+            let default = self.read(NULL_DEVICE.as_ref())?;
+            let keeps_default = has_unstated && !is_named && default.agrees_with(chosen);
+            return Ok(if keeps_default { default } else { chosen.clone() });
         };
         // `--camunda` does not replace the other settings.
         let options =

@@ -212,6 +212,9 @@ fn a_path_outside_the_working_directory_can_be_excluded() {
     assert_eq!(report(&shop, &["test", "--exclude", "../kio"]).0, 1);
     assert_eq!(report(&shop, &[".", "../kiosk/src", "--exclude", &absolute]).0, 0);
     assert_eq!(report(folder.path(), &["shop/test", "--exclude", "/kiosk"]).0, 0);
+    // As a pattern, this names a folder below the working directory, and not the one above it.
+    let (code, _, err) = run(&mut test_in(&shop, &[".", "../kiosk", "--exclude", folder.path()]));
+    assert!(code == 2 && err.contains("differ"), "{err}");
 }
 
 #[test]

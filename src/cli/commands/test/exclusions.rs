@@ -10,38 +10,44 @@ use crate::project::models::resolved;
 pub(super) struct Exclusions {
     /// All values, as the lines of a `.gitignore` in the working directory.
     patterns: Gitignore,
-    /// The absolute values and those that begin with `..`, which such a file cannot express. Each is
-    /// a line in the last real folder of its path.
+    /// The absolute values and those that begin with `..`, which such a file cannot express.
     paths: Vec<Gitignore>,
 }
 
 impl Exclusions {
     pub(super) fn new(values: &[String]) -> Result<Self, CallError> {
+        let here = std::env::current_dir()?;
         let values = values.iter().map(|value| value.trim_start_matches("./"));
         let mut paths = Vec::new();
-        for path in values.clone().filter(|value| is_path(value)).map(|it| resolved(it.as_ref())) {
-            if let Some(folder) = path.ancestors().skip(1).find(|folder| folder.is_dir())
-                && let Ok(below) = path.strip_prefix(folder)
+        for value in values.clone().map(Path::new) {
+            if (value.is_absolute() || value.starts_with(".."))
+                && let Some(line) = line_of(&resolved(value))?
+                // `/build` is also a pattern, so it must not exclude a whole checkout in `/build`.
+                && !(value.is_absolute() && lists_path(&line, &here))
             {
-                let line = format!("/{}", below.display()).replace(MAIN_SEPARATOR, "/");
-                paths.push(gitignore(&resolved(folder), [line.as_str()])?);
+                paths.push(line);
             }
         }
-        Ok(Self { patterns: gitignore(&std::env::current_dir()?, values)?, paths })
+        Ok(Self { patterns: gitignore(&here, values)?, paths })
     }
 
     pub(super) fn contains(&self, file: &Path) -> bool {
-        let is_below = |line: &Gitignore| {
-            resolved(file).strip_prefix(line.path()).is_ok_and(|below| lists(line, below))
-        };
-        lists(&self.patterns, file) || self.paths.iter().any(is_below)
+        lists(&self.patterns, file) || self.paths.iter().any(|line| lists_path(line, file))
     }
 }
 
-/// As in a `.gitignore`, `/dist` is in the working directory, if that has such an entry.
-fn is_path(value: &str) -> bool {
-    let path = Path::new(value);
-    path.starts_with("..") || (path.is_absolute() && !Path::new(&format!(".{value}")).exists())
+/// A path, which may have wildcards, as a line in its last real folder.
+fn line_of(path: &Path) -> Result<Option<Gitignore>, CallError> {
+    let Some(folder) = path.ancestors().skip(1).find(|folder| folder.is_dir()) else {
+        return Ok(None);
+    };
+    let below = path.strip_prefix(folder).expect("it is an ancestor");
+    let line = format!("/{}", below.display()).replace(MAIN_SEPARATOR, "/");
+    gitignore(&resolved(folder), [line.as_str()]).map(Some)
+}
+
+fn lists_path(line: &Gitignore, path: &Path) -> bool {
+    resolved(path).strip_prefix(line.path()).is_ok_and(|below| lists(line, below))
 }
 
 fn gitignore<'a>(
