@@ -301,6 +301,7 @@ async fn common_errors() -> Vec<(String, String)> {
     let retry_after = Duration::ZERO;
     for error in [
         GatewayError::Interrupted,
+        GatewayError::OutcomeUnknown { cause: detail.clone() },
         GatewayError::AllPartitionsFailed { attempts: Vec::new() },
         GatewayError::Overloaded { limit: Limit::InFlight, detail: detail.clone() },
         GatewayError::QuotaExceeded { quota: "quotas.client.rate", detail, retry_after },

@@ -66,7 +66,10 @@ async fn stalled_downloads_leave_descriptors_for_probes() {
     for _ in 0..LIMIT {
         statuses.push(downloads.status(get("/v2/documents/a")).await);
     }
-    assert_eq!((statuses[0], statuses[LIMIT - 1]), (200, 503));
+    // A late download may get the descriptor of something that has closed meanwhile.
+    let count = |status| statuses.iter().filter(|it| **it == status).count();
+    assert_eq!((statuses[0], count(200) + count(503)), (200, LIMIT));
+    assert!(count(503) > LIMIT / 8, "{statuses:?}");
     let response = harness::soon(harness::web::get(format!("{}/ready", dev.address("monitoring"))));
     assert_eq!(response.await.expect("responds").status(), 200);
 }
