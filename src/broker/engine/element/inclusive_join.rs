@@ -41,7 +41,11 @@ pub fn join(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) {
 }
 
 /// Whether a token can still arrive on one of these flows.
-fn can_arrive(container: &ElementInstance, join: ElementIndex, flows: &[FlowIndex]) -> bool {
+pub(super) fn can_arrive(
+    container: &ElementInstance,
+    join: ElementIndex,
+    flows: &[FlowIndex],
+) -> bool {
     if flows.is_empty() {
         return false;
     }

@@ -331,3 +331,47 @@ fn a_terminated_user_task_calls_no_canceling_listener() {
         assert_eq!(cluster.engines[0].observe().user_tasks, 0);
     }
 }
+
+/// An instance whose branch `pack` waits at the gateway `join` for the branch `bill`.
+fn waiting_at_join(kind: &str) -> (Cluster, Key) {
+    let mut cluster = Cluster::new(1);
+    let body = [
+        start("s"),
+        gateway("parallel", "fork"),
+        task("pack", "pack"),
+        task("bill", "bill"),
+        gateway(kind, "join"),
+        task("ship", "ship"),
+        flows("s>fork>pack>join>ship, fork>bill>join"),
+    ];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    let (job, _) = cluster.take(1, "pack");
+    cluster.complete(job, json!({}));
+    (cluster, instance)
+}
+
+#[test]
+fn a_token_that_is_moved_to_a_join_takes_the_waiting_one_along() {
+    for kind in ["parallel", "inclusive"] {
+        let (mut cluster, instance) = waiting_at_join(kind);
+        move_tokens(&mut cluster, instance, by_id("bill", "join"));
+        assert_eq!(cluster.active(instance), ["ship"], "{kind}");
+        let (job, _) = cluster.take(1, "ship");
+        cluster.complete(job, json!({}));
+        cluster.check_empty();
+    }
+}
+
+#[test]
+fn a_token_that_is_added_at_a_join_leaves_the_waiting_one_for_its_branch() {
+    for kind in ["parallel", "inclusive"] {
+        let (mut cluster, instance) = waiting_at_join(kind);
+        modify(&mut cluster, instance, vec![begin("join")], &[]);
+        for job_type in ["ship", "bill", "ship"] {
+            let (job, _) = cluster.take(1, job_type);
+            cluster.complete(job, json!({}));
+        }
+        cluster.check_empty();
+    }
+}
