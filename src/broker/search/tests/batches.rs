@@ -236,6 +236,7 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
     for (path, body, _) in operations() {
         for blank in [
             json!({"processInstanceKey": {"$in": []}}),
+            json!({"processInstanceKey": {"$eq": null}, "elementId": {"$eq": null}}),
             json!({"tags": [], "variables": [], "$or": [], "businessId": null}),
             json!({"$or": [{}, {"processDefinitionId": "other"}]}),
         ] {

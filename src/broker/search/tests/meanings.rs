@@ -56,6 +56,8 @@ fn an_integer_also_finds_its_form_with_a_fraction() {
     for (value, expected) in [
         (json!("350"), json!(["350", "350.0"])),
         (json!("350.0"), json!(["350.0"])),
+        (json!({"$in": ["350", "0.0"]}), json!(["350", "350.0", "0.0"])),
+        (json!({"$eq": "350.0", "$neq": null}), json!(["350.0"])),
         (json!("0"), json!(["0.0"])),
         (json!({"$notIn": ["350", "0"]}), json!(["35", "350.01"])),
     ] {
