@@ -1,8 +1,8 @@
 //! The commands that inspect, drive and repair instances.
 
 use harness::models::{
-    call_activity, flows, for_each, on_message, process_with, repeated, start_message, task,
-    triggered_start, with_name,
+    call_activity, flows, for_each, io, on_message, process_with, repeated, start, start_message,
+    task, triggered_start, with_name,
 };
 use serde_json::json;
 
@@ -219,6 +219,25 @@ fn an_instance_runs_again_with_the_variables_of_its_start_message() {
     let key = dev.first("instances", "processInstanceKey");
     dev.ok(&format!("deploy {}", folder.write("audit.bpmn", &script("audit", "year"))));
     assert_eq!(dev.json(&format!("instances rerun {key}"))["variables"]["result"], 2030);
+}
+
+#[tokio::test]
+async fn a_rerun_has_the_message_before_its_mapping_and_takes_no_other_start() {
+    let mapping = io(&[], &[("=order.id", "orderId")]);
+    let mapped = format!("<bpmn:extensionElements>{mapping}</bpmn:extensionElements>");
+    let ordered = triggered_start("ordered", &(mapped + &on_message("placed")));
+    let body = [ordered, start("s"), task("a", "a"), task("b", "b"), flows("ordered>a, s>b")];
+    let model = process_with("order", &body.concat(), &start_message("placed"));
+    let (dev, _folder) = Dev::with(&[("a.bpmn", model)]);
+    dev.ok(r#"publish placed --variables {"order":{"id":7}}"#);
+    let key = dev.first("instances", "processInstanceKey");
+
+    let plan = format!("{}/page/instances/{key}/rerun-plan", dev.address("rest"));
+    let plan = harness::web::get(plan).await.expect("responds");
+    let plan: serde_json::Value = plan.json().await.expect("JSON");
+    assert_eq!(plan["variables"], r#"{"order":{"id":7}}"#);
+    assert_has(&dev.fails(&format!("instances rerun {key}"), 2), "began at the event `ordered`");
+    assert_eq!(dev.json("instances").as_array().map(Vec::len), Some(1));
 }
 
 #[tokio::test]

@@ -236,9 +236,14 @@ pub async fn rerun<R: Rest>(
     let mut variables = rest.variables(key).await?;
     let changes = if_served(rest.all(json!({"scopeKey": key, "revision": {"$lte": 2}})).await)?;
     if let Some(changes) = &changes {
-        let start = rest.first(json!({"processInstanceKey": key, "type": "START_EVENT"})).await?;
-        let mut lost = rewind(&mut variables, changes, start.as_ref());
-        lost.retain(|name| !given.0.contains_key(name));
+        let mut lost = rewind(&mut variables, changes);
+        // The variables of a message or a signal are local to the start event, before its mappings.
+        let carried = match start_event(rest, key).await? {
+            Some(start) => rest.variables(start.element_instance_key).await?,
+            None => Object::default(),
+        };
+        lost.retain(|name| !given.0.contains_key(name) && !carried.0.contains_key(name));
+        variables.0.extend(carried.0);
         if !lost.is_empty() {
             return Err(Failure::refused(format!(
                 "the first value of {} is no longer known; pass it with \
@@ -260,12 +265,35 @@ pub async fn rerun<R: Rest>(
     })
 }
 
-/// Turns the current variables into those of the start. Returns the names for which that fails.
-fn rewind(
-    variables: &mut Object,
-    changes: &[VariableChange],
-    start: Option<&Element>,
-) -> Vec<String> {
+async fn start_event<R: Rest>(rest: &R, instance: Key) -> Result<Option<Element>, R::Error> {
+    rest.first(json!({"processInstanceKey": instance, "type": "START_EVENT"})).await
+}
+
+/// The id of the event at which an instance began, if a plain start of the `newest` version would
+/// take another path.
+pub async fn other_start<R: Rest>(
+    rest: &R,
+    instance: &Instance,
+    newest: Key,
+) -> Result<Option<String>, R::Error> {
+    let id = &instance.process_definition_id;
+    let is_triggered =
+        |it: &outline::Element| it.kind == "startEvent" && it.scope == *id && it.event.is_some();
+    let new = rest.process(newest, id).await?;
+    if !new.is_some_and(|process| process.elements.iter().any(is_triggered)) {
+        return Ok(None);
+    }
+    let Some(start) = start_event(rest, instance.process_instance_key).await? else {
+        return Ok(None);
+    };
+    let old = rest.process(start.process_definition_key, id).await?;
+    let was_triggered =
+        old.is_some_and(|it| it.element(&start.element_id).is_some_and(is_triggered));
+    Ok(was_triggered.then_some(start.element_id))
+}
+
+/// Turns the current variables into those of the creation. Returns the names for which that fails.
+fn rewind(variables: &mut Object, changes: &[VariableChange]) -> Vec<String> {
     // A value that was indexed from the log has no origin, so it may be a worker's.
     let recorded = changes
         .iter()
@@ -275,7 +303,7 @@ fn rewind(
     let mut lost = Vec::new();
     variables.0.retain(|name, value| {
         match revisions.get(&(name.clone(), 1)) {
-            Some(first) if is_set_later(first, start) => return false,
+            Some(first) if is_set_later(first) => return false,
             Some(_) if !revisions.contains_key(&(name.clone(), 2)) => {}
             Some(first) if !first.is_truncated => *value = Json::from_text(&first.value),
             _ => lost.push(name.clone()),
@@ -285,11 +313,8 @@ fn rewind(
     lost
 }
 
-/// Whether a value came neither with the creation nor with the message or signal of the start event.
-fn is_set_later(change: &VariableChange, start: Option<&Element>) -> bool {
-    match (&change.set_by_element_id, &change.set_by_command) {
-        (Some(element), _) => start.is_none_or(|start| start.element_id != *element),
-        (None, Some(command)) => !command.starts_with("CreateProcessInstance"),
-        (None, None) => false,
-    }
+/// Whether a value did not come with the creation.
+fn is_set_later(change: &VariableChange) -> bool {
+    let is_other = |command: &String| !command.starts_with("CreateProcessInstance");
+    change.set_by_element_id.is_some() || change.set_by_command.as_ref().is_some_and(is_other)
 }

@@ -37,6 +37,12 @@ pub(crate) async fn run(
     let key = arguments.instance.key(Among::AllOfTenant, client).await?;
     let instance = client.find_instance(key).await?.known;
     let plan = plans::rerun(client, &instance, given).await?;
+    if let Some(event) = plans::other_start(client, &instance, plan.process_definition_key).await? {
+        return Err(CallError::Failed(format!(
+            "instance {key} began at the event `{event}`, and a rerun would take the plain start; \
+             trigger that event again, as with `beegate publish`, or choose “Run again” on the page"
+        )));
+    }
     let mut values = variables::object(&plan.variables)?;
     let others =
         Vec::from_iter(values.0.keys().filter(|name| !given_names.contains(name)).cloned());
