@@ -74,6 +74,11 @@ impl HealthCheck {
         !self.retired.get() && self.prober.borrow_mut().check(detector, health, now)
     }
 
+    /// See [`Prober::check_for_keyed`].
+    pub fn check_for_keyed(&self, now: Millis) -> bool {
+        self.prober.borrow_mut().check_for_keyed(self.partition.health(), now)
+    }
+
     /// When one of the two checks is next due.
     pub fn next_check(&self, now: Millis) -> Option<Millis> {
         if self.retired.get() {

@@ -108,7 +108,8 @@ fn judge(failure: &Failure, facts: &Facts) -> Option<Finding> {
         }
         _ => is_persistent || *count >= REPEATED,
     };
-    let period = if kind == Kind::OutcomeUnknown { "so far" } else { "in the last minute" };
+    let period =
+        if kind == Kind::OutcomeUnknown { "so far, with retries" } else { "in the last minute" };
     let rest = format!("{period}. Example: {detail}");
     let mut finding = Finding {
         rule: rule.cloned(),

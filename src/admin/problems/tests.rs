@@ -270,7 +270,9 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         let now = stage.facts.now;
         (0..3).for_each(|_| stage.failures.record(Cause::ClaimRefused, "", &"not allowed", now));
     }),
-    ("outcome_unknown", "so far. Example", |stage| stage.refuse(Cause::OutcomeUnknown, "")),
+    ("outcome_unknown", "so far, with retries. Example", |stage| {
+        stage.refuse(Cause::OutcomeUnknown, "")
+    }),
     ("no_authentication_mode", "runs 8.8.0", |stage| {
         stage.facts.is_open_only_to_old_brokers = true;
         stage.view().brokers[0].version = "8.8.0".into();

@@ -39,9 +39,9 @@ impl Scene {
     }
 
     /// Freezes the link, until this session's thread has found the leader silent.
-    async fn silence(&self, session: &SessionHandle) {
+    async fn silence(&self, session: &SessionHandle, mode: Mode) {
         execute(session, unrepeatable(1, 1)).await.expect("connected");
-        self.link.set(Mode::Frozen);
+        self.link.set(mode);
         drop(call(session, unrepeatable(1, 1)));
         self.pass(1_100).await;
         assert!(self.gateway.shared().partition_health(PartitionId(1)).ejected().is_some());
@@ -149,7 +149,7 @@ async fn a_claim_waits_until_a_silent_leader_responds_or_another_one_leads() {
     let sessions = [scene.session.clone(), session(&scene.gateway)];
     let keys = [["a", "b"], ["c", "d"]];
     for (round, (finder, [brief, patient])) in sessions.iter().zip(keys).enumerate() {
-        scene.silence(finder).await;
+        scene.silence(finder, Mode::Frozen).await;
         let brief = create(&scene.session, brief, within(2_000, creation()));
         let patient = create(&scene.session, patient, creation());
         scene.pass(1_900).await;
@@ -169,6 +169,17 @@ async fn a_claim_waits_until_a_silent_leader_responds_or_another_one_leads() {
         assert_eq!(claims.load(Relaxed), round + 1, "the refused claim was never written");
     }
     assert_eq!(created.load(Relaxed), 6, "with the four commands without a key");
+}
+
+#[actix_rt::test]
+async fn the_dead_connection_of_another_thread_holds_a_claim_only_for_a_probe() {
+    let scene = Scene::start(patient()).await;
+    number_responses(&scene.broker);
+    scene.silence(&session(&scene.gateway), Mode::NewestFrozen).await;
+    let created = create(&scene.session, "a", creation());
+    scene.pass(1_000).await;
+    assert!(created.is_finished());
+    response_of(created).await.expect("created");
 }
 
 #[actix_rt::test]

@@ -7,8 +7,8 @@
 //! soon as one of them recovers.
 //!
 //! Invariants: only a response or a new leader ends any other stall, and nothing from before that
-//! counts towards the next one; all threads share one probe; a healthy call without an idempotency
-//! key takes no lock, and writes only to its own thread's `Connection`.
+//! counts towards the next one; all threads share one probe for a stall; a healthy call without an
+//! idempotency key takes no lock, and writes only to its own thread's `Connection`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
@@ -76,6 +76,10 @@ impl State {
         latest
     }
 
+    fn awaits_probe(&self, sent: Option<Millis>, now: Millis) -> bool {
+        sent.is_some_and(|sent| self.responded() < sent && now < sent + PROBE_INTERVAL)
+    }
+
     /// How many connections have become silent since the last response.
     fn silent(&self) -> usize {
         let responded = self.responded();
@@ -107,13 +111,22 @@ impl PartitionHealth {
     /// Whether the caller may send a probe, which then counts as sent.
     pub(super) fn take_probe(&self, now: Millis) -> bool {
         let mut state = self.state.lock();
-        if let Some(sent) = state.probed
-            && state.responded() < sent
-            && now < sent + PROBE_INTERVAL
-        {
+        if state.awaits_probe(state.probed, now) {
             return false;
         }
         state.probed = Some(now);
+        state.probes += 1;
+        true
+    }
+
+    /// Like [`Self::take_probe`], for a connection that may refute the silence of another. That one
+    /// may hold the shared turn, so this one has its own, of which `sent` is the latest.
+    pub(super) fn take_refuting_probe(&self, sent: &mut Option<Millis>, now: Millis) -> bool {
+        let mut state = self.state.lock();
+        if state.silent() == 0 || state.awaits_probe(*sent, now) {
+            return false;
+        }
+        *sent = Some(now);
         state.probes += 1;
         true
     }

@@ -23,6 +23,8 @@ pub struct Prober {
     missing_since: Option<Millis>,
     /// The connection's [`FailureDetector`] counts it as one pending command.
     pending: Option<Probe>,
+    /// When it last sent a probe to refute the silence of another connection.
+    refuted: Option<Millis>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -76,6 +78,12 @@ impl Prober {
         }
         self.pending = Some(Probe { sent: now, deadline: now + PROBE_TIMEOUT });
         true
+    }
+
+    /// Whether to send a probe for a call with an idempotency key. Another connection's silence holds
+    /// such calls back, so if all calls have keys, nothing else would show that the leader works.
+    pub fn check_for_keyed(&mut self, partition: &PartitionHealth, now: Millis) -> bool {
+        partition.take_refuting_probe(&mut self.refuted, now)
     }
 
     fn needs_probe(&self, partition: &PartitionHealth, now: Millis) -> bool {
