@@ -1,10 +1,10 @@
 //! `beegate instances describe`: everything that the searches know about one process instance.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::listing::report_omitted;
 use crate::client::{Client, not_ended, open_tasks};
@@ -12,10 +12,10 @@ use crate::error::CallError;
 use crate::output::{
     attempts, cell, explanation, json_line, print, print_json, shortened, table, tree,
 };
-use beegate_operations::attempts::add_times;
+use beegate_operations::attempts::{add_times, end_with_elements};
 use beegate_operations::tree::{Searcher, open_incidents};
 use beegate_operations::{ITEMS_MAX, Rest as _, if_served, waits};
-use beegate_rest_model::attempts::AttemptOutcome;
+use beegate_rest_model::attempts::Attempts;
 use beegate_rest_model::explanation::Explanation;
 use beegate_rest_model::items::{
     Element, Incident, Instance, Job, Subscription, UserTask, Variable,
@@ -48,7 +48,7 @@ struct Description {
     incidents: Vec<WithRaw<Incident>>,
     jobs: Vec<WithRaw<Job>>,
     /// Only beegate records them.
-    attempts: Option<Value>,
+    attempts: Option<Attempts>,
     user_tasks: Vec<WithRaw<UserTask>>,
     message_subscriptions: Vec<WithRaw<Subscription>>,
     variables: Object,
@@ -71,9 +71,14 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
     report_omitted(&elements, "elements");
     let own = |field: &str, condition| json!({"processInstanceKey": key, field: condition});
     let message_subscriptions = open_subscriptions(client, &instance).await?;
-    let mut attempts = if_served(client.get(&format!("process-instances/{key}/attempts")).await)?;
+    let mut attempts: Option<Attempts> =
+        if_served(client.get(&format!("process-instances/{key}/attempts")).await)?;
     if let Some(attempts) = &mut attempts {
-        end_running(attempts, &instance, &elements.items);
+        let ends =
+            elements.items.iter().map(|it| (it.element_instance_key, it.end_date.as_deref()));
+        let ends = BTreeMap::from_iter(ends);
+        let end_of = |key| ends.get(&key).copied().flatten().or(instance.end_date.as_deref());
+        end_with_elements(&mut attempts.items, end_of);
     }
     print_json(&Description {
         instance,
@@ -88,18 +93,6 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
         explanation,
     });
     Ok(ExitCode::SUCCESS)
-}
-
-/// A gateway does not learn that the element of a running attempt has ended.
-fn end_running(attempts: &mut Value, instance: &Instance, elements: &[WithRaw<Element>]) {
-    let ended = elements.iter().filter(|element| element.end_date.is_some());
-    let ended = HashSet::<Value>::from_iter(ended.map(|it| json!(it.element_instance_key)));
-    let items = attempts.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten();
-    for attempt in items.filter(|attempt| attempt["outcome"] == json!(AttemptOutcome::Running)) {
-        if instance.end_date.is_some() || ended.contains(&attempt["elementInstanceKey"]) {
-            attempt["outcome"] = json!(AttemptOutcome::NoResult);
-        }
-    }
 }
 
 async fn open_subscriptions(

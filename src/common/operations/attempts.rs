@@ -104,9 +104,7 @@ fn time(text: &str) -> Option<Millis> {
 /// subtracted, because the node's dates are by a broker's clock and the attempts' by a gateway's.
 fn times(node: &Node, mut attempts: Vec<Attempt>, is_complete: bool, now: Millis) -> TaskTimes {
     let end = node.end_date.as_deref().and_then(time);
-    if let Some(end) = end {
-        end_with_element(&mut attempts, end);
-    }
+    end_with_elements(&mut attempts, |_| node.end_date.as_deref());
     let delivered = attempts.iter().filter(|attempt| attempt.outcome != Returned);
     let working: i64 = delivered.map(|attempt| attempt.duration_ms).sum();
     // A task that has ended without a recorded attempt may have been done elsewhere.
@@ -124,16 +122,22 @@ fn times(node: &Node, mut attempts: Vec<Attempt>, is_complete: bool, now: Millis
     }
 }
 
-/// Ends the attempts that have outlasted their element, as after a cancellation.
-fn end_with_element(attempts: &mut [Attempt], end: Millis) {
-    // The next attempt proves that an earlier one has timed out, whatever the clocks say.
-    for (later_ones, attempt) in attempts.iter_mut().rev().enumerate() {
-        let Some(start) = time(&attempt.start_time) else { continue };
+/// Ends the attempts that have outlasted their element, as after a cancellation, of which a gateway
+/// does not learn. `end_of` has the end date of an element instance.
+pub fn end_with_elements<'a>(attempts: &mut [Attempt], end_of: impl Fn(Key) -> Option<&'a str>) {
+    let mut attempted = BTreeSet::new();
+    for attempt in attempts.iter_mut().rev() {
+        // The next attempt proves that an earlier one has timed out, whatever the clocks say.
+        let is_last = attempted.insert(attempt.element_instance_key);
+        let Some(end_date) = end_of(attempt.element_instance_key) else { continue };
+        let Some((start, end)) = time(&attempt.start_time).zip(time(end_date)) else { continue };
         let lasted_ms = (end - start).0;
-        let is_cut_short = later_ones == 0 && lasted_ms < attempt.duration_ms;
+        let is_cut_short = is_last && lasted_ms < attempt.duration_ms;
         if attempt.outcome == Running || (attempt.outcome == TimedOut && is_cut_short) {
             attempt.outcome = NoResult;
             attempt.duration_ms = lasted_ms.min(attempt.duration_ms).max(0);
+            attempt.end_time = Some(end_date.to_owned());
+            (attempt.deadline, attempt.broker_deadline) = (None, None);
             attempt.note = Some(ENDED_EARLIER.to_owned());
         }
     }

@@ -206,7 +206,10 @@ async fn an_attempt_ends_with_its_cancelled_instance() {
     for part in ["alpha: no result, ", "(its element ended without a result"] {
         assert_has(&described, part);
     }
-    assert_has(&describe(&gateway, &format!("{instance} --json")), r#""no_result""#);
+    let in_json = describe(&gateway, &format!("{instance} --json"));
+    for part in [r#""no_result""#, r#""brokerDeadline": null"#, "its element ended without"] {
+        assert_has(&in_json, part);
+    }
     assert_eq!(post(&gateway, &format!("jobs/{job}/completion"), json!({})).await.0, 404);
     let body = listed(&gateway, &instance, &["alpha failed"]).await;
     assert_has(&text(&body["items"][0]["note"]), "no longer existed");
