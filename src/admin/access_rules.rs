@@ -53,7 +53,7 @@ pub(super) async fn all(request: &HttpRequest, gateway: &Gateway) -> HttpRespons
 pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     let help = "Calls that an access rule has refused or reported.";
     out.family("beegate_access_refusals_total", Kind::Counter, help);
-    for (number, rule, count) in gateway.access().rules().counted() {
+    for (number, rule, count) in gateway.access().rules().counted_by_number() {
         let effect = match rule.effect {
             AccessEffect::Allow => continue,
             AccessEffect::Deny => "deny",

@@ -75,6 +75,8 @@ pub struct RuleSet {
     numbers: HashMap<String, usize>,
     /// How many calls each rule has refused or reported.
     counts: Vec<Arc<AtomicU64>>,
+    /// The part of each count from before the rule had its number.
+    inherited: Vec<u64>,
     index: RuleIndex<4>,
     /// The times at which a rule for `work` begins or ends, in order.
     work_changes: Vec<Millis>,
@@ -96,7 +98,11 @@ impl RuleSet {
             let content = digest(std::slice::from_ref(rule));
             let copy = copies.entry(content).and_modify(|count| *count += 1).or_default();
             let id = format!("{content:016x}-{copy}");
-            new.counts.push(self.number_of(&id).map_or_default(|old| self.counts[old - 1].clone()));
+            let old = self.number_of(&id).map(|number| number - 1);
+            let count = old.map_or_default(|old| Arc::clone(&self.counts[old]));
+            let has_moved = old != Some(index);
+            new.inherited.push(if has_moved { count.load(Relaxed) } else { self.inherited[index] });
+            new.counts.push(count);
             new.numbers.insert(id.clone(), index + 1);
             new.ids.push(id);
             new.index.add(index, rule.lists());
@@ -247,6 +253,13 @@ impl RuleSet {
     pub fn counted(&self) -> impl Iterator<Item = (usize, &AccessRule, u64)> {
         let counted = self.rules.iter().zip(&self.counts).enumerate();
         counted.map(|(index, (rule, count))| (index + 1, rule, count.load(Relaxed)))
+    }
+
+    /// Like [`Self::counted`], since each rule has its number. A series that is named by the number
+    /// must not jump, or it would show refusals that never happened.
+    pub fn counted_by_number(&self) -> impl Iterator<Item = (usize, &AccessRule, u64)> {
+        let counted = self.counted().zip(&self.inherited);
+        counted.map(|((number, rule, count), inherited)| (number, rule, count - inherited))
     }
 
     /// The next time at which an open poll or stream may be judged differently.

@@ -172,6 +172,10 @@ fn a_rule_keeps_its_count_and_its_id_when_it_moves() {
         "{effect = 'allow'}, {effect = 'deny'}, {effect = 'report'}, {effect = 'report'}, {effect = 'report'}",
     ));
     assert_eq!(new.counted().map(|(.., count)| count).collect::<Vec<_>>(), [0, 3, 1, 2, 0]);
+    new.count(2);
+    let reloaded = new.replaced_by(new.rules());
+    let by_number = reloaded.counted_by_number().map(|(.., count)| count);
+    assert_eq!(by_number.collect::<Vec<_>>(), [0, 1, 0, 0, 0]);
     assert_eq!((new.number_of(old.id(3)), old.number_of(new.id(1))), (Some(2), None));
 }
 
