@@ -271,7 +271,7 @@ function draw() {
       missing.length > 0 ? `No response from ${missing.join(', ')}.` : '',
       isCut ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
       truncated ? 'There are more names than a gateway lists.' : '',
-      uncertain > 0 ? `${plural(uncertain, 'result')} may be from another worker, which had timed out.` : '',
+      uncertain > 0 ? `At least ${plural(uncertain, 'result')} may be from a worker that had timed out.` : '',
       uncounted ? `Open jobs are not counted: ${uncounted}.` : '',
     ]
       .join(' ')

@@ -9,8 +9,8 @@ const NOTICE_FROM: u32 = 2;
 pub(super) const WARNING_FROM: u32 = 3;
 
 pub(super) const NEXT_STEP: &str = "Look at the instance with `beegate instances describe`. Raise the job \
-    timeout if the job is only slow, and restart the worker if it hangs. `beegate job-types limit \
-    TYPE --timeouts 3` turns such a job into an incident.";
+    timeout if the job is only slow, restart the worker if it hangs, and look in its log for a result \
+    that was too large. `beegate job-types limit TYPE --timeouts 3` turns such a job into an incident.";
 
 pub(super) const AFTER_REFUSAL: &str = "Make the worker send a smaller or valid result; its log has the \
     broker's reason. `beegate job-types limit TYPE --timeouts 3` turns such a job into an incident.";
@@ -36,9 +36,11 @@ fn precedes_standstill(job: &JobTimeouts, JobType { state, report, .. }: &JobTyp
         && report.finished_ms_ago.is_none_or(|age| age >= job.last_ms_ago)
 }
 
-/// A sentence about a job that has timed out because its result was refused, preferably the `worst`.
+/// A sentence about a job that has timed out because its result was refused. If there is a `worst`
+/// job, the advice is about that one.
 pub(super) fn refusal(job_type: &JobType, worst: Option<&JobTimeouts>) -> Option<String> {
-    let current = job_type.report.timed_out.iter().filter(|job| job.is_current());
+    let current =
+        job_type.report.timed_out.iter().filter(|job| worst.is_none() && job.is_current());
     worst.into_iter().chain(current).find_map(|JobTimeouts { job_key, refusal, .. }| {
         Some(format!("The broker refused the result of job {job_key} as {}.", (*refusal)?.reason()))
     })

@@ -133,7 +133,9 @@ async fn as_operator(
     for JobType { report, .. } in body.job_types.iter().filter(|it| it.report.jobs.uncertain > 0) {
         let results = counted(report.jobs.uncertain as usize, "result");
         let job_type = cell(&report.name.job_type);
-        warn(format!("{results} of {job_type} may be from another worker, which had timed out"));
+        warn(format!(
+            "at least {results} of {job_type} may be from another worker, which had timed out"
+        ));
     }
     let errors = body.job_types.iter().filter_map(|job_type| job_type.backlog.error.as_ref());
     for error in errors.collect::<BTreeSet<_>>() {
