@@ -12,12 +12,12 @@ use beegate_wire::Address;
 
 /// Sends signed requests to other gateways, and verifies theirs. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct PeerClient {
+pub(super) struct PeerClient {
     secret: Secret,
     messenger: Messenger,
 }
 
-/// Why a request has no authentic response.
+/// Why a request has no authentic and readable response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     #[error(transparent)]
@@ -25,6 +25,8 @@ pub(crate) enum CallError {
     /// It has the response, for a fleet that admits unauthenticated members.
     #[error("the sender of the response {0}")]
     Unauthenticated(SealError, Bytes),
+    #[error("{0}")]
+    Unreadable(String),
 }
 
 /// The trailer of a request, which binds the response to it.
@@ -83,7 +85,7 @@ impl PeerClient {
 
 /// The reply handle for another gateway's request.
 #[derive(Debug)]
-pub(crate) struct RemoteCaller {
+pub(super) struct RemoteCaller {
     secret: Secret,
     tag: Bytes,
     pub responder: Responder,
@@ -92,14 +94,5 @@ pub(crate) struct RemoteCaller {
 impl RemoteCaller {
     pub fn reply(self, response: Bytes) {
         self.responder.reply(sealed(&self.secret, &self.tag, response));
-    }
-
-    /// Confirms a request, or denies it. A denial needs no MAC, because silence means the same.
-    pub fn confirm_if(self, is_true: bool) {
-        if is_true {
-            self.reply(Bytes::from_static(b"\x01"));
-        } else {
-            self.responder.reply(Bytes::new());
-        }
     }
 }

@@ -3,7 +3,7 @@
 //! This is off the command path. The members' properties come from gossip, and this gateway's
 //! addresses and load from the frontends and sessions. The view is published through
 //! [`FleetHandle`], and our announcement as a property of our gossip member. The rules are in
-//! [`beegate_fleet`].
+//! [`beegate_fleet`]. Other actors send the requests of `subjects` through `peers`.
 //!
 //! Invariant: the view is derived from the members' properties, so a restarted actor rebuilds it.
 //! It loses only what it knew of departed gateways.
@@ -11,6 +11,8 @@
 mod board;
 pub(crate) mod client;
 mod handle;
+pub(crate) mod peers;
+pub(crate) mod subjects;
 #[cfg(test)]
 mod tests;
 
@@ -108,7 +110,7 @@ pub fn start(
 }
 
 /// The secret of a configuration.
-pub(crate) fn secret(config: &beegate_config::Fleet) -> Secret {
+fn secret(config: &beegate_config::Fleet) -> Secret {
     Secret::new(&config.secret, config.admit_unauthenticated).replacing(&config.previous_secret)
 }
 

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::gauges::Gauges;
 use super::lookup::{Lookup, OwnKeys, still_running};
-use super::peers::Peers;
+use crate::fleet::peers::Peers;
 use crate::fleet::shares_keys;
 use crate::runtime::cell::ActorCell;
 use crate::runtime::supervise::with_jitter;

@@ -9,14 +9,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use super::messages::encode_outcomes;
-use super::peers::Peers;
+use crate::fleet::peers::Peers;
+use crate::fleet::subjects::ADOPT_OUTCOMES;
 use beegate_routing::idempotency::{Outcome, StoredOutcome};
-use beegate_runtime::clock::{instant, wall};
+use beegate_runtime::clock::instant;
 use beegate_wire::Address;
 
-/// The subject of a batch of outcomes.
-pub(super) const ADOPT: &str = "beegate-adopt-outcomes";
 /// How long a stop may take for this.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A batch ends with the outcome that reaches this size.
@@ -38,9 +36,9 @@ pub(super) async fn send(
         rest = later;
     }
     let offer = |successor: usize, batch: usize, timeout: Duration| {
-        let request = encode_outcomes(batches[batch].offer(), peers.now(), wall());
-        let response = peers.call(&successors[successor], ADOPT, request, timeout);
-        async { response.await.is_ok() }
+        let batch = Vec::from_iter(batches[batch].offer().cloned());
+        let to = &successors[successor];
+        async move { peers.request_keys(to, ADOPT_OUTCOMES, &batch, timeout).await.is_ok() }
     };
     let left = deliver(successors.len(), batches.len(), offer).await;
     left.into_iter().map(|batch| batches[batch].outcomes.len()).sum()

@@ -5,7 +5,8 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
-use super::peers::{Peer, Peers};
+use super::peers::{KeyHolder, key_holders};
+use crate::fleet::peers::Peers;
 use beegate_error::GatewayError;
 use beegate_model::{Backoff, Millis};
 use beegate_routing::idempotency::{Finding, IdempotencyKey, Outcome, Query};
@@ -37,7 +38,7 @@ impl<K: OwnKeys> Lookup<'_, K> {
             let (mut finding, peer) = self.ask_all(&Query { takes_claim: false, ..*query }).await;
             if query.takes_claim && matches!(finding, Finding::Ended(Outcome::Unused(_))) {
                 finding = match peer {
-                    Some(peer) => self.peers.ask(&peer, query).await,
+                    Some(peer) => peer.ask(self.peers, query).await,
                     None => self.own.find(query).await,
                 };
             }
@@ -51,9 +52,10 @@ impl<K: OwnKeys> Lookup<'_, K> {
     }
 
     /// The finding that counts, and the peer that it is from, unless it is this gateway's.
-    async fn ask_all(&self, query: &Query) -> (Finding, Option<Peer>) {
-        let ask = async |peer: Peer| (self.peers.ask(&peer, query).await, Some(peer));
-        let mut others: FuturesUnordered<_> = self.peers.others().into_iter().map(ask).collect();
+    async fn ask_all(&self, query: &Query) -> (Finding, Option<KeyHolder>) {
+        let ask = async |peer: KeyHolder| (peer.ask(self.peers, query).await, Some(peer));
+        let mut others: FuturesUnordered<_> =
+            key_holders(self.peers).into_iter().map(ask).collect();
         let mut best = (self.own.find(query).await, None);
         while !best.0.is_conclusive()
             && let Some(next) = others.next().await

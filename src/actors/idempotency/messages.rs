@@ -7,10 +7,12 @@
 use bincode::{BorrowDecode, Encode};
 use bytes::Bytes;
 
+use crate::fleet::subjects::{Adopted, BinaryMessage};
 use beegate_model::{Key, Millis, PartitionId, Reply, ValueType};
 use beegate_routing::idempotency::{
     Claim, Finding, Fingerprint, IdempotencyKey, Outcome, Query, StoredOutcome,
 };
+use beegate_runtime::clock::wall;
 
 /// The only version that is written and read.
 const VERSION: u8 = 1;
@@ -19,11 +21,52 @@ const DECODED_MAX: usize = 1 << 30;
 
 /// Why a message from another gateway cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum MessageError {
+enum MessageError {
     #[error("has the unknown version {0:?}")]
     Version(Option<u8>),
     #[error("cannot be read: {0}")]
     Malformed(String),
+}
+
+impl BinaryMessage for Query {
+    fn encode(&self, _: Millis) -> Bytes {
+        encode_query(self)
+    }
+
+    fn decode(bytes: &[u8], _: Millis) -> Result<Self, String> {
+        decode_query(bytes).map_err(|error| format!("the query {error}"))
+    }
+}
+
+impl BinaryMessage for Finding {
+    fn encode(&self, now: Millis) -> Bytes {
+        encode_finding(self, now)
+    }
+
+    fn decode(bytes: &[u8], at: Millis) -> Result<Self, String> {
+        decode_finding(bytes, at).map_err(|error| format!("its response {error}"))
+    }
+}
+
+impl BinaryMessage for Vec<StoredOutcome> {
+    fn encode(&self, now: Millis) -> Bytes {
+        encode_outcomes(self.iter(), now, wall())
+    }
+
+    fn decode(bytes: &[u8], at: Millis) -> Result<Self, String> {
+        decode_outcomes(bytes, at, wall()).map_err(|error| format!("the outcomes {error}"))
+    }
+}
+
+/// Any sealed response confirms.
+impl BinaryMessage for Adopted {
+    fn encode(&self, _: Millis) -> Bytes {
+        Bytes::from_static(b"\x01")
+    }
+
+    fn decode(_: &[u8], _: Millis) -> Result<Self, String> {
+        Ok(Self)
+    }
 }
 
 fn write(form: impl Encode) -> Bytes {
@@ -50,7 +93,7 @@ struct QueryForm {
     takes_claim: bool,
 }
 
-pub(super) fn encode_query(query: &Query) -> Bytes {
+fn encode_query(query: &Query) -> Bytes {
     write(QueryForm {
         key: *query.key.bytes(),
         fingerprint: *query.fingerprint.bytes(),
@@ -59,7 +102,7 @@ pub(super) fn encode_query(query: &Query) -> Bytes {
     })
 }
 
-pub(super) fn decode_query(bytes: &[u8]) -> Result<Query, MessageError> {
+fn decode_query(bytes: &[u8]) -> Result<Query, MessageError> {
     let form: QueryForm = read(bytes)?;
     Ok(Query {
         key: IdempotencyKey::from_bytes(form.key),
@@ -121,7 +164,7 @@ enum FindingForm<'a> {
     Ended(OutcomeForm<'a>),
 }
 
-pub(super) fn encode_finding(finding: &Finding, now: Millis) -> Bytes {
+fn encode_finding(finding: &Finding, now: Millis) -> Bytes {
     write(match finding {
         Finding::Absent => FindingForm::Absent,
         Finding::Expiring => FindingForm::Expiring,
@@ -133,7 +176,7 @@ pub(super) fn encode_finding(finding: &Finding, now: Millis) -> Bytes {
 }
 
 /// `sent_at` must not be later than the moment at which the finding was encoded.
-pub(super) fn decode_finding(bytes: &[u8], sent_at: Millis) -> Result<Finding, MessageError> {
+fn decode_finding(bytes: &[u8], sent_at: Millis) -> Result<Finding, MessageError> {
     Ok(match read(bytes)? {
         FindingForm::Absent => Finding::Absent,
         FindingForm::Expiring => Finding::Expiring,
@@ -160,7 +203,7 @@ struct StoredForm<'a> {
 }
 
 /// Encodes outcomes for the gateway that adopts them.
-pub(super) fn encode_outcomes<'a>(
+fn encode_outcomes<'a>(
     outcomes: impl Iterator<Item = &'a StoredOutcome>,
     now: Millis,
     wall: Millis,
@@ -174,7 +217,7 @@ pub(super) fn encode_outcomes<'a>(
     write(BatchForm { wall_ms: wall.0, outcomes: forms.collect() })
 }
 
-pub(super) fn decode_outcomes(
+fn decode_outcomes(
     bytes: &[u8],
     now: Millis,
     wall: Millis,

@@ -1,7 +1,7 @@
 //! Collects the attempts of a process instance from the fleet.
 
-use super::everybody;
-use super::peers::{PeerError, Peers};
+use super::peers::{OwnPart, attempts_of};
+use crate::fleet::peers::{PeerError, Peers};
 use crate::shared::Shared;
 use beegate_jobs::job_rules::JobRules;
 use beegate_jobs::workers::{Marks, Recorded, TenantId};
@@ -17,11 +17,16 @@ const GONE: &str = "the job no longer existed when its worker responded";
 const UNCERTAIN: &str = "uncertain: the result may be from a worker that had timed out";
 
 /// `shared` is that of the instance's physical tenant.
-pub(super) async fn collect(shared: &Shared, peers: &Peers, instance: Key) -> Attempts {
+pub(super) async fn collect(
+    shared: &Shared,
+    peers: &Peers,
+    own: &OwnPart,
+    instance: Key,
+) -> Attempts {
     let query = (TenantId::of(shared.physical_tenant()), instance);
-    let ask = |member| async move { peers.attempts_of(&member, query).await };
-    let responses = everybody::ask(peers, ask).await;
-    let (mut record, now) = peers.own_attempts(query);
+    let ask = |member| async move { attempts_of(peers, &member, query).await };
+    let responses = peers.ask_all(ask).await;
+    let (mut record, now) = own.attempts(query);
     let mut missing_gateways = Vec::new();
     for (member_id, response) in responses {
         match response {
@@ -32,7 +37,7 @@ pub(super) async fn collect(shared: &Shared, peers: &Peers, instance: Key) -> At
         }
     }
 
-    let fleet = peers.fleet.view();
+    let fleet = peers.view();
     let knows_fleet = shared.job_rules().read(JobRules::is_loaded);
     let fleet_since = if knows_fleet { fleet.last_departure.unwrap_or_default() } else { now };
     record.drop_before(shared.view().replaced_at);

@@ -13,7 +13,6 @@
 
 pub(crate) mod actor;
 mod attempts;
-mod everybody;
 pub(crate) mod handle;
 mod handover;
 mod metrics;
