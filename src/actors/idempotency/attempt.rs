@@ -62,21 +62,29 @@ pub(super) struct Attempt<'a, K> {
     pub call: &'a KeyedCall,
 }
 
+/// How an attempt's request for the claim has ended.
+enum Claiming {
+    /// It has the claim, and perhaps the command's [`first_route`].
+    Holds(Claim, Option<Route>),
+    /// It sends nothing, and this is the call's result.
+    Ends(CommandResult),
+}
+
 impl<K: OwnKeys> Attempt<'_, K> {
     /// Returns the claim that it has had, if any, and the call's result.
     pub(super) async fn run(&self, unused: Option<Claim>) -> (Option<Claim>, CommandResult) {
-        let claimed = match unused {
-            Some(claim) => Ok((claim, None)),
+        let claiming = match unused {
+            Some(claim) => Claiming::Holds(claim, None),
             None => self.claim().await,
         };
-        match claimed {
-            Ok((claim, route)) => (Some(claim), self.execute(route).await),
-            Err(result) => (None, result),
+        match claiming {
+            Claiming::Holds(claim, route) => (Some(claim), self.execute(route).await),
+            Claiming::Ends(result) => (None, result),
         }
     }
 
-    /// Gets the claim and the command's [`first_route`], or else the call's result.
-    async fn claim(&self) -> Result<(Claim, Option<Route>), CommandResult> {
+    /// Requests the claim from the brokers, or else from the gateway that has it.
+    async fn claim(&self) -> Claiming {
         let shared = &self.parts.shared;
         let KeyedCall { query, deadlines, command, .. } = self.call;
         let mut refusals = 0;
@@ -86,21 +94,21 @@ impl<K: OwnKeys> Attempt<'_, K> {
             let error = match self.send(request).await {
                 Ok(_) => {
                     let route = first_route(&command.route, &query.key, &shared.view());
-                    return Ok((claim, route));
+                    return Claiming::Holds(claim, route);
                 }
-                Err(error) if is_already_claimed(&error) => {
-                    return Ok((self.ask_fleet().await?, None));
-                }
+                Err(error) if is_already_claimed(&error) => return self.ask_fleet().await,
                 Err(error) if met_backpressure(&error) => error,
-                Err(error) => return Err(Err(self.not_claimed(error))),
+                Err(error) => return Claiming::Ends(Err(self.not_claimed(error))),
             };
             refusals += 1;
-            self.pause(refusals, error).await.map_err(Err)?;
+            if let Err(error) = self.pause(refusals, error).await {
+                return Claiming::Ends(Err(error));
+            }
         }
     }
 
     /// Finds the gateway that has the claim, and takes that over or gets its result.
-    async fn ask_fleet(&self) -> Result<Claim, CommandResult> {
+    async fn ask_fleet(&self) -> Claiming {
         let AttemptParts { shared, peers, gauges, .. } = self.parts;
         let KeyedCall { query, deadlines, .. } = self.call;
         self.own.set_has_claim(query.key, false);
@@ -115,12 +123,12 @@ impl<K: OwnKeys> Attempt<'_, K> {
             gauges.recalled.fetch_add(1, Relaxed);
         }
         let unavailable = |cause: &str| GatewayError::KeyUnavailable { cause: cause.to_owned() };
-        Err(Err(match finding {
+        let error = match finding {
             Finding::Ended(Outcome::Unused(claim)) => {
                 self.own.set_has_claim(query.key, true);
-                return Ok(claim);
+                return Claiming::Holds(claim, None);
             }
-            Finding::Ended(Outcome::Replied(reply)) => return Err(Ok(reply)),
+            Finding::Ended(Outcome::Replied(reply)) => return Claiming::Ends(Ok(reply)),
             Finding::Ended(Outcome::Unknown(cause)) => GatewayError::OutcomeUnknown { cause },
             Finding::Running => still_running(),
             Finding::Reused => GatewayError::IdempotencyKeyReused,
@@ -131,7 +139,8 @@ impl<K: OwnKeys> Attempt<'_, K> {
             Finding::Absent => GatewayError::OutcomeUnknown {
                 cause: "the brokers know the key, but no gateway has its response".to_owned(),
             },
-        }))
+        };
+        Claiming::Ends(Err(error))
     }
 
     /// The caller's error for a claim that has failed. It must invite a retry, and must not read as
