@@ -61,7 +61,10 @@ impl Submitter {
         permits: Permits,
     ) -> (CommandResult, Permits) {
         let (task, response) = oneshot::channel();
-        self.dispatch(thread, self.ticket(command, permits, ReplyTo::Attempt { send_by, task }));
+        self.dispatch(
+            thread,
+            self.ticket(command, permits, ReplyTo::KeyedAttempt { send_by, task }),
+        );
         response.await.expect("a ticket responds even when it is dropped")
     }
 

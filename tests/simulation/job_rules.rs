@@ -173,7 +173,7 @@ impl Fleet {
                     polls
                         .permit(activation)
                         .into_iter()
-                        .for_each(|permit| drop(permit.charge(&tenant, now)));
+                        .for_each(|permit| drop(permit.count_job(&tenant, now)));
                     self.jobs.push((self.now, tenant.clone()));
                 }
                 let response = PartitionResponse::Jobs { count, truncated: false };

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use actix::{Actor, Context, Handler, Supervised};
 use tokio::sync::oneshot;
 
-use super::attempt::{Attempt, AttemptParts, KeyedCall};
+use super::attempt::{AttemptParts, KeyedAttempt, KeyedCall};
 use super::lookup::OwnKeys;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -17,7 +17,7 @@ use beegate_config as config;
 use beegate_error::GatewayError;
 use beegate_model::Millis;
 use beegate_routing::idempotency::{
-    Attempts, Bounds, Claim, Decision, Finding, IdempotencyKey, Query, StoredOutcome,
+    Bounds, Claim, Decision, Finding, IdempotencyKey, KeyedAttempts, Query, StoredOutcome,
 };
 use beegate_runtime::task;
 
@@ -104,7 +104,7 @@ pub(super) struct Keys {
     mailbox: Mailbox<Keys>,
     /// The number of these actors.
     shards: usize,
-    attempts: Attempts<Waiter>,
+    attempts: KeyedAttempts<Waiter>,
     /// The last replacement of the cluster's data that the outcomes reflect.
     replaced_at: Option<Millis>,
     alarm: Alarm,
@@ -112,7 +112,7 @@ pub(super) struct Keys {
 
 impl Keys {
     pub(super) fn new(parts: Rc<AttemptParts>, mailbox: Mailbox<Self>, shards: usize) -> Self {
-        let attempts = Attempts::new(share(&parts.shared.config().idempotency, shards));
+        let attempts = KeyedAttempts::new(share(&parts.shared.config().idempotency, shards));
         Self { parts, mailbox, shards, attempts, replaced_at: None, alarm: Alarm::default() }
     }
 
@@ -135,7 +135,7 @@ impl Keys {
         let mailbox = self.mailbox.clone();
         parts.gauges.running.fetch_add(1, Relaxed);
         task::spawn_local(async move {
-            let attempt = Attempt { parts: &parts, own: &mailbox, call: &call };
+            let attempt = KeyedAttempt { parts: &parts, own: &mailbox, call: &call };
             let ended = supervise::guarded(Arc::clone(&parts.cell), attempt.run(claim));
             let (claim, result) =
                 ended.await.unwrap_or_else(|panic| (None, Err(GatewayError::Internal(panic))));

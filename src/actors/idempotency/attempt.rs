@@ -56,7 +56,7 @@ pub(super) struct AttemptParts {
     pub peers: Peers,
 }
 
-pub(super) struct Attempt<'a, K> {
+pub(super) struct KeyedAttempt<'a, K> {
     pub parts: &'a AttemptParts,
     pub own: &'a K,
     pub call: &'a KeyedCall,
@@ -70,7 +70,7 @@ enum Claiming {
     Ends(CommandResult),
 }
 
-impl<K: OwnKeys> Attempt<'_, K> {
+impl<K: OwnKeys> KeyedAttempt<'_, K> {
     /// Returns the claim that it has had, if any, and the call's result.
     pub(super) async fn run(&self, unused: Option<Claim>) -> (Option<Claim>, CommandResult) {
         let claiming = match unused {

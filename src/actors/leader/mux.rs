@@ -13,7 +13,7 @@ use tokio::io::AsyncWrite;
 
 use super::connector::Evidence;
 use super::health::HealthCheck;
-use super::partition::{Attempt, Partition, denies_leadership};
+use super::partition::{Partition, Transmission, denies_leadership};
 use super::probe;
 use super::reply::interpret;
 use super::target::Target;
@@ -276,7 +276,7 @@ impl Mux {
     pub fn settle(&self, request: Request, response: CommandResult) {
         self.update_limit(&request, &response);
         let Request { ticket, started_at: began, written, metered: _ } = request;
-        let attempt = Attempt { target: &self.target, started_at: began, written };
-        self.partition.settle(ticket, Some(attempt), response);
+        let transmission = Transmission { target: &self.target, started_at: began, written };
+        self.partition.settle(ticket, Some(transmission), response);
     }
 }

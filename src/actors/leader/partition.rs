@@ -17,7 +17,7 @@ use beegate_runtime::clock::instant;
 
 /// One attempt to send a command over a connection.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Attempt<'a> {
+pub(super) struct Transmission<'a> {
     pub target: &'a Target,
     pub started_at: Millis,
     /// When the command was written, if it was.
@@ -45,12 +45,12 @@ impl Partition {
     pub fn settle(
         &self,
         mut ticket: Ticket,
-        attempt: Option<Attempt<'_>>,
+        transmission: Option<Transmission<'_>>,
         response: CommandResult,
     ) {
         let kind = ticket.command().kind;
-        let sent = attempt.as_ref().map(|attempt| attempt.started_at);
-        if let Some(Attempt { target, started_at: began, written }) = attempt {
+        let sent = transmission.as_ref().map(|transmission| transmission.started_at);
+        if let Some(Transmission { target, started_at: began, written }) = transmission {
             let now = instant();
             ticket.note_attempt(target.broker, written, now);
             let took = (self.shared.clock().at(now) - began).0.max(0).unsigned_abs();

@@ -24,18 +24,18 @@ pub struct Resolver {
 
 /// An attempt to connect. It counts as failed when it is dropped, because that is all that a
 /// caller's timeout does.
-pub(super) struct Attempt<'a> {
+pub(super) struct PendingConnect<'a> {
     resolver: &'a Resolver,
     address: SocketAddr,
 }
 
-impl Attempt<'_> {
+impl PendingConnect<'_> {
     pub(super) fn succeed(self) {
         std::mem::forget(self);
     }
 }
 
-impl Drop for Attempt<'_> {
+impl Drop for PendingConnect<'_> {
     fn drop(&mut self) {
         let mut failed = self.resolver.failed.lock();
         failed.retain(|other| *other != self.address);
@@ -73,8 +73,8 @@ impl Resolver {
         Ok(found)
     }
 
-    pub(super) fn attempt(&self, address: SocketAddr) -> Attempt<'_> {
-        Attempt { resolver: self, address }
+    pub(super) fn attempt(&self, address: SocketAddr) -> PendingConnect<'_> {
+        PendingConnect { resolver: self, address }
     }
 
     /// Has a name resolved again whose addresses were unreachable.

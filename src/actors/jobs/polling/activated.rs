@@ -66,9 +66,9 @@ impl Activated {
     }
 
     /// Counts the jobs against the rules that apply to them.
-    pub(super) fn charge(&mut self, permit: &mut Permit, now: Millis) {
+    pub(super) fn count_against(&mut self, permit: &mut Permit, now: Millis) {
         self.slots =
-            self.jobs.iter().map(|job| permit.charge(&job.record.tenant_id, now)).collect();
+            self.jobs.iter().map(|job| permit.count_job(&job.record.tenant_id, now)).collect();
     }
 
     /// Removes the next `count` jobs, for a stream.

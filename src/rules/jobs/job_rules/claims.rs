@@ -91,7 +91,7 @@ type Reserves = BTreeMap<Scope, BTreeMap<(String, i64), Reserve>>;
 
 /// This gateway's side of the rounds.
 #[derive(Debug, Default)]
-pub(super) struct Claims {
+pub(super) struct SlotShares {
     /// This gateway's name in the fleet.
     pub(super) name: String,
     /// Whether this gateway is stopping, and another counts its jobs.
@@ -106,7 +106,7 @@ pub(super) struct Claims {
     reserves: Reserves,
 }
 
-impl Claims {
+impl SlotShares {
     pub(super) fn new(incarnation: i64) -> Self {
         Self { incarnation, ..Self::default() }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::book::{Book, StoredRules, TooManyRules};
 use super::bucket::Bucket;
-use super::claims::{Announcement, Claims};
+use super::claims::{Announcement, SlotShares};
 use super::conflict::Conflict;
 use super::effect::{Effect, RuleKind};
 use super::exchange::Exchange;
@@ -85,7 +85,7 @@ pub struct JobRules {
     /// The peers whose configured rules are in effect here.
     configured_at: BTreeSet<String>,
     buckets: BTreeMap<Scope, Arc<Bucket>>,
-    claims: Claims,
+    slot_shares: SlotShares,
     breakers: Arc<Breakers>,
     /// The value of `loaded` when the gates were last derived.
     was_loaded: bool,
@@ -97,7 +97,12 @@ impl JobRules {
     pub fn new(shares: bool, now: Millis) -> Self {
         // A restarted gateway must not repeat a revision.
         let revision = now.0.saturating_mul(1_000);
-        Self { revision, loaded: !shares, claims: Claims::new(revision), ..Self::default() }
+        Self {
+            revision,
+            loaded: !shares,
+            slot_shares: SlotShares::new(revision),
+            ..Self::default()
+        }
     }
 
     /// The circuit breakers, which follow the rules.
@@ -107,7 +112,7 @@ impl JobRules {
 
     /// Sets this gateway's name in the fleet.
     pub fn set_name(&mut self, name: String) {
-        self.claims.name = name;
+        self.slot_shares.name = name;
     }
 
     /// Whether it has the fleet's rules, or has waited long enough for them.
@@ -208,7 +213,7 @@ impl JobRules {
     pub fn set_peers(&mut self, peers: &[(&str, bool)], has_brokers: bool, now: Millis) {
         let has_left = |name: &String, _: &mut Peer| peers.iter().all(|(peer, _)| peer != name);
         for (name, _) in self.peers.extract_if(.., has_left) {
-            self.claims.left(&name, now);
+            self.slot_shares.left(&name, now);
             self.derived_until = None;
         }
         for (name, suspect) in peers {
@@ -222,7 +227,7 @@ impl JobRules {
 
     /// The limits under which a job holds these slots.
     pub fn scopes_of(&self, slots: &Slots) -> Vec<Scope> {
-        self.claims.scopes_of(slots)
+        self.slot_shares.scopes_of(slots)
     }
 
     /// Counts a job of a gateway that is stopping against these limits.
@@ -236,17 +241,17 @@ impl JobRules {
 
     /// Counts a job in progress against a limit, unless its `slots` already do.
     pub(crate) fn count(&mut self, slots: &mut Slots, scope: &Scope, left: Millis, now: Millis) {
-        self.claims.adopt(slots, scope, left, now);
+        self.slot_shares.adopt(slots, scope, left, now);
     }
 
     /// The limits on jobs in progress that have just begun, and may not count all running jobs yet.
     pub fn new_limits(&self, now: Millis) -> Vec<Scope> {
-        self.claims.new_limits(now)
+        self.slot_shares.new_limits(now)
     }
 
     /// Records that a peer has adopted this gateway's jobs, so its slots are free once it has left.
     pub fn handed_over(&mut self) {
-        self.claims.has_handed_over = true;
+        self.slot_shares.has_handed_over = true;
     }
 
     /// The requests that are due, each with the peer to send it to.
@@ -268,9 +273,9 @@ impl JobRules {
             }
         }
         if self.loaded {
-            self.claims.advance(self.peers.keys().cloned().collect(), now);
+            self.slot_shares.advance(self.peers.keys().cloned().collect(), now);
         }
-        let due = sync || !self.loaded || !tokens.is_empty() || self.claims.is_in_round();
+        let due = sync || !self.loaded || !tokens.is_empty() || self.slot_shares.is_in_round();
         let request = |name: &String| {
             (name.clone(), Exchange { tokens: tokens.clone(), ..self.update_for(name, now) })
         };
@@ -279,7 +284,7 @@ impl JobRules {
 
     /// A request that brings a peer up to date.
     pub fn update_for(&self, peer: &str, now: Millis) -> Exchange {
-        self.exchange(peer, self.claims.request(now), now)
+        self.exchange(peer, self.slot_shares.request(now), now)
     }
 
     /// Handles a peer's request, and returns the response.
@@ -289,14 +294,14 @@ impl JobRules {
             (given > 0.0).then_some((scope, given))
         };
         let tokens = request.tokens.drain(..).filter_map(give).collect();
-        let claims = self.claims.respond(peer, std::mem::take(&mut request.claims), now);
+        let claims = self.slot_shares.respond(peer, std::mem::take(&mut request.claims), now);
         self.merge(peer, request, now);
         Exchange { tokens, ..self.exchange(peer, claims, now) }
     }
 
     /// Handles a peer's response.
     pub fn responded(&mut self, peer: &str, mut response: Exchange, now: Millis) {
-        self.claims.responded(peer, std::mem::take(&mut response.claims), now);
+        self.slot_shares.responded(peer, std::mem::take(&mut response.claims), now);
         for (scope, tokens) in &response.tokens {
             if let Some(bucket) = self.buckets.get(scope) {
                 bucket.receive(*tokens, now);
@@ -377,7 +382,7 @@ impl JobRules {
         // A breaker's changes are logged at the same interval.
         let has_breaker = self.active().any(|rule| rule.kind() == RuleKind::Breaker);
         let sync = (has_peers || has_breaker).then_some(self.next_sync);
-        let has_rounds = (has_peers && !self.buckets.is_empty()) || !self.claims.is_empty();
+        let has_rounds = (has_peers && !self.buckets.is_empty()) || !self.slot_shares.is_empty();
         let tokens = has_rounds.then_some(self.next_tokens);
         let loading = (!self.loaded).then_some(now + ROUND_INTERVAL);
         let has_end = self.configured.iter().any(|rule| rule.expires_at.is_some());
@@ -438,7 +443,7 @@ impl JobRules {
                 Effect::Pause | Effect::Limit(_) | Effect::Timeouts(_) => {}
             }
         }
-        self.claims.set_limits(limits.into_iter(), now);
+        self.slot_shares.set_limits(limits.into_iter(), now);
         let was_loaded = std::mem::replace(&mut self.was_loaded, self.loaded);
         let has_changed = was_loaded != self.loaded || !changes.is_empty();
         if has_changed {
@@ -512,7 +517,9 @@ impl JobRules {
                 RuleKind::Breaker | RuleKind::Timeouts => None,
                 _ if is_paused => None,
                 RuleKind::Limit => self.buckets.get(scope).cloned().map(Bound::Rate),
-                RuleKind::Concurrency => self.claims.pool(scope).cloned().map(Bound::InProgress),
+                RuleKind::Concurrency => {
+                    self.slot_shares.pool(scope).cloned().map(Bound::InProgress)
+                }
             };
             if let Some(bound) = bound.filter(|_| scope.physical_tenant == physical_tenant) {
                 let restriction = Restriction { tenant: scope.tenant.clone(), bound };

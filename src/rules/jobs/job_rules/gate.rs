@@ -111,11 +111,11 @@ pub struct Permit {
     /// When a tenant that was left out may be requested again.
     pub complete_at: Millis,
     activated: i32,
-    charges: Vec<Charge>,
+    deductions: Vec<Deduction>,
 }
 
 #[derive(Debug)]
-struct Charge {
+struct Deduction {
     restriction: Restriction,
     taken: i32,
     used: i32,
@@ -126,8 +126,8 @@ struct Charge {
 impl Permit {
     /// Records the job timeout of the request, which is how long its jobs may hold their slots.
     pub fn note_timeout(&self, timeout: Millis) {
-        for charge in &self.charges {
-            if let Bound::InProgress(pool) = &charge.restriction.bound {
+        for deduction in &self.deductions {
+            if let Bound::InProgress(pool) = &deduction.restriction.bound {
                 pool.note_timeout(timeout);
             }
         }
@@ -135,10 +135,10 @@ impl Permit {
 
     /// Records that a job of this tenant was activated. It holds the returned slots while it is in
     /// progress.
-    pub fn charge(&mut self, tenant: &str, now: Millis) -> Slots {
+    pub fn count_job(&mut self, tenant: &str, now: Millis) -> Slots {
         self.activated += 1;
         let mut slots = Slots::default();
-        for Charge { restriction, used, .. } in &mut self.charges {
+        for Deduction { restriction, used, .. } in &mut self.deductions {
             if restriction.tenant.as_ref().is_none_or(|own| own == tenant) {
                 *used += 1;
                 if let Bound::InProgress(pool) = &restriction.bound {
@@ -153,7 +153,7 @@ impl Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         let is_used_up = self.activated >= self.jobs;
-        for Charge { restriction, taken, used, rest_until } in &self.charges {
+        for Deduction { restriction, taken, used, rest_until } in &self.deductions {
             match &restriction.bound {
                 Bound::Pause => {}
                 Bound::Rate(bucket) => {
@@ -222,13 +222,13 @@ impl Gate {
         open.retain(|(restriction, _)| !excluded.iter().any(|tenant| restriction.is_of(tenant)));
         // A broker decides how many jobs each tenant gets, so any of them may get all.
         let mut jobs = open.iter().fold(wanted, |jobs, (_, available)| jobs.min(*available));
-        let charges = open.into_iter().map(|(restriction, available)| {
+        let deductions = open.into_iter().map(|(restriction, available)| {
             jobs = restriction.bound.take(jobs, now);
             let rest_until = (available == jobs).then_some(now + WAIT_MIN);
-            Charge { restriction: restriction.clone(), taken: jobs, used: 0, rest_until }
+            Deduction { restriction: restriction.clone(), taken: jobs, used: 0, rest_until }
         });
-        let charges = charges.collect();
-        let permit = Box::new(Permit { jobs, tenants, complete_at, activated: 0, charges });
+        let deductions = deductions.collect();
+        let permit = Box::new(Permit { jobs, tenants, complete_at, activated: 0, deductions });
         if jobs > 0 { Admission::Permit(permit) } else { Admission::Wait(now + WAIT_MIN) }
     }
 }

@@ -132,7 +132,7 @@ fn a_limit_starts_empty_bursts_for_a_second_and_charges_only_activated_jobs() {
     let mut first = permit(admit(&rules, &["a"], 60_000));
     assert_eq!(first.jobs, 10);
     assert_matches!(admit(&rules, &["b"], 60_000), Admission::Wait(_));
-    (0..3).for_each(|_| drop(first.charge("a", Millis(0))));
+    (0..3).for_each(|_| drop(first.count_job("a", Millis(0))));
     drop(first);
     assert_eq!(permit(admit(&rules, &["b"], 60_000)).jobs, 7);
 }
@@ -142,7 +142,7 @@ fn a_tenant_without_tokens_does_not_hold_up_the_others() {
     let rules = alone(&[rule(Some("a"), Some(1.0))]);
     let mut both = permit(admit(&rules, &["a", "b"], 1_000));
     assert_eq!((both.jobs, &both.tenants), (1, &None));
-    both.charge("a", Millis(0));
+    both.count_job("a", Millis(0));
     drop(both);
     let rest = permit(admit(&rules, &["a", "b"], 1_500));
     assert_eq!((rest.jobs, rest.complete_at), (100, Millis(2_000)));
@@ -161,7 +161,7 @@ fn a_rate_rests_each_time_that_it_has_cut_another_tenants_jobs_short() {
     let rules = alone(&[rule(Some("a"), Some(1.0))]);
     for now in [1_000, 1_050] {
         assert_eq!(permit(admit(&rules, &["a", "b"], now)).jobs, 1);
-        permit(admit(&rules, &["a", "b"], now)).charge("b", Millis(now));
+        permit(admit(&rules, &["a", "b"], now)).count_job("b", Millis(now));
         let rest = permit(admit(&rules, &["a", "b"], now));
         assert_eq!((rest.jobs, rest.complete_at), (100, Millis(now + 50)));
     }

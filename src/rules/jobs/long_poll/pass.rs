@@ -15,7 +15,7 @@ const MAX_IDLE_QUEUES: usize = 4096;
 
 /// The outcome of an attempt to send a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Attempt {
+enum Sending {
     Sent,
     Skipped,
     NothingToSend,
@@ -45,12 +45,12 @@ impl LongPolls {
 
     /// Queries the next partitions of the pass, or ends the pass.
     pub(super) fn step(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
-        let mut attempt = Attempt::Sent;
-        while matches!(attempt, Attempt::Sent | Attempt::Skipped) {
-            attempt = self.request_next(id, now, out);
+        let mut sending = Sending::Sent;
+        while matches!(sending, Sending::Sent | Sending::Skipped) {
+            sending = self.request_next(id, now, out);
         }
         let Some(poll) = self.polls.get(&id).filter(|poll| poll.is_parked()) else { return };
-        if attempt == Attempt::NothingToSend || poll.delivered > 0 {
+        if sending == Sending::NothingToSend || poll.delivered > 0 {
             return self.end_pass(id, now, out);
         }
         self.end_by(id, now + poll.wait.at_least(MEMORY_WAIT_MIN));
@@ -88,14 +88,14 @@ impl LongPolls {
     }
 
     /// Sends one more request for this poll, if it can.
-    fn request_next(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) -> Attempt {
+    fn request_next(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) -> Sending {
         let clock = self.clock(now);
-        let Some(poll) = self.polls.get_mut(&id) else { return Attempt::NothingToSend };
-        let Some(queue) = self.queues.get_mut(&poll.queue) else { return Attempt::NothingToSend };
+        let Some(poll) = self.polls.get_mut(&id) else { return Sending::NothingToSend };
+        let Some(queue) = self.queues.get_mut(&poll.queue) else { return Sending::NothingToSend };
         let Some(Selection { partition, jobs, is_probe, spends_savings }) =
             select(poll, queue, &self.ring, clock)
         else {
-            return Attempt::NothingToSend;
+            return Sending::NothingToSend;
         };
         let memory = &mut self.memory;
         let room = memory.bytes.room(queue.job_bytes, poll.jobs(), &poll.readers);
@@ -107,12 +107,12 @@ impl LongPolls {
         // A poll without a timeout asks every partition, so it waits where others skip.
         let must_skip = lacks_share || (is_sample && queue.requests >= FAN_OUT);
         if room == 0 || (must_skip && poll.wait == Wait::Never) {
-            return Attempt::NoMemory;
+            return Sending::NoMemory;
         }
         if lacks_share {
             queue.state_mut(partition).is_skipped = true;
             memory.skipped.push((poll.queue.clone(), partition, memory.bytes.total.waiter()));
-            return Attempt::Skipped;
+            return Sending::Skipped;
         }
         let is_stuck = self.stuck.contains(&partition);
         let wanted = if is_sample || is_stuck { 1 } else { jobs.min(room).min(batch_max) };
@@ -126,7 +126,7 @@ impl LongPolls {
             }
             Admission::Wait(until) => {
                 queue.held_until = until;
-                return Attempt::NothingToSend;
+                return Sending::NothingToSend;
             }
         };
         let max_jobs = permit.as_ref().map_or(wanted, |permit| permit.jobs);
@@ -165,7 +165,7 @@ impl LongPolls {
         }
         self.requests.insert(activation, request);
         out.push(Output::Activate { activation, poll: id, partition, max_jobs });
-        Attempt::Sent
+        Sending::Sent
     }
 
     fn end_pass(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {

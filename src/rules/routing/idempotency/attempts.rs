@@ -112,7 +112,7 @@ impl Finding {
 #[derive(Debug)]
 pub enum Decision<W> {
     /// Run it, with this unused claim or else with a new one. Its waiter is held until
-    /// [`Attempts::finish`].
+    /// [`KeyedAttempts::finish`].
     Run(Option<Claim>),
     /// Another attempt is running. This waiter is held too.
     Wait,
@@ -147,7 +147,7 @@ impl Ended {
 
 /// All running attempts and stored outcomes.
 #[derive(Debug)]
-pub struct Attempts<W> {
+pub struct KeyedAttempts<W> {
     bounds: Bounds,
     running: BTreeMap<IdempotencyKey, Running<W>>,
     /// Oldest first.
@@ -159,7 +159,7 @@ pub struct Attempts<W> {
     evicted: u64,
 }
 
-impl<W> Attempts<W> {
+impl<W> KeyedAttempts<W> {
     /// Creates an empty table.
     pub fn new(bounds: Bounds) -> Self {
         Self {

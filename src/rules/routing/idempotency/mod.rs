@@ -1,7 +1,7 @@
 //! Idempotency keys: a command is executed at most once for each key.
 //!
 //! The brokers decide who may execute it, by accepting one [`Claim`] for each key. A gateway only
-//! remembers how its own attempts have ended ([`Attempts`]), so that a retry gets their response.
+//! remembers how its own attempts have ended ([`KeyedAttempts`]), so that a retry gets their response.
 
 mod attempts;
 mod claim;
@@ -10,7 +10,7 @@ mod key;
 #[cfg(test)]
 mod tests;
 
-pub use attempts::{Attempts, Bounds, Decision, Finding, Outcome, Query, StoredOutcome};
+pub use attempts::{Bounds, Decision, Finding, KeyedAttempts, Outcome, Query, StoredOutcome};
 pub use claim::{
     Claim, Deadlines, first_route, is_already_claimed, met_backpressure, met_full_memory, met_limit,
 };

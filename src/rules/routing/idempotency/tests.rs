@@ -73,14 +73,14 @@ fn broker(code: ErrorCode, message: &str) -> GatewayError {
 }
 
 /// A table in which an attempt for the key `a` has had [`CLAIM`], and this result.
-fn after(result: &Result<Reply, GatewayError>) -> Attempts<char> {
-    let mut attempts = Attempts::new(BOUNDS);
+fn after(result: &Result<Reply, GatewayError>) -> KeyedAttempts<char> {
+    let mut attempts = KeyedAttempts::new(BOUNDS);
     assert_matches!(attempts.begin(&query("a", 1), 'a', Millis(0)), Decision::Run(None));
     assert_eq!(attempts.finish(&query("a", 1), Some(CLAIM), result, Millis(1)), ['a']);
     attempts
 }
 
-fn with_unused_claim() -> Attempts<char> {
+fn with_unused_claim() -> KeyedAttempts<char> {
     after(&Err(rejected(RejectionType::NotFound)))
 }
 
@@ -218,7 +218,7 @@ fn a_free_command_follows_its_claim_unless_that_would_leave_a_partition_idle() {
 
 #[test]
 fn one_attempt_runs_and_the_others_get_its_response() {
-    let mut attempts = Attempts::new(BOUNDS);
+    let mut attempts = KeyedAttempts::new(BOUNDS);
     assert_matches!(attempts.begin(&query("a", 1), 'a', Millis(0)), Decision::Run(None));
     assert_matches!(attempts.begin(&query("a", 1), 'b', Millis(1)), Decision::Wait);
     assert_matches!(
@@ -235,14 +235,14 @@ fn one_attempt_runs_and_the_others_get_its_response() {
 
 #[test]
 fn a_response_that_outlasts_its_claim_stays_for_the_ttl() {
-    let mut attempts = Attempts::<()>::new(BOUNDS);
+    let mut attempts = KeyedAttempts::<()>::new(BOUNDS);
     attempts.finish(&query("a", 1), Some(CLAIM), &Ok(reply(1)), EVICTED_AT);
     assert_eq!(attempts.next_expiry(), Some(EVICTED_AT + BOUNDS.ttl));
 }
 
 #[test]
 fn an_attempt_without_the_claim_is_hidden_and_leaves_nothing() {
-    let mut attempts = Attempts::new(BOUNDS);
+    let mut attempts = KeyedAttempts::new(BOUNDS);
     attempts.begin(&query("a", 1), 'a', Millis(0));
     assert_eq!(attempts.find(&peek("a", 1), Millis(0)), Finding::Running);
     assert_eq!(attempts.find(&peek("a", 2), Millis(0)), Finding::Reused);
@@ -305,7 +305,7 @@ fn a_claim_that_could_expire_during_the_attempt_is_not_taken_over() {
 fn an_export_moves_unused_claims_and_copies_responses() {
     let mut old = with_unused_claim();
     old.finish(&query("b", 1), Some(CLAIM), &Ok(reply(10)), Millis(1));
-    let mut new = Attempts::<char>::new(BOUNDS);
+    let mut new = KeyedAttempts::<char>::new(BOUNDS);
     new.adopt(old.export(Millis(2)));
     for (key, at_old, at_new) in [
         ("a", Finding::Running, Outcome::Unused(CLAIM)),
@@ -328,7 +328,7 @@ fn a_stored_response_has_no_variables_and_releases_its_read_buffer() {
 
 #[test]
 fn the_oldest_outcomes_are_evicted_although_they_would_expire_last() {
-    let mut attempts = Attempts::<()>::new(BOUNDS);
+    let mut attempts = KeyedAttempts::<()>::new(BOUNDS);
     for (key, expires) in [("a", 9_000), ("b", 2_000)] {
         let claim = Claim { expires: Millis(expires) };
         attempts.finish(&query(key, 1), Some(claim), &Ok(reply(50)), Millis(0));
@@ -364,7 +364,7 @@ proptest! {
     fn no_key_is_executed_twice_and_every_waiter_is_returned_once(
         steps in proptest::collection::vec((0..4_u8, 0..3_usize, 0..3_usize, 0..6_usize, 0..3_u8), 0..200)
     ) {
-        let mut tables = [(); 3].map(|()| Attempts::new(BOUNDS));
+        let mut tables = [(); 3].map(|()| KeyedAttempts::new(BOUNDS));
         let mut running: Vec<(usize, usize, Query, Option<Claim>)> = Vec::new();
         let mut is_claimed = [false; 6];
         let mut executions = [0; 6];

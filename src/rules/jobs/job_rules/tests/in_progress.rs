@@ -51,7 +51,7 @@ impl Fleet {
                 && let Admission::Permit(mut permit) = admit(&self.gateways[at], &[], self.now)
             {
                 permit.note_timeout(Millis(JOB_TIMEOUT));
-                jobs.push(permit.charge(DEFAULT_TENANT, Millis(self.now)));
+                jobs.push(permit.count_job(DEFAULT_TENANT, Millis(self.now)));
             }
         }
         self.jobs.each_ref().map(Vec::len)

@@ -12,7 +12,7 @@ fn with_peer(mut rules: JobRules, peer: &str) -> JobRules {
 fn activate(rules: &JobRules, now: i64) -> i32 {
     let Admission::Permit(mut permit) = admit(rules, &[], now) else { return 0 };
     for _ in 0..permit.jobs {
-        permit.charge(DEFAULT_TENANT, Millis(now));
+        permit.count_job(DEFAULT_TENANT, Millis(now));
     }
     permit.jobs
 }

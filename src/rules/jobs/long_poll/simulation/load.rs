@@ -236,7 +236,7 @@ impl Simulation {
             let mut permit = self.polls.permit(activation);
             let now = self.now;
             jobs.resize_with(count, || {
-                permit.as_mut().map(|it| it.charge(DEFAULT_TENANT, now)).unwrap_or_default()
+                permit.as_mut().map(|it| it.count_job(DEFAULT_TENANT, now)).unwrap_or_default()
             });
         }
         let shares = self.input(|polls, now, out| polls.responded(activation, response, now, out));

@@ -71,7 +71,8 @@ fn a_poll_without_a_timeout_waits_for_a_first_slot_but_not_for_a_running_job() {
     let (served, _) = arrive(&mut polls, 1, Wait::Never, 2_000);
     rules.requests(Millis(2_100));
     let sent = advance(&mut polls, 2_250);
-    let _slot = polls.permit(only_request(&sent).0).unwrap().charge(DEFAULT_TENANT, Millis(2_250));
+    let _slot =
+        polls.permit(only_request(&sent).0).unwrap().count_job(DEFAULT_TENANT, Millis(2_250));
     assert_eq!(respond(&mut polls, &sent, jobs(1), 2_250), [Output::Complete { poll: served }]);
 
     let (refused, sent) = arrive(&mut polls, 1, Wait::Never, 2_600);
@@ -115,7 +116,7 @@ fn callers_under_one_rate_take_turns() {
     });
     let served = [1_000, 2_000].map(|now| {
         let sent = advance(&mut polls, now);
-        polls.permit(only_request(&sent).0).unwrap().charge(DEFAULT_TENANT, Millis(now));
+        polls.permit(only_request(&sent).0).unwrap().count_job(DEFAULT_TENANT, Millis(now));
         respond(&mut polls, &sent, jobs(1), now)[0]
     });
     for poll in [ids[0], ids[2]] {
