@@ -162,6 +162,20 @@ fn the_architecture_names_only_source_files_that_exist() {
 }
 
 #[test]
+fn the_architecture_lists_each_request_to_the_fleet_with_its_seal() {
+    let page = fs::read_to_string("docs/development/architecture.md").expect("the page");
+    let source = fs::read_to_string("src/actors/fleet/subjects.rs").expect("the subjects");
+    let declarations: Vec<_> = source.split("FleetSubject::new(\"").skip(1).collect();
+    assert!(!declarations.is_empty());
+    for declaration in declarations {
+        let (subject, rest) = declaration.split_once("\", ").expect("a name and a seal");
+        let row = page.lines().find(|row| row.starts_with(&format!("| `{subject}` |")));
+        let row = row.unwrap_or_else(|| panic!("it lacks {subject}"));
+        assert_eq!(row.ends_with("| always |"), rest.starts_with("Seal::Always"), "{row}");
+    }
+}
+
+#[test]
 fn each_intervention_names_tests_that_exist() {
     let mut sources = String::new();
     for folder in ["src", "tests/api", "tests/operations", "tests/simulation", "tests/turmoil"] {

@@ -261,6 +261,40 @@ mod tests {
         outcomes(expires).map(|outcome| StoredOutcome { key, fingerprint, until, outcome }).into()
     }
 
+    /// Gateways of other releases read these bytes. They follow bincode's specification: a signed
+    /// number is doubled, and 251 introduces a number of two bytes.
+    #[test]
+    fn the_bytes_of_each_message_are_fixed() {
+        use Finding::{Absent, Ended, Expiring, Reused, Running, Silent};
+        let now = Millis(1_000);
+        let query = Query {
+            key: IdempotencyKey::from_bytes(KEY),
+            fingerprint: Fingerprint::from_bytes(FINGERPRINT),
+            duration: Millis(100),
+            takes_claim: true,
+        };
+        assert_eq!(query.encode(now), [&[1][..], &KEY, &FINGERPRINT, &[200, 1]].concat());
+
+        let [replied, unknown, unused] = outcomes(1_500);
+        let findings: [(Finding, &[u8]); 8] = [
+            (Absent, &[1, 0]),
+            (Expiring, &[1, 1]),
+            (Silent, &[1, 2]),
+            (Reused, &[1, 3]),
+            (Running, &[1, 4]),
+            (Ended(replied), &[1, 5, 0, 3, 18, 21, 1, 1, 0x80]),
+            (Ended(unknown), &[1, 5, 1, 3, b'w', b'h', b'y']),
+            (Ended(unused), &[1, 5, 2, 251, 0xe8, 0x03]),
+        ];
+        for (finding, bytes) in findings {
+            assert_eq!(finding.encode(now), bytes, "{finding:?}");
+        }
+
+        let batch = encode_outcomes(stored(1_010)[2..].iter(), now, Millis(50));
+        assert_eq!(batch, [&[1, 100, 1][..], &KEY, &FINGERPRINT, &[22, 2, 20]].concat());
+        assert_eq!(Adopted.encode(now), vec![1]);
+    }
+
     #[test]
     fn a_query_round_trips() {
         let query = Query {

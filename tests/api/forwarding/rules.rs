@@ -144,6 +144,28 @@ async fn the_body_of_a_sessions_command_counts_only_if_it_is_unambiguous() {
 }
 
 #[actix_rt::test]
+async fn a_sessions_update_of_a_job_is_operate_unless_it_changes_only_the_timeout() {
+    let fenced = Fenced::by(&["effect = 'deny', operations = ['operate']"]).await;
+    let update = || in_session("PATCH /v2/jobs/1");
+    let extension = r#"{"changeset": {"timeout": 1000}}"#;
+    for (body, expected) in [
+        (extension, "passes"),
+        (r#"{"changeset": {"timeout": 1000, "retries": null}}"#, "passes"),
+        (r#"{"changeset": {"retries": 9}}"#, "operate"),
+        (r#"{"changeset": {"priority": 9}}"#, "operate"),
+        (r#"{"changeset": {"timeout": 1000, "retries": 9}}"#, "operate"),
+        (r#"{"changeset": {"retries": 9}, "changeset": {"timeout": 1000}}"#, "operate"),
+        ("{}", "operate"),
+    ] {
+        assert_eq!(fenced.verdict(update().json(body)).await, expected, "{body}");
+    }
+    let compressed = update().json(extension).header("Content-Encoding", "gzip");
+    assert_eq!(fenced.verdict(compressed).await, "operate");
+    let of_task = in_session("PATCH /v2/user-tasks/1").json(extension);
+    assert_eq!(fenced.verdict(of_task).await, "operate", "only a job has the exemption");
+}
+
+#[actix_rt::test]
 async fn each_message_of_mcp_has_the_operation_of_its_tool() {
     let fenced =
         Fenced::by(&[ONLY_A[0], ONLY_A[1], "effect = 'deny', operations = ['operate']"]).await;

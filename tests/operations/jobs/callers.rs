@@ -1,8 +1,9 @@
 //! The refusals and the usage by caller of a whole fleet.
 
-use harness::process::{Process, address, beegate, creation, run};
+use harness::process::{Broker, Process, address, beegate, creation, run};
 use serde_json::{Value, json};
 
+use super::fleet::{SECRET, member};
 use super::support::{change, until};
 
 const RULE: &str = "[[access.rules]]\neffect = 'deny'\noperations = ['start']\n";
@@ -78,4 +79,26 @@ async fn the_counts_add_up_the_fleet_and_name_the_gateways_that_they_lack() {
         Some(1),
         "it need not confirm a change"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_counts_name_a_gateway_with_another_secret_as_missing() {
+    const WHY: &str = "it is not authenticated (does not know fleet.secret)";
+    let broker = Broker::start();
+    let gateway = member(&broker, "own", SECRET).await;
+    let _outsider = member(&broker, "outsider", "another secret, as long").await;
+    until(&gateway, "/fleet", |it| it["ignored"]["unauthenticated"] == 1).await;
+
+    for path in ["/callers", "/access", "/workers"] {
+        let listed = &gateway.admin_json(path).await["gateways"][1];
+        assert_eq!([&listed["member_id"], &listed["error"]], ["outsider", WHY], "{path}");
+    }
+    let attempts = gateway.admin_json("/attempts/2251799813685249").await;
+    let missing = json!([{"memberId": "outsider", "reason": "it is not authenticated"}]);
+    assert_eq!(attempts["missingGateways"], missing);
+    for (command, result) in [("callers", "these counts"), ("workers", "this list")] {
+        let (_, _, warnings) = run(beegate().args([command, "--address", address(&gateway.admin)]));
+        let expected = format!("outsider is missing from {result}: {WHY}");
+        assert!(warnings.contains(&expected), "{warnings}");
+    }
 }

@@ -164,6 +164,14 @@ fn a_reload_keeps_the_counts_of_unchanged_rules() {
     assert_eq!(set("").digest(), 0);
 }
 
+/// Gateways of different releases add up their counts only if their digests are equal. It is from
+/// Python's hashlib: the first eight bytes, little-endian, of the SHA-256 of the rules as compact JSON.
+#[test]
+fn the_digest_of_rules_is_fixed() {
+    let rule = "{effect = 'deny', operations = ['start'], names = ['team-*'], reason = 'Ask us.'}";
+    assert_eq!(set(rule).digest(), 0x260a_c4ba_ccff_8399);
+}
+
 #[test]
 fn a_rule_keeps_its_count_and_its_id_when_it_moves() {
     let old = set("{effect = 'report'}, {effect = 'report'}, {effect = 'deny'}");
