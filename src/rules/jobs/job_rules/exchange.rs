@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::book::Write;
-use super::claims::Announcement;
 use super::effect::RuleKind;
 use super::rule::{Rule, Scope};
+use super::slot_shares::Announcement;
 use crate::breaker::{Activity, Evidence};
 use beegate_model::Millis;
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use super::book::{Book, StoredRules, TooManyRules};
 use super::bucket::Bucket;
-use super::claims::{Announcement, SlotShares};
 use super::conflict::Conflict;
 use super::effect::{Effect, RuleKind};
 use super::exchange::Exchange;
 use super::gate::{Bound, Gate, Restriction};
 use super::rule::{Rule, Scope, Source};
+use super::slot_shares::{Announcement, SlotShares};
 use super::slots::Slots;
 use crate::breaker::Breakers;
 use crate::job_timing::ROUND_INTERVAL;

@@ -17,17 +17,17 @@
 //! message or a failed gateway lowers the fleet's rate and cannot raise it.
 //!
 //! A limit on jobs in progress is a pool of slots on each gateway, whose size the gateways agree on
-//! in `claims`.
+//! in `slot_shares`.
 
 mod book;
 mod bucket;
-mod claims;
 mod conflict;
 mod effect;
 mod exchange;
 mod fleet;
 mod gate;
 mod rule;
+mod slot_shares;
 mod slots;
 #[cfg(test)]
 mod tests;
