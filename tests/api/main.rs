@@ -15,6 +15,7 @@ mod fixture;
 mod fleet;
 mod forwarding;
 mod grpc;
+mod grpc_rest_parity;
 mod health;
 mod http;
 mod idempotency;
@@ -27,7 +28,6 @@ mod openapi;
 mod otlp;
 mod physical_tenants;
 mod processes_page;
-mod proof;
 mod releases;
 mod repetition;
 mod replay;
@@ -39,10 +39,10 @@ mod rest_documents;
 mod rest_jobs;
 mod rest_panic;
 mod setup;
-mod signals;
+mod telemetry;
 mod tls;
-mod twins;
 mod vectors;
+mod verify;
 mod xds;
 
 /// The binary's allocator, which is faster than the system's.
