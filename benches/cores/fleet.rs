@@ -2,7 +2,7 @@
 //! an update needs to propagate. Byte counts use the real encoding and exclude TCP and UDP headers.
 
 #[allow(dead_code, reason = "only the tests inject faults")]
-#[path = "../../tests/simulation/gossip/world.rs"]
+#[path = "../../tests/cores/gossip/world.rs"]
 mod world;
 
 use beegate_fleet::{Announcement, Load, Pace};

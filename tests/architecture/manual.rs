@@ -178,7 +178,7 @@ fn the_architecture_lists_each_request_to_the_fleet_with_its_seal() {
 #[test]
 fn each_intervention_names_tests_that_exist() {
     let mut sources = String::new();
-    for folder in ["src", "tests/api", "tests/operations", "tests/simulation", "tests/turmoil"] {
+    for folder in ["src", "tests/api", "tests/operations", "tests/cores", "tests/simulation"] {
         for file in files(Path::new(folder)) {
             if file.extension().is_some_and(|extension| extension == "rs") {
                 sources += &fs::read_to_string(file).expect("readable");

@@ -27,7 +27,7 @@ pub fn run() -> Result<()> {
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
     crate::run(cargo().args(["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"]))?;
     crate::run(cargo().args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]))?;
-    let simulated = ["clippy", "--workspace", "--features", "simulation", "--test", "turmoil"];
+    let simulated = ["clippy", "--workspace", "--features", "simulation", "--test", "simulation"];
     crate::run(cargo().args(simulated).args(["--", "-D", "warnings"]))?;
     crate::run(
         cargo()

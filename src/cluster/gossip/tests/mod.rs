@@ -1,4 +1,4 @@
-//! Tests of individual protocol rules. Whole clusters are simulated in `tests/simulation`.
+//! Tests of individual protocol rules. Whole clusters are simulated in `tests/cores`.
 
 mod probes;
 mod properties;

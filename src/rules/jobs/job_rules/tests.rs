@@ -1,4 +1,4 @@
-//! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
+//! Tests of rules, gates and their exchange. `tests/cores/job_rules.rs` runs whole fleets.
 
 mod idle;
 mod in_progress;
