@@ -1,4 +1,4 @@
-//! Compressed connections. `cargo xtask peers` tests them against the brokers' own library.
+//! Compressed connections. `cargo xtask cluster-members` tests them against the brokers' own library.
 
 use std::assert_matches;
 

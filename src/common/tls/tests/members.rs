@@ -1,4 +1,4 @@
-//! Renewals between members. A broker here is a member that never reloads; `cargo xtask peers` has
+//! Renewals between members. A broker here is a member that never reloads; `cargo xtask cluster-members` has
 //! those of Camunda's library.
 
 use std::net::IpAddr;

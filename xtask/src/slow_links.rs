@@ -9,9 +9,9 @@ use crate::interop::tours::python;
 use crate::{gateway, load, run, skipped};
 
 /// Runs the given seeds. If there are none, it runs the default ones and then the scenes.
-pub fn run_suite(options: load::links::Options) -> Result<()> {
+pub fn run_suite(options: load::slow_links::Options) -> Result<()> {
     let has_seeds = !options.seeds.is_empty();
-    load::links::run(options)?;
+    load::slow_links::run(options)?;
     if has_seeds || skipped(prerequisites())? {
         return Ok(());
     }
