@@ -30,9 +30,9 @@ pub fn run_suite(folder: Option<PathBuf>) -> Result<()> {
     };
     let folder = folder.map(std::path::absolute).transpose()?;
     if folder.is_none() {
-        run(&mut command("forms_tour.py"))?;
+        run(&mut command("page/forms_tour.py"))?;
     }
-    run(command("page_comparison.py").arg(references.join("node_modules")).args(folder))?;
+    run(command("page/page_comparison.py").arg(references.join("node_modules")).args(folder))?;
     gateway.stop()?;
     Ok(())
 }

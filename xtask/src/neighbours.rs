@@ -1,9 +1,10 @@
 //! The matrix of failing neighbours, in `tests/interop/python/neighbours`.
 
-use std::process::Command;
+use std::path::Path;
 
 use anyhow::Result;
 
+use crate::interop::tours::interpreter;
 use crate::{cargo, gateway, run};
 
 /// Runs these rows, or all.
@@ -16,7 +17,7 @@ pub fn run_matrix(rows: &[String]) -> Result<()> {
             gateway::target_folder().join("debug/beegate")
         }
     };
-    let mut python = Command::new("python3");
-    python.env("PYTHONPATH", "tests/interop/python").args(["-m", "neighbours"]);
+    let mut python = interpreter(Path::new("python3"));
+    python.args(["-m", "neighbours"]);
     run(python.arg(binary).args(rows))
 }

@@ -1,5 +1,4 @@
-//! Tests the web pages in Chromium with the tours in
-//! `tests/interop/python`.
+//! Tests the web pages in Chromium with the tours in `tests/interop/python/page`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,7 +8,7 @@ use xtask::program;
 
 use crate::gateway::{self, Backend, Gateway};
 use crate::interop::proxies::Proxy;
-use crate::interop::tours::{Target, point, python, script, url};
+use crate::interop::tours::{Target, interpreter, point, python, script, url};
 use crate::{cache, run, skipped};
 
 /// The admin token of the protected gateway. It is only used in this test and is not a secret.
@@ -30,24 +29,24 @@ pub fn run_tour() -> Result<()> {
     // The conditions of loan.bpmn overlap, and the broker would try the last one first.
     let settings = [&token, "broker.conditions_in_file_order=true"];
     let guarded = Gateway::start(&binary, Backend::Embedded, &settings, log)?;
-    let mut tour = script(&python, "page_tour.py");
+    let mut tour = script(&python, "page/page_tour.py");
     point(&mut tour, &Target::beegate(&open));
     tour.env("TEST_PAGE_GUARDED", url(guarded.admin))
         .env("TEST_PAGE_TOKEN", TOKEN)
         .env("TEST_ARTIFACTS", &artifacts);
     run(&mut tour)?;
     for name in [
-        "processes_tour.py",
-        "explanations_tour.py",
-        "instance_tour.py",
-        "fidelity_tour.py",
-        "actions_tour.py",
-        "completion_tour.py",
-        "input_tour.py",
-        "counts_tour.py",
-        "statements_tour.py",
-        "releases_tour.py",
-        "login_tour.py",
+        "page/processes_tour.py",
+        "page/explanations_tour.py",
+        "page/instance_tour.py",
+        "page/fidelity_tour.py",
+        "page/actions_tour.py",
+        "page/completion_tour.py",
+        "page/input_tour.py",
+        "page/counts_tour.py",
+        "page/statements_tour.py",
+        "page/releases_tour.py",
+        "page/login_tour.py",
     ] {
         let mut tour = script(&python, name);
         point(&mut tour, &Target::beegate(&guarded));
@@ -56,13 +55,13 @@ pub fn run_tour() -> Result<()> {
     }
     if !skipped(program("nginx"))? {
         let (_nginx, [_, port]) = Proxy::nginx([&open, &open])?;
-        let mut tour = script(&python, "proxy_tour.py");
+        let mut tour = script(&python, "page/proxy_tour.py");
         point(&mut tour, &Target::beegate(&open));
         run(tour.env("TEST_PROXY_PORT", port.to_string()).env("TEST_ARTIFACTS", &artifacts))?;
     }
     guarded.stop()?;
     open.stop()?;
-    for name in ["trouble_tour.py", "map_tour.py", "admin_tour.py"] {
+    for name in ["page/trouble_tour.py", "page/map_tour.py", "page/admin_tour.py"] {
         let mut tour = script(&python, name);
         run(tour.env("TEST_BINARY", &binary).env("TEST_ARTIFACTS", &artifacts))?;
     }
@@ -74,8 +73,8 @@ pub fn run_through_relay(releases: &[String]) -> Result<()> {
     if skipped(browser())? {
         return Ok(());
     }
-    let mut python = Command::new("python3");
-    python.env("PYTHONPATH", "tests/interop/python").args(["-m", "searches"]).args(releases);
+    let mut python = interpreter(Path::new("python3"));
+    python.args(["-m", "searches"]).args(releases);
     // The commands run in a folder of their own.
     run(python
         .env("TEST_BINARY", gateway::build()?.canonicalize()?)
@@ -85,7 +84,7 @@ pub fn run_through_relay(releases: &[String]) -> Result<()> {
 /// Saves the images of the manual in a folder.
 pub fn screenshots(folder: &Path) -> Result<()> {
     browser()?;
-    let mut script = script(Path::new("python3"), "screenshots.py");
+    let mut script = script(Path::new("python3"), "page/screenshots.py");
     run(script.env("TEST_BINARY", gateway::build()?.canonicalize()?).env("TEST_ARTIFACTS", folder))
 }
 

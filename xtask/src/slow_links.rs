@@ -1,11 +1,9 @@
 //! The seeds with slow links, and the scenes in `tests/interop/python/distant`.
 
-use std::process::Command;
-
 use anyhow::Result;
 use xtask::program;
 
-use crate::interop::tours::python;
+use crate::interop::tours::{interpreter, python};
 use crate::{gateway, load, run, skipped};
 
 /// Runs the given seeds. If there are none, it runs the default ones and then the scenes.
@@ -15,8 +13,8 @@ pub fn run_suite(options: load::slow_links::Options) -> Result<()> {
     if has_seeds || skipped(prerequisites())? {
         return Ok(());
     }
-    let mut scenes = Command::new(python()?);
-    scenes.env("PYTHONPATH", "tests/interop/python").args(["-m", "distant"]);
+    let mut scenes = interpreter(&python()?);
+    scenes.args(["-m", "distant"]);
     // The gateways run in another folder.
     run(scenes.env("TEST_BINARY", gateway::build()?.canonicalize()?))
 }

@@ -61,7 +61,7 @@ impl Clients {
             command.arg(directory.join("secured.js"));
             command
         });
-        let python = script(&self.python, "secured_tour.py");
+        let python = script(&self.python, "clients/secured_tour.py");
         Ok([Self::java()?, Some(python), typescript].into_iter().flatten().collect())
     }
 }

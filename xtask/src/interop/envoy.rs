@@ -27,13 +27,13 @@ pub fn check(binary: &Path) -> Result<()> {
     let programs = BTreeMap::from([
         ("java", words(&java)),
         ("node", words(Command::new("node").arg(node.join("proxied.js")))),
-        ("python", words(&tours::script(&python, "proxied.py"))),
+        ("python", words(&tours::script(&python, "proxies/proxied.py"))),
         ("envoy", words(&Command::new(envoy))),
         ("helm", words(&Command::new(helm))),
         ("haproxy", words(&Command::new(program("haproxy")?))),
         ("nginx", words(&Command::new(program("nginx")?))),
     ]);
-    let mut test = tours::script(&python, "test_envoy.py");
+    let mut test = tours::script(&python, "proxies/test_envoy.py");
     test.env("TEST_PROGRAMS", serde_json::to_string(&programs)?);
     run(test.env("TEST_BINARY", binary))
 }

@@ -53,7 +53,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     println!("three gateways discovered each other after {:.1} s", found.as_secs_f64());
     agree(&gateways)?;
     let (balancer, [port, _]) = Proxy::haproxy("fleet", &places)?;
-    let mut load = Load::start(&mut tours.script("fleet.py"), port)?;
+    let mut load = Load::start(&mut tours.script("load/fleet.py"), port)?;
     std::thread::sleep(PAUSE);
 
     load.notify("kill")?;

@@ -13,7 +13,8 @@ use crate::run;
 
 /// Builds the workers whose toolchains are installed, and runs the test with them.
 pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
-    let mut workers = BTreeMap::from([("python", words(&tours.script("streaming_worker.py")))]);
+    let mut workers =
+        BTreeMap::from([("python", words(&tours.script("clients/streaming_worker.py")))]);
     if let Some(java) = libraries::newest_java("beegate.tour.StreamingWorker")? {
         workers.insert("java", words(&java));
     }
@@ -23,7 +24,7 @@ pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
     if let Some(go) = libraries::go_program("streaming")? {
         workers.insert("go", words(&go));
     }
-    let mut test = tours.script("test_job_streams.py");
+    let mut test = tours.script("clients/test_job_streams.py");
     run(test.env("TEST_BINARY", binary).env("TEST_WORKERS", serde_json::to_string(&workers)?))
 }
 

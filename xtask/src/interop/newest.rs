@@ -25,7 +25,7 @@ pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
     let log = cache()?.join("interop-newest.log");
     let gateway = Gateway::start(binary, Backend::Embedded, &["rest.keys=string"], log)?;
     let target = Target::beegate(&gateway);
-    let of_python = pythons.iter().map(|python| script(python, "orchestration_tour.py"));
+    let of_python = pythons.iter().map(|python| script(python, "clients/orchestration_tour.py"));
     let of_node = libraries.node().map(|folder| {
         let mut command = Command::new("node");
         command.arg(folder.join("orchestration.js"));
@@ -47,7 +47,7 @@ fn generated_client(binary: &Path) -> Result<()> {
     let bin = environment("generated-client", "generated-client-requirements.txt")?;
     let log = cache()?.join("interop-generated-client.log");
     let gateway = Gateway::start(binary, Backend::Embedded, &[], log)?;
-    let mut tour = script(&bin.join("python"), "generated_client.py");
+    let mut tour = script(&bin.join("python"), "clients/generated_client.py");
     point(&mut tour, &Target::beegate(&gateway));
     run(&mut tour)?;
     gateway.stop().map(drop)

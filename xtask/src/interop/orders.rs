@@ -16,7 +16,8 @@ use crate::run;
 pub fn check(binary: &Path) -> Result<()> {
     let bin = environment("orchestration-10", "orchestration-10-requirements.txt")?;
     let python = bin.join("python");
-    let mut clients = BTreeMap::from([("python", words(&script(&python, "ordering_client.py")))]);
+    let mut clients =
+        BTreeMap::from([("python", words(&script(&python, "clients/ordering_client.py")))]);
     if let Some(java) = libraries::newest_java("beegate.tour.Orders")? {
         clients.insert("java", words(&java));
     }
@@ -26,7 +27,7 @@ pub fn check(binary: &Path) -> Result<()> {
     if let Some(go) = libraries::go_program("orders")? {
         clients.insert("go", words(&go));
     }
-    let mut test = script(&python, "test_orders.py");
+    let mut test = script(&python, "clients/test_orders.py");
     run(test.env("TEST_BINARY", binary).env("TEST_CLIENTS", serde_json::to_string(&clients)?))
 }
 
@@ -34,11 +35,12 @@ pub fn check(binary: &Path) -> Result<()> {
 pub fn check_retries(binary: &Path) -> Result<()> {
     let bin = environment("orchestration-10", "orchestration-10-requirements.txt")?;
     let python = bin.join("python");
-    let mut clients = BTreeMap::from([("Python", words(&script(&python, "safe_retry.py")))]);
+    let mut clients =
+        BTreeMap::from([("Python", words(&script(&python, "clients/safe_retry.py")))]);
     if let Some(java) = libraries::newest_java("beegate.tour.SafeRetry")? {
         clients.insert("Java", words(&java));
     }
-    let mut test = script(&python, "test_retries.py");
+    let mut test = script(&python, "clients/test_retries.py");
     if let Some(folder) = libraries::node()? {
         let node = |file| words(Command::new("node").arg(folder.join(file)));
         clients.insert("TypeScript", node("safe_retry.mts"));

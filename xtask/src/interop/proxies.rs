@@ -89,7 +89,7 @@ fn through(tours: &Tours, [grpc, rest]: [u16; 2], leaving: Gateway) -> Result<()
         ("TEST_TOUR_REST_ADDRESS", format!("127.0.0.1:{rest}")),
         ("TEST_TOUR_SOURCE", SOURCE.to_owned()),
     ];
-    let load = Load::start(tours.script("rolling.py").envs(more), grpc)?;
+    let load = Load::start(tours.script("load/rolling.py").envs(more), grpc)?;
     std::thread::sleep(PAUSE * 2);
     let took = leaving.stop()?;
     println!("a gateway exited within {:.1} s of SIGTERM", took.as_secs_f64());

@@ -33,7 +33,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     let known = |gateways: &[Gateway]| gateways.iter().map(Gateway::ports).collect();
     let backends: Backends = Arc::new(Mutex::new(known(&gateways)));
     let port = balance(Arc::clone(&backends))?;
-    let load = Load::start(&mut tours.script("rolling.py"), port)?;
+    let load = Load::start(&mut tours.script("load/rolling.py"), port)?;
     std::thread::sleep(PAUSE);
     for round in 2..6 {
         let new = start(round.to_string())?;

@@ -67,24 +67,24 @@ impl Tours {
 
     /// Runs every tour.
     pub fn run(&self, target: &Target) -> Result<()> {
-        with(&mut self.script("tour.py"), target)?;
-        with(&mut self.script("rest_tour.py"), target)?;
+        with(&mut self.script("clients/tour.py"), target)?;
+        with(&mut self.script("clients/rest_tour.py"), target)?;
         with(&mut Command::new(&self.rust_client), target)
     }
 
     /// Runs every BPMN element that the embedded broker supports.
     pub fn elements(&self, target: &Target) -> Result<()> {
-        with(&mut self.script("elements_tour.py"), target)
+        with(&mut self.script("clients/elements_tour.py"), target)
     }
 
     /// Replays the recorded exchanges of a suite against the only gateway of a broker.
     pub fn replay(&self, target: &Target, suite: &str) -> Result<()> {
-        with(self.script("replay.py").env("TEST_REPLAY_SUITE", suite), target)
+        with(self.script("recorded/replay.py").env("TEST_REPLAY_SUITE", suite), target)
     }
 
     /// Checks what clients see when brokers are overloaded, or when the broker process `lost` dies.
     pub fn hard_times(&self, target: &Target, lost: Option<u32>) -> Result<()> {
-        let mut script = self.script("hard_times.py");
+        let mut script = self.script("recorded/hard_times.py");
         script
             .env("TEST_HARD_TIMES", if lost.is_some() { "lost" } else { "overload" })
             .env("TEST_HARD_TIMES_BROKER", lost.map_or(String::new(), |pid| pid.to_string()));
@@ -106,7 +106,7 @@ impl Tours {
         run(Command::new(bin.join("schemathesis"))
             // It writes its findings into the working directory.
             .current_dir(cache()?)
-            .env("PYTHONPATH", root().join(PYTHON_FOLDER))
+            .env("PYTHONPATH", root().join(PYTHON_FOLDER).join("clients"))
             .env("SCHEMATHESIS_HOOKS", "schema_hooks")
             .arg("run")
             .arg(format!("{}/v2/openapi.json", target.rest))
@@ -124,8 +124,15 @@ impl Tours {
 
 /// A command that runs a script of `tests/interop/python` with this Python.
 pub fn script(python: &Path, name: &str) -> Command {
-    let mut command = Command::new(python);
+    let mut command = interpreter(python);
     command.arg(format!("{PYTHON_FOLDER}/{name}"));
+    command
+}
+
+/// This Python, with the modules that all suites share on its path.
+pub fn interpreter(python: &Path) -> Command {
+    let mut command = Command::new(python);
+    command.env("PYTHONPATH", root().join(PYTHON_FOLDER));
     command
 }
 

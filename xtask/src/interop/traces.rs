@@ -19,7 +19,7 @@ pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
     let endpoint = format!("tracing.otlp_endpoint=http://127.0.0.1:{port}");
     let log = cache()?.join("interop-traces.log");
     let gateway = Gateway::start(binary, Backend::Embedded, &[&endpoint], log)?;
-    let mut script = tours.script("otlp_check.py");
+    let mut script = tours.script("traces/otlp_check.py");
     point(&mut script, &Target::beegate(&gateway));
     run(script.env("TEST_OTLP_PORT", port.to_string()))?;
     gateway.stop()?;
@@ -37,6 +37,6 @@ fn job_traces(binary: &Path) -> Result<()> {
         run(build.arg(&collector).arg("."))
     })?;
     let python = environment("traces-venv", "traces-requirements.txt")?.join("python");
-    let mut test = script(&python, "job_traces.py");
+    let mut test = script(&python, "traces/job_traces.py");
     run(test.env("TEST_BINARY", binary).env("TEST_COLLECTOR", collector))
 }

@@ -141,7 +141,7 @@ struct Program {
 
 impl Program {
     fn python() -> Result<Self> {
-        let command = script(&tours::python()?, "xds_client.py");
+        let command = script(&tours::python()?, "clients/xds_client.py");
         Ok(Self { name: "Python", method: "Topology", command })
     }
 

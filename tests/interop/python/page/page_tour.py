@@ -46,7 +46,7 @@ class Load:
         self.stub = GatewayStub(self.channel)
 
     def start(self) -> None:
-        process = (HERE.parent / "resources" / "one_task.bpmn").read_bytes()
+        process = (HERE.parents[1] / "resources" / "one_task.bpmn").read_bytes()
         resource = pb.Resource(name="one_task.bpmn", content=process)
         self.stub.DeployResource(pb.DeployResourceRequest(resources=[resource]))
         for _ in range(30):

@@ -18,7 +18,7 @@ import checks
 import launcher
 from checks import check
 
-RESOURCES = Path(__file__).resolve().parents[1] / "resources" / "elements"
+RESOURCES = Path(__file__).resolve().parents[2] / "resources" / "elements"
 REST = os.environ["TEST_TOUR_REST"]
 TIMEOUT = 40
 until = partial(launcher.until, seconds=TIMEOUT, pause=0.05)

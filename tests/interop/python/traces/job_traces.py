@@ -26,7 +26,7 @@ from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 JOB = "one-task-job"
-PROCESS = (Path(__file__).resolve().parent.parent / "resources" / "one_task.bpmn").read_bytes()
+PROCESS = (Path(__file__).resolve().parents[2] / "resources" / "one_task.bpmn").read_bytes()
 BY_MESSAGE = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t"><message id="m" name="go"/>
   <process id="by-message" isExecutable="true">

@@ -14,7 +14,7 @@ from launcher import request, until
 from page_checks import AXE, CONTRAST, OVERFLOW, STRUCTURE
 from pages import HOSTILE, Page, eventually, tour
 
-MODELS = Path(__file__).resolve().parent.parent / "resources" / "page"
+MODELS = Path(__file__).resolve().parents[2] / "resources" / "page"
 REST = os.environ["TEST_TOUR_REST"]
 
 DROP = """

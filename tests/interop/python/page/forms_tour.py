@@ -208,7 +208,7 @@ def drills_down(page: Page) -> None:
 
 
 def keeps_flows_apart(page: Page) -> None:
-    page.browser.run((Path(__file__).parent.parent / "page-reference" / "layout.js").read_text())
+    page.browser.run((Path(__file__).parents[2] / "page-reference" / "layout.js").read_text())
     faults = page.browser.run("return import('/page/model/layout.js').then(({ layout }) => layoutFaults(layout, 200))")
     check(faults == [], "in an automatic layout, no flow shares a line or crosses a shape", faults[:5])
 

@@ -17,7 +17,7 @@ import grpc
 from google.protobuf import any_pb2, descriptor_pb2, descriptor_pool, duration_pb2, json_format, message_factory
 from recordings import content, fill
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 SERVICE = "gateway_protocol.Gateway"
 STREAMING = {"ActivateJobs", "StreamActivatedJobs"}
 # Headers added by the transport, which are not part of the gateway's response.

@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 
 Json = dict[str, Any]
-CHART = Path(__file__).resolve().parents[3] / "deploy/helm/beegate"
+CHART = Path(__file__).resolve().parents[4] / "deploy/helm/beegate"
 HOSTS = {"grpc": {"host": "grpc.example"}, "rest": {"host": "rest.example"}}
 VALUES = {
     "ingress": {"className": "contour", "externalTls": True, "trustedProxies": ["127.0.0.1"], **HOSTS},

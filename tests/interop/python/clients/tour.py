@@ -23,7 +23,7 @@ from pyzeebe.errors import BusinessError
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 RESOURCES = ROOT / "tests" / "interop" / "resources"
 GRPC = os.environ["TEST_TOUR_GRPC"]
 EMBEDDED = os.environ.get("TEST_TOUR_EMBEDDED", "")

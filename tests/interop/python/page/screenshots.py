@@ -12,7 +12,7 @@ from dev_cluster import busy_cluster
 from launcher import TIMEOUT, Gateway, gateway, request
 from pages import ARTIFACTS, Page, eventually
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 CLAIMS = ROOT / "tests/interop/resources/page"
 WIDTH = 1280
 BOTTOM = "return document.querySelector(arguments[0]).getBoundingClientRect().bottom + scrollY"

@@ -15,7 +15,7 @@ from urllib.parse import quote
 
 from launcher import gateway
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 AUTHORIZATION = "Basic " + base64.b64encode(b"demo:demo").decode()
 
 

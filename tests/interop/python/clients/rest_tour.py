@@ -15,7 +15,7 @@ from pathlib import Path
 import checks
 from checks import check
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 REST = os.environ["TEST_TOUR_REST"]
 MONITORING = os.environ.get("TEST_TOUR_MONITORING", "")
 ADMIN = os.environ.get("TEST_TOUR_ADMIN", "")

@@ -18,7 +18,7 @@ from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 JOB = "one-task-job"
 PARTITIONS = 12
-PROCESS = (Path(__file__).resolve().parent.parent / "resources" / "one_task.bpmn").read_bytes()
+PROCESS = (Path(__file__).resolve().parents[2] / "resources" / "one_task.bpmn").read_bytes()
 HIDDEN_WIDTHS = """return [...document.querySelectorAll('#workers .scroll')]
   .map((one) => one.scrollWidth - one.clientWidth)"""
 

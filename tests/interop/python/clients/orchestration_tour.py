@@ -21,7 +21,7 @@ from camunda_orchestration_sdk import (
 )
 from checks import check
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 RESOURCES = ROOT / "tests" / "interop" / "resources"
 REST = os.environ["TEST_TOUR_REST"]
 

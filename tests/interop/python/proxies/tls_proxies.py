@@ -14,7 +14,7 @@ from launcher import Gateway, until
 from ports import free_port
 
 PROGRAMS: dict[str, list[str]] = json.loads(os.environ["TEST_PROGRAMS"])
-DEPLOY = Path(__file__).resolve().parents[3] / "deploy"
+DEPLOY = Path(__file__).resolve().parents[4] / "deploy"
 
 
 @dataclass

@@ -19,7 +19,7 @@ from typing import Any
 from browser import Browser
 from pages import ARTIFACTS
 
-INTEROP = Path(__file__).resolve().parent.parent
+INTEROP = Path(__file__).resolve().parents[2]
 REST = os.environ["TEST_TOUR_REST"]
 BUNDLES = ["bpmn-js/dist/bpmn-viewer.production.min.js", "@bpmn-io/form-js/dist/form-viewer.umd.js"]
 # The policy keeps the references from loading the images and frames that a form names.

@@ -18,7 +18,7 @@ from checks import check
 from launcher import Gateway, gateway, request, unknown_outcomes, until
 
 TIMEOUT_SECONDS = 120
-ORDER = Path(__file__).parents[3] / "src/cli/arguments/order.bpmn"
+ORDER = Path(__file__).parents[4] / "src/cli/arguments/order.bpmn"
 STARTED_BY_MESSAGE = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" id="d" targetNamespace="t">
   <message id="message" name="order-placed"/>
   <process id="order" isExecutable="true">

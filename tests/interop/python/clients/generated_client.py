@@ -17,7 +17,7 @@ from typing import Any
 from unittest.mock import Mock
 
 REST = os.environ["TEST_TOUR_REST"]
-MODEL = Path(__file__).resolve().parents[1] / "resources/one_task.bpmn"
+MODEL = Path(__file__).resolve().parents[2] / "resources/one_task.bpmn"
 # Parameters that name nothing, by their type.
 UNKNOWN = {int: (1 << 51) + 999_999, str: str((1 << 51) + 999_999), datetime: datetime(2020, 1, 1, tzinfo=UTC)}
 

@@ -21,7 +21,7 @@ GRPC = os.environ["TEST_TOUR_GRPC"]
 SEPARATE_CONNECTION = [("grpc.use_local_subchannel_pool", 1)]
 PROCESS = f"traffic-{uuid.uuid4().hex[:8]}"
 TYPE = f"{PROCESS}-job"
-MODEL = (Path(__file__).resolve().parents[1] / "resources/one_task.bpmn").read_text().replace("one-task", PROCESS)
+MODEL = (Path(__file__).resolve().parents[2] / "resources/one_task.bpmn").read_text().replace("one-task", PROCESS)
 CREATION = pb.CreateProcessInstanceRequest(bpmnProcessId=PROCESS, version=-1)
 
 

@@ -7,7 +7,7 @@ import json
 import re
 from pathlib import Path
 
-VECTORS = Path(__file__).resolve().parents[2] / "vectors"
+VECTORS = Path(__file__).resolve().parents[3] / "vectors"
 
 KEY_FLOOR = 1 << 51
 KINDS = {
