@@ -7,10 +7,12 @@
 use bincode::{BorrowDecode, Encode};
 use bytes::Bytes;
 
+use crate::fleet::subjects::{Adopted, BinaryMessage};
 use beegate_model::{Key, Millis, PartitionId, Reply, ValueType};
 use beegate_routing::idempotency::{
     Claim, Finding, Fingerprint, IdempotencyKey, Outcome, Query, StoredOutcome,
 };
+use beegate_runtime::clock::wall;
 
 /// The only version that is written and read.
 const VERSION: u8 = 1;
@@ -19,11 +21,52 @@ const DECODED_MAX: usize = 1 << 30;
 
 /// Why a message from another gateway cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum MessageError {
+enum MessageError {
     #[error("has the unknown version {0:?}")]
     Version(Option<u8>),
     #[error("cannot be read: {0}")]
     Malformed(String),
+}
+
+impl BinaryMessage for Query {
+    fn encode(&self, _: Millis) -> Bytes {
+        encode_query(self)
+    }
+
+    fn decode(bytes: &[u8], _: Millis) -> Result<Self, String> {
+        decode_query(bytes).map_err(|error| format!("the query {error}"))
+    }
+}
+
+impl BinaryMessage for Finding {
+    fn encode(&self, now: Millis) -> Bytes {
+        encode_finding(self, now)
+    }
+
+    fn decode(bytes: &[u8], at: Millis) -> Result<Self, String> {
+        decode_finding(bytes, at).map_err(|error| format!("its response {error}"))
+    }
+}
+
+impl BinaryMessage for Vec<StoredOutcome> {
+    fn encode(&self, now: Millis) -> Bytes {
+        encode_outcomes(self.iter(), now, wall())
+    }
+
+    fn decode(bytes: &[u8], at: Millis) -> Result<Self, String> {
+        decode_outcomes(bytes, at, wall()).map_err(|error| format!("the outcomes {error}"))
+    }
+}
+
+/// Any sealed response confirms.
+impl BinaryMessage for Adopted {
+    fn encode(&self, _: Millis) -> Bytes {
+        Bytes::from_static(b"\x01")
+    }
+
+    fn decode(_: &[u8], _: Millis) -> Result<Self, String> {
+        Ok(Self)
+    }
 }
 
 fn write(form: impl Encode) -> Bytes {
@@ -50,7 +93,7 @@ struct QueryForm {
     takes_claim: bool,
 }
 
-pub(super) fn encode_query(query: &Query) -> Bytes {
+fn encode_query(query: &Query) -> Bytes {
     write(QueryForm {
         key: *query.key.bytes(),
         fingerprint: *query.fingerprint.bytes(),
@@ -59,7 +102,7 @@ pub(super) fn encode_query(query: &Query) -> Bytes {
     })
 }
 
-pub(super) fn decode_query(bytes: &[u8]) -> Result<Query, MessageError> {
+fn decode_query(bytes: &[u8]) -> Result<Query, MessageError> {
     let form: QueryForm = read(bytes)?;
     Ok(Query {
         key: IdempotencyKey::from_bytes(form.key),
@@ -121,7 +164,7 @@ enum FindingForm<'a> {
     Ended(OutcomeForm<'a>),
 }
 
-pub(super) fn encode_finding(finding: &Finding, now: Millis) -> Bytes {
+fn encode_finding(finding: &Finding, now: Millis) -> Bytes {
     write(match finding {
         Finding::Absent => FindingForm::Absent,
         Finding::Expiring => FindingForm::Expiring,
@@ -133,7 +176,7 @@ pub(super) fn encode_finding(finding: &Finding, now: Millis) -> Bytes {
 }
 
 /// `sent_at` must not be later than the moment at which the finding was encoded.
-pub(super) fn decode_finding(bytes: &[u8], sent_at: Millis) -> Result<Finding, MessageError> {
+fn decode_finding(bytes: &[u8], sent_at: Millis) -> Result<Finding, MessageError> {
     Ok(match read(bytes)? {
         FindingForm::Absent => Finding::Absent,
         FindingForm::Expiring => Finding::Expiring,
@@ -160,7 +203,7 @@ struct StoredForm<'a> {
 }
 
 /// Encodes outcomes for the gateway that adopts them.
-pub(super) fn encode_outcomes<'a>(
+fn encode_outcomes<'a>(
     outcomes: impl Iterator<Item = &'a StoredOutcome>,
     now: Millis,
     wall: Millis,
@@ -174,7 +217,7 @@ pub(super) fn encode_outcomes<'a>(
     write(BatchForm { wall_ms: wall.0, outcomes: forms.collect() })
 }
 
-pub(super) fn decode_outcomes(
+fn decode_outcomes(
     bytes: &[u8],
     now: Millis,
     wall: Millis,
@@ -216,6 +259,40 @@ mod tests {
         let fingerprint = Fingerprint::from_bytes(FINGERPRINT);
         let until = Millis(expires + 1);
         outcomes(expires).map(|outcome| StoredOutcome { key, fingerprint, until, outcome }).into()
+    }
+
+    /// Gateways of other releases read these bytes. They follow bincode's specification: a signed
+    /// number is doubled, and 251 introduces a number of two bytes.
+    #[test]
+    fn the_bytes_of_each_message_are_fixed() {
+        use Finding::{Absent, Ended, Expiring, Reused, Running, Silent};
+        let now = Millis(1_000);
+        let query = Query {
+            key: IdempotencyKey::from_bytes(KEY),
+            fingerprint: Fingerprint::from_bytes(FINGERPRINT),
+            duration: Millis(100),
+            takes_claim: true,
+        };
+        assert_eq!(query.encode(now), [&[1][..], &KEY, &FINGERPRINT, &[200, 1]].concat());
+
+        let [replied, unknown, unused] = outcomes(1_500);
+        let findings: [(Finding, &[u8]); 8] = [
+            (Absent, &[1, 0]),
+            (Expiring, &[1, 1]),
+            (Silent, &[1, 2]),
+            (Reused, &[1, 3]),
+            (Running, &[1, 4]),
+            (Ended(replied), &[1, 5, 0, 3, 18, 21, 1, 1, 0x80]),
+            (Ended(unknown), &[1, 5, 1, 3, b'w', b'h', b'y']),
+            (Ended(unused), &[1, 5, 2, 251, 0xe8, 0x03]),
+        ];
+        for (finding, bytes) in findings {
+            assert_eq!(finding.encode(now), bytes, "{finding:?}");
+        }
+
+        let batch = encode_outcomes(stored(1_010)[2..].iter(), now, Millis(50));
+        assert_eq!(batch, [&[1, 100, 1][..], &KEY, &FINGERPRINT, &[22, 2, 20]].concat());
+        assert_eq!(Adopted.encode(now), vec![1]);
     }
 
     #[test]
