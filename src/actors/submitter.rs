@@ -9,7 +9,7 @@ use crate::runtime::mailbox::Mailbox;
 use crate::shared::Shared;
 use crate::ticket::{CommandResult, Owner, ReplyTo, Ticket};
 use beegate_limits::permits::Permits;
-use beegate_model::{Command, Millis};
+use beegate_model::{Command, Millis, PartitionId};
 use beegate_runtime::clock::instant;
 
 /// A handle to the dispatchers. Cheap to clone.
@@ -56,15 +56,14 @@ impl Submitter {
     pub(super) async fn execute_by(
         &self,
         send_by: Millis,
+        first: Option<PartitionId>,
         thread: usize,
         command: Command,
         permits: Permits,
     ) -> (CommandResult, Permits) {
         let (task, response) = oneshot::channel();
-        self.dispatch(
-            thread,
-            self.ticket(command, permits, ReplyTo::KeyedAttempt { send_by, task }),
-        );
+        let reply = ReplyTo::KeyedAttempt { send_by, first, task };
+        self.dispatch(thread, self.ticket(command, permits, reply));
         response.await.expect("a ticket responds even when it is dropped")
     }
 

@@ -23,11 +23,11 @@ use crate::ticket::CommandResult;
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_limits::budget::Purpose;
 use beegate_limits::permits::Permits;
-use beegate_model::{Backoff, Command, Millis, Route};
+use beegate_model::{Backoff, Command, Millis, PartitionId};
 use beegate_routing::failures::Cause;
 use beegate_routing::idempotency::{
-    Claim, Deadlines, Finding, Outcome, Query, first_route, is_already_claimed, met_backpressure,
-    met_full_memory, met_limit,
+    Claim, Deadlines, Finding, Outcome, Query, first_partition, is_already_claimed,
+    met_backpressure, met_full_memory, met_limit,
 };
 
 /// The pauses of a claim or command that meets backpressure.
@@ -64,8 +64,8 @@ pub(super) struct KeyedAttempt<'a, K> {
 
 /// How an attempt's request for the claim has ended.
 enum Claiming {
-    /// It has the claim, and perhaps the command's [`first_route`].
-    Holds(Claim, Option<Route>),
+    /// It has the claim, and perhaps the command's [`first_partition`].
+    Holds(Claim, Option<PartitionId>),
     /// It sends nothing, and this is the call's result.
     Ends(CommandResult),
 }
@@ -78,7 +78,7 @@ impl<K: OwnKeys> KeyedAttempt<'_, K> {
             None => self.claim().await,
         };
         match claiming {
-            Claiming::Holds(claim, route) => (Some(claim), self.execute(route).await),
+            Claiming::Holds(claim, first) => (Some(claim), self.execute(first).await),
             Claiming::Ends(result) => (None, result),
         }
     }
@@ -91,10 +91,10 @@ impl<K: OwnKeys> KeyedAttempt<'_, K> {
         loop {
             let ttl = shared.config().idempotency.ttl;
             let (request, claim) = Claim::request(&query.key, ttl, deadlines, self.now());
-            let error = match self.send(request).await {
+            let error = match self.send(request, None).await {
                 Ok(_) => {
-                    let route = first_route(&command.route, &query.key, &shared.view());
-                    return Claiming::Holds(claim, route);
+                    let first = first_partition(&command.route, &query.key, &shared.view());
+                    return Claiming::Holds(claim, first);
                 }
                 Err(error) if is_already_claimed(&error) => return self.ask_fleet().await,
                 Err(error) if met_backpressure(&error) => error,
@@ -164,19 +164,11 @@ impl<K: OwnKeys> KeyedAttempt<'_, K> {
 
     /// Sends the command. Unlike the claim, it also waits out this gateway's limits, because without
     /// a fleet no other gateway could use the claim.
-    async fn execute(&self, first_route: Option<Route>) -> CommandResult {
+    async fn execute(&self, mut first: Option<PartitionId>) -> CommandResult {
         self.parts.gauges.ran.fetch_add(1, Relaxed);
-        let command = &self.call.command;
-        if let Some(route) = first_route {
-            match self.send(Command { route, ..command.clone() }).await {
-                // Another partition may have room.
-                Err(error) if error.exhausted_reason().is_some() => {}
-                result => return result,
-            }
-        }
         let mut refusals = 0;
         loop {
-            let error = match self.send(command.clone()).await {
+            let error = match self.send(self.call.command.clone(), first.take()).await {
                 Err(error) if met_backpressure(&error) || met_limit(&error) => error,
                 result => return result,
             };
@@ -202,13 +194,14 @@ impl<K: OwnKeys> KeyedAttempt<'_, K> {
     }
 
     /// Waits for a broker's response for longer than the client does, so that a retry gets it.
-    async fn send(&self, mut command: Command) -> CommandResult {
+    async fn send(&self, mut command: Command, first: Option<PartitionId>) -> CommandResult {
         let AttemptParts { thread, cell, submitter, .. } = self.parts;
         let Deadlines { send_by, give_up } = self.call.deadlines;
         command.timeout = Some(self.time_until(give_up));
         let permits = self.call.permits.lock().take().expect("a call has one ticket at a time");
         cell.sent();
-        let (result, permits) = submitter.execute_by(send_by, *thread, command, permits).await;
+        let (result, permits) =
+            submitter.execute_by(send_by, first, *thread, command, permits).await;
         *self.call.permits.lock() = Some(permits);
         result
     }

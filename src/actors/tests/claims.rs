@@ -180,22 +180,26 @@ async fn a_command_waits_out_backpressure_until_its_timeout() {
 }
 
 #[tokio::test]
-async fn a_creation_goes_to_the_partition_of_its_claim_unless_that_is_busy() {
+async fn a_creation_goes_to_the_partition_of_its_claim_unless_that_refuses_it() {
     let broker = FakeBroker::start(&[1, 2]).await;
     let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address); 2]));
     let session = session(&gateway);
     let mut claims = hold_claims(&broker);
-    for (key, is_busy) in [("a", false), ("b", false), ("c", false), ("d", false), ("e", true)] {
+    let refusals = [ErrorCode::ResourceExhausted, ErrorCode::PartitionUnavailable].map(Some);
+    let refusals = [None; 4].into_iter().chain(refusals);
+    for (key, refusal) in ["a", "b", "c", "d", "e", "f"].into_iter().zip(refusals) {
         let created = create(&session, key, creation());
         let claim = claims.recv().await.expect("the claim");
         let claimed_at = claim.partition;
-        broker.on_command(move |arrived| match is_busy && arrived.partition == claimed_at {
-            true => arrived.fail(ErrorCode::ResourceExhausted, "out of disk space"),
-            false => arrived.complete(),
+        broker.on_command(move |arrived| {
+            match refusal.filter(|_| arrived.partition == claimed_at) {
+                Some(code) => arrived.fail(code, "out of disk space"),
+                None => arrived.complete(),
+            }
         });
         claim.complete();
         let reply = response_of(created).await.expect("created");
-        assert_eq!(reply.partition.0 == claimed_at, !is_busy, "{key}");
+        assert_eq!(reply.partition.0 == claimed_at, refusal.is_none(), "{key}");
     }
 }
 

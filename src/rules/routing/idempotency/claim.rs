@@ -8,7 +8,7 @@ use crate::failures::root_cause;
 use crate::partition::by_correlation;
 use beegate_error::{GatewayError, Limit};
 use beegate_model::{
-    ClusterView, Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis,
+    ClusterView, Command, CommandKind, EmbeddedError, IDEMPOTENCY_CLAIM, Key, Millis, PartitionId,
     RejectionType, Route,
 };
 use beegate_wire::record::{AuthInfo, MessageRecord, Record as _};
@@ -86,14 +86,18 @@ pub fn is_already_claimed(error: &GatewayError) -> bool {
 
 /// Where a command goes first, if any partition can execute it: to the one that has just accepted
 /// its claim. Another may have stalled unnoticed, so the order would run that risk twice.
-pub fn first_route(route: &Route, key: &IdempotencyKey, view: &ClusterView) -> Option<Route> {
+pub fn first_partition(
+    route: &Route,
+    key: &IdempotencyKey,
+    view: &ClusterView,
+) -> Option<PartitionId> {
     let claimed_at = by_correlation(view, key.to_string().as_bytes()).ok()?;
     let is_free = matches!(route, Route::Creation | Route::RoundRobin);
     // Keys are not hashed to the partitions that a cluster has gained.
     let hashed = view.correlation_partitions.map_or(view.partitions_count.into(), i64::from);
     let is_spread = i64::try_from(view.active_partition_count()) == Ok(hashed);
     let is_active = view.active_partitions.as_ref().is_none_or(|all| all.contains(&claimed_at));
-    (is_free && is_spread && is_active).then_some(Route::Partition(claimed_at))
+    (is_free && is_spread && is_active).then_some(claimed_at)
 }
 
 /// Whether a command was refused for a broker's load, which may soon pass. The adaptive limit only

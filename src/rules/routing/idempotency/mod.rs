@@ -12,7 +12,8 @@ mod tests;
 
 pub use attempts::{Bounds, Decision, Finding, KeyedAttempts, Outcome, Query, StoredOutcome};
 pub use claim::{
-    Claim, Deadlines, first_route, is_already_claimed, met_backpressure, met_full_memory, met_limit,
+    Claim, Deadlines, first_partition, is_already_claimed, met_backpressure, met_full_memory,
+    met_limit,
 };
 pub use fingerprint::Fingerprint;
 pub use key::{IdempotencyKey, Scope};

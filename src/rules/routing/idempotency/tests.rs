@@ -211,8 +211,8 @@ fn a_free_command_follows_its_claim_unless_that_would_leave_a_partition_idle() {
         (Route::Creation, view(3, &[1, 2, 3, 4]), false),
         (Route::Creation, view(3, &[1, 3, 4]), false),
     ] {
-        let expected = follows.then_some(Route::Partition(PartitionId(2)));
-        assert_eq!(first_route(&route, &key, &view), expected, "{route:?} {view:?}");
+        let expected = follows.then_some(PartitionId(2));
+        assert_eq!(first_partition(&route, &key, &view), expected, "{route:?} {view:?}");
     }
 }
 
