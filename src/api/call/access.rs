@@ -10,7 +10,9 @@ use super::account;
 use super::caller::{Caller, is_blank};
 use super::kind::CallKind;
 use super::large::offload_if_large;
-use super::lookups::{Charge, Lookup, NO_GROUPS, NO_RESPONSE, Need};
+use super::lookups::Charge;
+use super::lookups::definitions::{Lookup, NO_RESPONSE, Need};
+use super::lookups::sessions::NO_GROUPS;
 use beegate_access::{
     Decision, Definition, Names, Refusal, Request, RuleSet, SessionUser, UnknownFact, deployed_ids,
 };

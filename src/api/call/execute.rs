@@ -10,7 +10,8 @@ use super::caller::Caller;
 use super::idempotency;
 use super::job_access::{JobAccess, JobRequest};
 use super::large::offload_if_large;
-use super::lookups::{self, Login, Lookup, Lookups};
+use super::lookups::definitions::{self, Lookup};
+use super::lookups::{Login, Lookups};
 use super::name_limit::NameLimit;
 use beegate_actors::gateway::{
     Fingerprint, Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle,
@@ -112,7 +113,7 @@ pub(crate) async fn execute(
     if let Some(scope) = learner
         && (key.is_none() || !is_replayed())
     {
-        lookups::learn(call.gateway, *scope, &reply).map_err(unreadable)?;
+        definitions::learn(call.gateway, *scope, &reply).map_err(unreadable)?;
     }
     Ok(reply)
 }
