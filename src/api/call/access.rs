@@ -10,7 +10,7 @@ use super::account;
 use super::caller::{Caller, is_blank};
 use super::kind::CallKind;
 use super::large::offload_if_large;
-use super::lookups::Charge;
+use super::lookups::LookupQuota;
 use super::lookups::definitions::{Lookup, NO_RESPONSE, Need};
 use super::lookups::sessions::NO_GROUPS;
 use beegate_access::{
@@ -127,7 +127,7 @@ impl<'a> Requester<'a> {
         self,
         requested: &mut AccessRequest<'_>,
         lookup: Lookup<'_>,
-        charge: &mut Charge<'_>,
+        quota: &mut LookupQuota<'_>,
     ) -> Result<(), GatewayError> {
         let Some(key) = requested.definition else { return Ok(()) };
         let Decision { reported_by, refusal, lacks_names, .. } = self.preview(requested);
@@ -146,7 +146,7 @@ impl<'a> Requester<'a> {
             Some(_) if is_deletion => Need::Deletion,
             Some(_) => Need::Creation,
         };
-        requested.names = match lookup.definition(key, is_in_reach, need, charge).await? {
+        requested.names = match lookup.definition(key, is_in_reach, need, quota).await? {
             Ok(found) => Ok(vec![found.process_id.clone().into()]),
             // The key need not be a process's.
             Err(unknown) if is_deletion && unknown != NO_RESPONSE => Err(NO_RESOURCE_ID),
@@ -179,11 +179,11 @@ impl<'a> Requester<'a> {
             let read = move || ids_in_deployment(&record).map_err(unreadable);
             requested.names = offload_if_large(command.value.len(), read).await?;
         }
-        let mut charge = Charge::new(session);
-        self.name_definition(&mut requested, lookup, &mut charge).await?;
+        let mut quota = LookupQuota::new(session);
+        self.name_definition(&mut requested, lookup, &mut quota).await?;
         let denial = self.denial(requested);
         if denial.is_none() || has_key {
-            charge.refund();
+            quota.refund();
         }
         Ok(denial)
     }

@@ -26,7 +26,7 @@ use super::response::rejection::Rejection;
 use super::router::Found;
 use crate::call::access::{AccessRequest, NO_PROCESS_ID, NO_RESOURCE_ID, Requester};
 use crate::call::lookups::sessions::SESSION_REJECTED;
-use crate::call::lookups::{Charge, Cookie, Login};
+use crate::call::lookups::{Cookie, Login, LookupQuota};
 use crate::call::{CallKind, offload_if_large};
 use crate::physical_tenant;
 use beegate_access::{Decision, Names, UnknownFact};
@@ -94,7 +94,7 @@ async fn check_each(
         Cookie { header: &header, physical_tenant: physical_tenant::written_in(&target.path) };
     let mut needs_login = exchange.needs_login.clone();
     let session = exchange.session()?;
-    let mut charge = Charge::new(&session);
+    let mut quota = LookupQuota::new(&session);
     let mut user = None;
     let needs_user = |requested| {
         let Decision { reported_by, refusal, lacks_caller, .. } = requester.preview(requested);
@@ -104,7 +104,7 @@ async fn check_each(
         let peer = exchange.client().peer.map(|peer| peer.ip());
         let client = current(|call| call?.forwarded_for).or(peer);
         let lookups = &exchange.frontend.lookups;
-        let answer = lookups.session(requester.gateway, cookie, client, &mut charge).await?;
+        let answer = lookups.session(requester.gateway, cookie, client, &mut quota).await?;
         match &answer {
             Ok(found) => note(|note| note.principal = Some(Arc::clone(&found.name))),
             // After a 401, a web application ends its session. An outage must not cause that.
@@ -124,7 +124,7 @@ async fn check_each(
     };
     for mut requested in all {
         if may_look_up {
-            requester.name_definition(&mut requested, lookup(exchange, login), &mut charge).await?;
+            requester.name_definition(&mut requested, lookup(exchange, login), &mut quota).await?;
         }
         let Some(denial) = requester.denial(requested) else { continue };
         // Clients log in, or renew their token, only after a 401. That can only supply a fact.
@@ -132,7 +132,7 @@ async fn check_each(
         let error = denial.record(requester.gateway);
         return Err(login.map_or_else(|| error.into(), Rejection::Unauthenticated));
     }
-    charge.refund();
+    quota.refund();
     Ok(())
 }
 

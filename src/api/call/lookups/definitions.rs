@@ -8,7 +8,7 @@ use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 
 use super::scope::{scope, scope_of_session};
-use super::{Answer, Charge, Login, Lookups};
+use super::{Answer, Login, LookupQuota, Lookups};
 use crate::call::account::text;
 use crate::call::caller::Caller;
 use beegate_access::{Definition, Scope, UnknownFact};
@@ -103,7 +103,7 @@ impl Lookup<'_> {
         key: i64,
         is_in_reach: impl Fn(&Definition) -> bool,
         need: Need,
-        charge: &mut Charge<'_>,
+        quota: &mut LookupQuota<'_>,
     ) -> Result<Answer<Definition>, GatewayError> {
         let Self { lookups, gateway, .. } = self;
         let known = gateway.access().definitions.get(&(self.scope(), key), gateway.now());
@@ -114,7 +114,7 @@ impl Lookup<'_> {
         let Some(reader) = lookups.reader.as_ref().filter(|_| !is_too_old) else {
             return Ok(Err(NO_API));
         };
-        charge.pay()?;
+        quota.pay()?;
         let (wait, repeats) = match need {
             Need::Report => (REPORT_WAIT, 0),
             Need::Deletion => (lookups.timeout, DELETION_PAUSES),

@@ -30,12 +30,12 @@ const RUNNING_MAX: usize = 4;
 pub(crate) type Answer<T> = Result<Arc<T>, UnknownFact>;
 
 /// The quota that one call pays for all its lookups.
-pub(crate) struct Charge<'a> {
+pub(crate) struct LookupQuota<'a> {
     session: &'a SessionHandle,
     paid: Option<OpenCall>,
 }
 
-impl<'a> Charge<'a> {
+impl<'a> LookupQuota<'a> {
     pub(crate) fn new(session: &'a SessionHandle) -> Self {
         Self { session, paid: None }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::time::timeout;
 
 use super::scope::scope_of_session;
-use super::{Answer, Charge, Cookie, Lookups};
+use super::{Answer, Cookie, LookupQuota, Lookups};
 use beegate_access::{SessionUser, UnknownFact};
 use beegate_actors::gateway::Gateway;
 use beegate_auth::{ClusterReader, Refusal};
@@ -50,7 +50,7 @@ impl Lookups {
         gateway: &Gateway,
         cookie: Cookie<'_>,
         client: Option<IpAddr>,
-        charge: &mut Charge<'_>,
+        quota: &mut LookupQuota<'_>,
     ) -> Result<Answer<SessionUser>, GatewayError> {
         // Otherwise, a user could escape a rule for her token's name by logging in.
         let is_authority = gateway.config().authentication.mode == AuthenticationMode::Cluster;
@@ -62,7 +62,7 @@ impl Lookups {
         if let Some(user) = known() {
             return Ok(Ok(user));
         }
-        charge.pay()?;
+        quota.pay()?;
         let asking = async {
             let _turn = self.turn(client).await;
             // A page sends many requests at once.
