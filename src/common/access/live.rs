@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use arc_swap::{ArcSwap, Guard};
 use tokio::sync::watch;
 
-use crate::answers::{Answers, Definition, Scope, SessionUser};
+use crate::answers::{Answers, Scope, SessionUser};
+use crate::definitions::DefinitionCache;
 use crate::rules::RuleSet;
 use beegate_config::AccessRule;
 
@@ -18,7 +19,7 @@ pub struct LiveRules {
     has_rules: AtomicBool,
     changes: watch::Sender<()>,
     /// The process definitions that callers know, by their keys.
-    pub definitions: Answers<(Scope, i64), Definition>,
+    pub definitions: DefinitionCache,
     /// The users of browsers' sessions.
     pub sessions: Answers<Scope, SessionUser>,
 }
@@ -30,7 +31,7 @@ impl LiveRules {
             current: ArcSwap::from_pointee(RuleSet::default().replaced_by(rules)),
             has_rules: AtomicBool::new(!rules.is_empty()),
             changes: watch::Sender::new(()),
-            definitions: Answers::default(),
+            definitions: DefinitionCache::default(),
             sessions: Answers::default(),
         }
     }

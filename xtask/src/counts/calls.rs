@@ -37,6 +37,15 @@ pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
     let with_rules = Setup { settings: &[&rules], ..usual };
     let creations = [Call::Create, Call::RestCreate];
     counts.extend(count_calls(binary, &creations, with_rules, ", 100 access rules")?);
+    // Neither rule concerns a creation. But under the second, the gateway learns its process from
+    // each reply, because a deletion has only a key. So the two rows differ by that cost.
+    for (operation, suffix) in [("message", ", 1 rule"), ("deploy", ", 1 rule, learning")] {
+        let rules = format!(
+            "access.rules=[{{effect='deny', operations=['{operation}'], names=['other']}}]"
+        );
+        let with_rule = Setup { settings: &[&rules], ..usual };
+        counts.extend(count_calls(binary, &creations, with_rule, suffix)?);
+    }
     let upstream = JsonServer::start(search_result())?;
     let forwarding = Setup { settings: &[&upstream.reads_from()], ..usual };
     counts.extend(count_calls(binary, &[Call::Search], forwarding, "")?);

@@ -7,7 +7,7 @@ use http::header::{AUTHORIZATION, COOKIE, HeaderName};
 use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 
-use super::scope::{scope, scope_of_session};
+use super::scope::Asker;
 use super::{Answer, Login, LookupQuota, Lookups};
 use crate::call::account::text;
 use crate::call::caller::Caller;
@@ -16,15 +16,13 @@ use beegate_actors::gateway::Gateway;
 use beegate_auth::{ClusterReader, Refusal, caller_header};
 use beegate_error::GatewayError;
 use beegate_model::{
-    CommandKind, DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT, Millis, Release, Reply, ValueType,
+    CommandKind, DEFAULT_PHYSICAL_TENANT, DEFAULT_TENANT, Release, Reply, ValueType,
 };
 use beegate_rest_model::Key;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{DeploymentRecord, Record as _};
 
-/// How long a key's process id is believed, in case a restore or reinstallation goes unnoticed.
-const DEFINITION_TTL: Millis = Millis(60_000);
 /// The pauses after a miss, in milliseconds. The cluster's REST API lags behind a deployment.
 const PAUSES: [u64; 5] = [100, 200, 400, 800, 1_600];
 /// A deletion uses only the first pauses, because it always misses for a form or a decision.
@@ -85,11 +83,10 @@ impl Lookup<'_> {
     /// Take it before asking or sending, so that a late answer cannot count for a newer installation.
     fn scope(self) -> Scope {
         match (self.login, self.caller.id()) {
-            (Login::Session(cookie), _) => scope_of_session(self.gateway, cookie),
-            (Login::Header(_), Some(id)) => scope(self.gateway, ["caller", ""], id.as_bytes()),
-            // The cluster may distinguish the callers that are all anonymous here.
+            (Login::Session(cookie), _) => Asker::Session(cookie).scope(self.gateway),
+            (Login::Header(_), Some(id)) => Asker::Caller(&id).scope(self.gateway),
             (Login::Header(header), None) => {
-                scope(self.gateway, ["header", ""], header.unwrap_or_default())
+                Asker::Header(header.unwrap_or_default()).scope(self.gateway)
             }
         }
     }
@@ -106,7 +103,7 @@ impl Lookup<'_> {
         quota: &mut LookupQuota<'_>,
     ) -> Result<Answer<Definition>, GatewayError> {
         let Self { lookups, gateway, .. } = self;
-        let known = gateway.access().definitions.get(&(self.scope(), key), gateway.now());
+        let known = gateway.access().definitions.get(self.scope(), key, gateway.now());
         if let Some(definition) = known.filter(|it| is_in_reach(it)) {
             return Ok(Ok(definition));
         }
@@ -144,7 +141,7 @@ impl Lookup<'_> {
         let scope = self.scope();
         let definitions = &gateway.access().definitions;
         let _turn = lookups.turn(scope).await;
-        if let Some(definition) = definitions.get(&(scope, key), gateway.now()) {
+        if let Some(definition) = definitions.get(scope, key, gateway.now()) {
             return Ok(Some(definition));
         }
         let own = Some(&**gateway.physical_tenant()).filter(|it| *it != DEFAULT_PHYSICAL_TENANT);
@@ -157,7 +154,7 @@ impl Lookup<'_> {
             (None, Login::Header(header)) => (header.map(|it| (AUTHORIZATION, it)), own),
             (None, Login::Session(it)) => (Some((COOKIE, it.header)), it.physical_tenant),
         };
-        let until = gateway.now() + DEFINITION_TTL;
+        let asked_at = gateway.now();
         let body = match reader.definition(key, credentials, physical_tenant).await {
             Ok(Some(body)) => body,
             Ok(None) => return Ok(None),
@@ -173,7 +170,7 @@ impl Lookup<'_> {
             process_id: shown.process_definition_id,
             tenant: shown.tenant_id.unwrap_or_else(|| DEFAULT_TENANT.to_owned()),
         });
-        definitions.insert((scope, key), Arc::clone(&definition), until);
+        definitions.insert(scope, key, Arc::clone(&definition), asked_at);
         Ok(Some(definition))
     }
 }
@@ -184,13 +181,10 @@ pub(in crate::call) fn learn(
     scope: Scope,
     reply: &Reply,
 ) -> Result<(), DecodeError> {
+    let definitions = &gateway.access().definitions;
+    let now = gateway.now();
     let keep = |key, process_id, tenant| {
-        let definition = Arc::new(Definition { process_id, tenant });
-        gateway.access().definitions.insert(
-            (scope, key),
-            definition,
-            gateway.now() + DEFINITION_TTL,
-        );
+        definitions.insert(scope, key, Arc::new(Definition { process_id, tenant }), now);
     };
     match reply.value_type {
         ValueType::Deployment => {
@@ -199,9 +193,13 @@ pub(in crate::call) fn learn(
             }
         }
         ValueType::ProcessInstanceCreation | ValueType::ProcessInstanceResult => {
-            let text = |name| text(Reader::new(&reply.value), name).map(str::to_owned);
+            let text = |name| text(Reader::new(&reply.value), name);
             if let Some(mut key) = Reader::new(&reply.value).property("processDefinitionKey")? {
-                keep(key.int()?, text("bpmnProcessId")?, text("tenantId")?);
+                let key = key.int()?;
+                let process_id = text("bpmnProcessId")?;
+                if !definitions.has_just_stored(scope, key, process_id, now) {
+                    keep(key, process_id.to_owned(), text("tenantId")?.to_owned());
+                }
             }
         }
         _ => {}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::timeout;
 
-use super::scope::scope_of_session;
+use super::scope::Asker;
 use super::{Answer, Cookie, LookupQuota, Lookups};
 use beegate_access::{SessionUser, UnknownFact};
 use beegate_actors::gateway::Gateway;
@@ -57,7 +57,7 @@ impl Lookups {
         let Some(reader) = self.reader.as_ref().filter(|_| is_authority) else {
             return Ok(Err(OTHER_AUTHORITY));
         };
-        let scope = scope_of_session(gateway, cookie);
+        let scope = Asker::Session(cookie).scope(gateway);
         let known = || gateway.access().sessions.get(&scope, gateway.now());
         if let Some(user) = known() {
             return Ok(Ok(user));
