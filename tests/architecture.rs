@@ -23,7 +23,14 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     (
         "admin/",
         "beegate_auth",
-        &["AccessToken", "Authenticator", "ClientCredentials", "caller_header", "token_request"],
+        &[
+            "AccessToken",
+            "ApiFailover",
+            "Authenticator",
+            "ClientCredentials",
+            "caller_header",
+            "token_request",
+        ],
     ),
     ("api/", "beegate_actors", &["gateway", "Gateway", "SessionHandle"]),
     (

@@ -118,7 +118,7 @@ impl Config {
         }
         self.multi_tenancy.open = self.multi_tenancy.enabled;
         if self.rest.reads_from.is_empty() {
-            self.rest.reads_from = vec![base.to_owned()];
+            self.rest.reads_from = vec![base.into()];
             self.rest.reads_embedded = true;
         }
     }

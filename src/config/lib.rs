@@ -4,6 +4,7 @@
 //! files, variables and the command line and resolves them, `jvm` translates the JVM gateway's
 //! settings, and `validation` checks the result.
 
+mod api_address;
 mod base_path;
 mod claim_path;
 mod config;
@@ -26,6 +27,7 @@ mod url;
 mod validation;
 mod value;
 
+pub use api_address::ApiAddress;
 pub use base_path::BasePath;
 pub use beegate_model::CamundaVersion;
 pub use claim_path::ClaimPath;

@@ -22,6 +22,7 @@ pub enum UrlError {
 }
 
 /// An `http` or `https` URL.
+#[derive(Clone, Debug, PartialEq)]
 pub struct HttpUrl {
     /// The URL without its user and password.
     pub uri: Uri,

@@ -218,7 +218,7 @@ async fn forwarding_to(api: String) -> Cluster {
     let configure = |config: &mut Config| {
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (false, false);
         config.authentication.mode = AuthenticationMode::None;
-        config.rest.reads_from = vec![api];
+        config.rest.reads_from = vec![api.into()];
         config.rest.reads_timeout = Duration::from_secs(3600);
         config.rest.forward_paths = vec!["/operate".to_owned().try_into().expect("a path")];
         config.drain.timeout = Duration::ZERO;

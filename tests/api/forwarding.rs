@@ -125,7 +125,7 @@ async fn read_request(stream: &mut TcpStream) -> String {
 fn forwarding_to(addresses: &[String]) -> Config {
     let mut config = config();
     config.authentication.mode = AuthenticationMode::None;
-    config.rest.reads_from = addresses.to_vec();
+    config.rest.reads_from = addresses.iter().map(|address| address.as_str().into()).collect();
     config
 }
 

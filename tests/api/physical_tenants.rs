@@ -218,10 +218,13 @@ async fn tenants_are_granted_per_physical_tenant() {
 async fn a_search_is_forwarded_only_to_the_physical_tenant_in_which_its_caller_has_a_tenant() {
     let mut config = basic(&["billing/acme"]);
     config.multi_tenancy.enabled = true;
-    config.rest.reads_from = vec![harness::mock::serve(|request| {
-        let has_credentials = request.headers.contains_key("authorization");
-        harness::mock::Response::new(if has_credentials { 200 } else { 401 })
-    })];
+    config.rest.reads_from = vec![
+        harness::mock::serve(|request| {
+            let has_credentials = request.headers.contains_key("authorization");
+            harness::mock::Response::new(if has_credentials { 200 } else { 401 })
+        })
+        .into(),
+    ];
     let (fixture, _default, _billing) = two_tenants(config).await;
     for (name, status) in [("billing", 200), ("sales", 401), ("billing/v2/../../sales", 401)] {
         let path = format!("/physical-tenants/{name}/v2/users/demo");
@@ -233,17 +236,20 @@ async fn a_search_is_forwarded_only_to_the_physical_tenant_in_which_its_caller_h
 #[tokio::test]
 async fn attempts_need_the_instance_from_their_own_physical_tenant() {
     let mut config = config();
-    config.rest.reads_from = vec![harness::mock::serve(|request| {
-        let instance = json!({"processInstanceKey": "7", "processDefinitionKey": "1",
+    config.rest.reads_from = vec![
+        harness::mock::serve(|request| {
+            let instance = json!({"processInstanceKey": "7", "processDefinitionKey": "1",
             "processDefinitionId": "p", "state": "ACTIVE", "tenantId": "<default>"});
-        match request.url.path() {
-            "/physical-tenants/billing/v2/process-instances/7" | "/v2/process-instances/8" => {
-                harness::mock::Response::new(200).set_body_json(instance)
+            match request.url.path() {
+                "/physical-tenants/billing/v2/process-instances/7" | "/v2/process-instances/8" => {
+                    harness::mock::Response::new(200).set_body_json(instance)
+                }
+                "/v2/process-instances/9" => harness::mock::Response::new(302),
+                _ => harness::mock::Response::new(404),
             }
-            "/v2/process-instances/9" => harness::mock::Response::new(302),
-            _ => harness::mock::Response::new(404),
-        }
-    })];
+        })
+        .into(),
+    ];
     let (fixture, _default, _billing) = two_tenants(config).await;
     for (prefix, key, status) in
         [("/physical-tenants/billing", 7, 200), ("", 7, 404), ("", 8, 502), ("", 9, 502)]

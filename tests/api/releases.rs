@@ -171,7 +171,7 @@ fn with_cluster_users(config: &mut Config) {
         }
         Reply::new(200).set_body_json(json!({"username": "demo", "tenants": [{"tenantId": "a"}]}))
     });
-    config.rest.reads_from = vec![api];
+    config.rest.reads_from = vec![api.into()];
     config.multi_tenancy.open = false;
     config.authentication.mode = AuthenticationMode::Cluster;
 }

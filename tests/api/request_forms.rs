@@ -67,12 +67,16 @@ async fn a_public_host_name_is_served_only_if_callers_need_credentials() {
     for (mode, expected) in [(AuthenticationMode::Cluster, 200), (AuthenticationMode::None, 421)] {
         let mut config = config();
         config.authentication.mode = mode;
-        config.rest.reads_from = vec![mock::serve(move |request| {
-            if !request.headers.contains_key("authorization") {
-                return Reply::new(401);
-            }
-            Reply::new(200).set_body_json(json!({"username": "demo", "tenants": [], "brokers": []}))
-        })];
+        config.rest.reads_from = vec![
+            mock::serve(move |request| {
+                if !request.headers.contains_key("authorization") {
+                    return Reply::new(401);
+                }
+                Reply::new(200)
+                    .set_body_json(json!({"username": "demo", "tenants": [], "brokers": []}))
+            })
+            .into(),
+        ];
         let fixture = Fixture::without_brokers(config);
         let request = Request::new("GET", "/v2/topology").header("Authorization", DEMO);
         let text = String::from_utf8(request.bytes()).expect("text");

@@ -45,7 +45,9 @@ fn url(base: &str, path: &str) -> Option<Uri> {
 impl Probe {
     pub(super) fn rest_api(Config { rest, .. }: &Config) -> Self {
         let addresses = rest.reads_from.iter().filter(|_| !rest.reads_embedded);
-        let urls = addresses.filter_map(|address| url(address, "/v2/topology")).collect();
+        let urls = addresses
+            .filter_map(|address| address.url(None, "/v2/topology").parse().ok())
+            .collect();
         let ca_file = ("rest.reads_ca_file", rest.reads_ca_file.clone());
         Self { urls, is_rest_api: true, ca_file, egress: Egress::Direct, error: Mutex::default() }
     }
@@ -152,7 +154,10 @@ mod tests {
         let mut config = Config::defaults();
         for &(status, kind) in responses {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            config.rest.reads_from.push(format!("http://{}/c8", listener.local_addr().unwrap()));
+            config
+                .rest
+                .reads_from
+                .push(format!("http://{}/c8", listener.local_addr().unwrap()).into());
             tokio::spawn(async move {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 assert!(stream.read(&mut [0; 4096]).await.unwrap() > 0);

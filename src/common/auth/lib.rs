@@ -35,7 +35,9 @@ mod tokens;
 
 pub use authenticator::{Access, Authenticator};
 pub use claimant::Claimant;
-pub use cluster::{ClusterReader, DocumentPermission, Lease, Protection, TenantChecks};
+pub use cluster::{
+    ApiFailover, ClusterReader, DocumentPermission, Lease, Protection, TenantChecks,
+};
 pub use core::{Refusal, caller_header};
 pub use fingerprint::fingerprint;
 pub use grant::Grant;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::proxies::ProxyProtocol;
 use super::tls::ServerTls;
+use crate::api_address::ApiAddress;
 use crate::base_path::BasePath;
 use crate::id_pattern::IdPattern;
 use crate::value;
@@ -26,7 +27,7 @@ pub struct Rest {
     pub id_pattern: IdPattern,
     pub reject_unknown_fields: RejectUnknownFields,
     pub keys: Keys,
-    pub reads_from: Vec<String>,
+    pub reads_from: Vec<ApiAddress>,
     #[serde(with = "value::duration")]
     pub reads_timeout: Duration,
     pub reads_ca_file: String,

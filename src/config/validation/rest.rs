@@ -2,7 +2,6 @@
 
 use crate::config::Config;
 use crate::secret::SecretUrl;
-use crate::url::HttpUrl;
 
 impl Config {
     pub(super) fn validate_origins(&self, errors: &mut Vec<String>) {
@@ -23,7 +22,7 @@ impl Config {
     /// A warning for each address that already has the path which requests add to it.
     pub(super) fn doubled_api_paths(&self) -> impl Iterator<Item = String> {
         self.rest.reads_from.iter().filter_map(|address| {
-            let uri = HttpUrl::base(address).ok()?.uri;
+            let uri = address.uri()?;
             let version = uri.path().split('/').find(|part| matches!(*part, "v1" | "v2"))?;
             let path = uri.path().trim_end_matches('/');
             Some(format!(
@@ -87,12 +86,12 @@ mod tests {
     fn upstreams_are_base_urls() {
         let mut config = Config::defaults();
         let fine = ["http://a:8080", "https://a.example/zeebe/", "http://[::1]:8080"];
-        config.rest.reads_from = fine.map(str::to_owned).into();
+        config.rest.reads_from = fine.map(Into::into).into();
         assert_eq!(config.validate(), Ok(()));
         for invalid in
             ["a:8080", "ftp://a", "http://", "http://me:secret@a", "http://a?x", "http://a/#b", ""]
         {
-            config.rest.reads_from = vec![invalid.to_owned()];
+            config.rest.reads_from = vec![invalid.into()];
             let errors = config.validate().expect_err(invalid);
             assert!(errors[0].starts_with("`rest.reads_from` has `"), "{errors:?}");
         }
@@ -108,7 +107,7 @@ mod tests {
             ("http://a/v1", true),
             ("http://v2/camunda-v2", false),
         ] {
-            config.rest.reads_from = vec!["http://b".to_owned(), address.to_owned()];
+            config.rest.reads_from = vec!["http://b".into(), address.into()];
             assert_eq!(config.cautions().concat().contains(address), warns, "{address}");
         }
     }
@@ -119,7 +118,7 @@ mod tests {
         let prefix = |path: &str| vec![path.to_owned().try_into().expect("a path")];
         config.rest.forward_paths = prefix("/operate/");
         assert!(config.validate().expect_err("no upstream")[0].contains("`rest.reads_from`"));
-        config.rest.reads_from = vec!["http://a:8080".to_owned()];
+        config.rest.reads_from = vec!["http://a:8080".into()];
         assert_eq!(config.validate(), Ok(()));
         for invalid in ["/", "/v2/users", "/cluster", "/physical-tenants/a", "/a/../v2"] {
             config.rest.forward_paths = prefix(invalid);
@@ -130,7 +129,7 @@ mod tests {
     #[test]
     fn exact_compatibility_excludes_forwarding() {
         let mut config = Config::defaults();
-        config.rest.reads_from = vec!["http://a:8080".to_owned()];
+        config.rest.reads_from = vec!["http://a:8080".into()];
         config.compatibility.exact = true;
         assert!(config.validate().expect_err("both")[0].contains("`compatibility.exact`"));
     }

@@ -12,15 +12,13 @@ impl Config {
         if self.embedded_broker() && self.broker.export_to.iter().any(|it| it.expose() == "file:") {
             errors.push("`broker.export_to` has `file:`, which lacks a path".to_owned());
         }
-        let mut check = |key: &str, text: &str, parse: Parser<'_>| {
-            if let Err(error) = parse(text) {
-                errors.push(format!("`{key}` has `{}`, which {error}", printable(key, text)));
-            }
-        };
-        let for_callers = |text: &str| HttpUrl::base(text)?.anonymous();
         for address in &self.rest.reads_from {
-            check("rest.reads_from", address, &for_callers);
+            let error = address.error();
+            errors.extend(error.map(|it| invalid("rest.reads_from", address.written(), it)));
         }
+        let mut check = |key: &str, text: &str, parse: Parser<'_>| {
+            errors.extend(parse(text).err().map(|error| invalid(key, text, error)));
+        };
         for target in self.broker.export_to.iter().filter(|_| self.embedded_broker()) {
             match target.expose().split_once(':') {
                 Some(("file", _)) => {}
@@ -46,10 +44,15 @@ impl Config {
             (url, _) => optional("authentication.jwks_url", url, &str::parse),
         }
         if self.multi_tenancy.enabled && settings.tenants_claim.is_empty() {
+            let for_callers = |text: &str| HttpUrl::base(text)?.anonymous();
             let url = settings.identity_base_url.expose();
             optional("authentication.identity_base_url", url, &for_callers);
         }
     }
+}
+
+fn invalid(key: &str, text: &str, error: UrlError) -> String {
+    format!("`{key}` has `{}`, which {error}", printable(key, text))
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ impl Cluster {
         let received = Arc::default();
         let broker = start_broker(&received).await;
         let mut config = crate::setup::config();
-        config.rest.reads_from = vec![start_rest_api(Arc::clone(&received))];
+        config.rest.reads_from = vec![start_rest_api(Arc::clone(&received)).into()];
         config.rest.keys = Keys::String;
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (true, true);
         // Only a request's own timeout can end it while a test runs.

@@ -27,7 +27,7 @@ async fn protected(change: impl FnOnce(&mut Config)) -> Cluster {
         _ => Reply::new(FORWARDED),
     });
     let configure = |config: &mut Config| {
-        (config.rest.reads_from, config.multi_tenancy.open) = (vec![api], false);
+        (config.rest.reads_from, config.multi_tenancy.open) = (vec![api.into()], false);
         config.authentication.mode = AuthenticationMode::Cluster;
         change(config);
     };
@@ -250,7 +250,7 @@ async fn a_forwarded_creation_may_await_its_result_for_its_request_timeout() {
     let slow = |config: &mut Config| {
         transparent(config);
         let api = mock::serve(|_| Reply::new(FORWARDED).set_delay(Duration::from_millis(600)));
-        config.rest.reads_from = vec![api];
+        config.rest.reads_from = vec![api.into()];
         config.rest.reads_timeout = Duration::from_millis(300);
         config.authentication.mode = AuthenticationMode::None;
     };

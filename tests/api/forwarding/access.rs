@@ -53,7 +53,7 @@ async fn the_licence_is_the_clusters_and_needs_no_credentials() {
 async fn the_upstreams_in_use_decide_whether_the_cluster_checks_a_session() {
     let open = Cluster::start(FOUND).await;
     let failing = protected_cluster().await;
-    for (others, status) in [(vec![open.base()], 401), (vec![], 200)] {
+    for (others, status) in [(vec![open.base().into()], 401), (vec![], 200)] {
         let mut config = guarded(&failing);
         config.rest.reads_from.extend(others);
         let fixture = gateway(config);
@@ -97,7 +97,7 @@ const OPEN_API: &str = "The API at `rest.reads_from` does not respond with 401 t
 
 fn with_tenants(addresses: &[&Cluster]) -> Fixture {
     let mut config = guarded(addresses[0]);
-    config.rest.reads_from = addresses.iter().map(|cluster| cluster.base()).collect();
+    config.rest.reads_from = addresses.iter().map(|cluster| cluster.base().into()).collect();
     config.multi_tenancy.enabled = true;
     config.authentication.users[0].tenants = vec!["t1".to_owned()];
     gateway(config)

@@ -145,7 +145,7 @@ async fn an_address_with_the_api_stays_in_use_although_it_sends_a_page_or_a_404(
 #[actix_rt::test]
 async fn a_search_of_the_page_moves_to_the_next_address() {
     let mut config = Addresses::start(Some(Outage::Unavailable)).config;
-    config.rest.reads_from[1] = Cluster::start(NO_JOBS).await.base();
+    config.rest.reads_from[1] = Cluster::start(NO_JOBS).await.base().into();
     let fixture = gateway(config);
     let response =
         request("POST /page/jobs/1/answer").json(r#"{"variables":{}}"#).send(fixture.rest).await;

@@ -19,7 +19,7 @@ fn chunked(body: &str) -> String {
 
 async fn gateway(cluster: &Cluster, audit_file: &std::path::Path) -> Fixture {
     Fixture::start(|config| {
-        config.rest.reads_from = vec![cluster.base()];
+        config.rest.reads_from = vec![cluster.base().into()];
         config.rest.forward_paths = prefixes(["/operate"]);
         config.authentication.mode = AuthenticationMode::None;
         config.audit_log.enabled = true;

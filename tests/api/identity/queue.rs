@@ -30,7 +30,7 @@ async fn a_client_of_a_trusted_proxy_does_not_wait_for_the_guesses_of_another() 
         }
     });
     let mut config = config();
-    config.rest.reads_from = vec![api];
+    config.rest.reads_from = vec![api.into()];
     config.authentication.mode = AuthenticationMode::Cluster;
     config.proxies.trusted = vec!["127.0.0.1/32".parse().expect("valid")];
     let fixture = Fixture::without_brokers(config);

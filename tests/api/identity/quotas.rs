@@ -397,7 +397,7 @@ async fn tenant_quotas_apply_to_a_cluster_whose_tenants_were_detected() {
     for (has_tenants, expected) in [(true, json!("<default>")), (false, Value::Null)] {
         let (fixture, _) = guarded(|config, api| {
             config.authentication.mode = beegate::config::AuthenticationMode::Cluster;
-            config.rest.reads_from = vec![api.url.clone()];
+            config.rest.reads_from = vec![api.url.clone().into()];
             config.quotas.tenant.concurrency = 10;
             let cluster = &mut api.state.lock().unwrap().cluster;
             cluster.add(&header, cluster_api::current_user(Some("ann"), &["<default>"]));

@@ -81,7 +81,7 @@ async fn failed_management_operations_and_searches_name_the_address() {
     let closed = Address::new("127.0.0.1", ports::next());
     let mut config = config();
     config.authentication.mode = beegate::config::AuthenticationMode::None;
-    config.rest.reads_from = vec![format!("http://{closed}")];
+    config.rest.reads_from = vec![format!("http://{closed}").into()];
     let fixture = Fixture::detached(config, view(1, &[Some(&closed)]));
     Request::new("POST", "/actuator/rebalance").send(fixture.open_admin()).await;
     let cause = format!("cannot connect to {closed}");

@@ -54,13 +54,16 @@ pub fn with_passwords(config: &mut Config) {
 /// The gateway leaves those tenants to the brokers.
 pub fn with_cluster_users(config: &mut Config) {
     config.authentication.mode = AuthenticationMode::Cluster;
-    config.rest.reads_from = vec![mock::serve(|request| {
-        if request.headers.get("authorization").is_none_or(|header| header != DEMO) {
-            return mock::Response::new(401);
-        }
-        let tenants = OWN.map(|id| json!({"tenantId": id, "name": id}));
-        mock::Response::new(200).set_body_json(json!({"username": "demo", "tenants": tenants}))
-    })];
+    config.rest.reads_from = vec![
+        mock::serve(|request| {
+            if request.headers.get("authorization").is_none_or(|header| header != DEMO) {
+                return mock::Response::new(401);
+            }
+            let tenants = OWN.map(|id| json!({"tenantId": id, "name": id}));
+            mock::Response::new(200).set_body_json(json!({"username": "demo", "tenants": tenants}))
+        })
+        .into(),
+    ];
 }
 
 impl Stage {

@@ -2,16 +2,16 @@
 
 use std::fmt::Display;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
 
+use super::failover::ApiFailover;
 use crate::client::{Client, FetchError, Header, is_json_object};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
-use beegate_config::Config;
+use beegate_config::{ApiAddress, Config};
 use beegate_model::event;
 use beegate_tls::{Egress, TlsError};
 
@@ -54,12 +54,9 @@ impl PermissionQuery {
 /// The REST API.
 pub(super) struct Api {
     pub(super) client: Client,
-    /// Base URLs without a trailing slash.
-    pub(super) addresses: Vec<String>,
+    pub(super) failover: ApiFailover,
     /// Whether every address has a path that the cluster lacks. Set once the API is found secured.
     pub(super) has_wrong_path: OnceLock<bool>,
-    /// Index of the address that decided last. It is tried first.
-    preferred: AtomicUsize,
 }
 
 impl Api {
@@ -69,22 +66,15 @@ impl Api {
     }
 
     pub(super) fn at(
-        addresses: &[String],
+        addresses: &[ApiAddress],
         ca_file: &str,
         timeout: Duration,
     ) -> Result<Self, TlsError> {
-        let base = |address: &String| address.trim_end_matches('/').to_owned();
         Ok(Self {
             client: Client::new("rest.reads_ca_file", ca_file, timeout, Egress::Direct)?,
-            addresses: addresses.iter().map(base).collect(),
+            failover: ApiFailover::new(addresses),
             has_wrong_path: OnceLock::new(),
-            preferred: AtomicUsize::new(0),
         })
-    }
-
-    /// The URL of a physical tenant's path at the address that decided last.
-    pub(super) fn url(&self, physical_tenant: Option<&str>, path: &str) -> String {
-        self.addresses[self.preferred.load(Relaxed)].clone() + &scoped(physical_tenant, path)
     }
 
     /// Has the cluster verify a caller's header, and returns its response parsed and raw.
@@ -94,8 +84,8 @@ impl Api {
         credentials: &Header<'_>,
         physical_tenant: Option<&str>,
     ) -> Result<(CurrentUser, Bytes), Refusal> {
-        let path = scoped(physical_tenant, "/v2/authentication/me");
-        self.with_failover(&path, |url| self.verify(url, credentials), check_failed).await
+        let request = |url| self.verify(url, credentials);
+        self.with_failover(physical_tenant, "/v2/authentication/me", request, check_failed).await
     }
 
     async fn verify(
@@ -145,12 +135,13 @@ impl Api {
                 other => Err(FetchError::Status(other)),
             }
         };
-        self.with_failover(path, request, check_failed).await
+        self.with_failover(None, path, request, check_failed).await
     }
 
     /// Tries each address in turn until one of them makes a decision. `warn` gets those that fail.
     pub(super) async fn with_failover<T, F>(
         &self,
+        physical_tenant: Option<&str>,
         path: &str,
         request: impl Fn(String) -> F,
         warn: impl Fn(&str, &dyn Display),
@@ -158,30 +149,29 @@ impl Api {
     where
         F: Future<Output = Result<Result<T, Refusal>, FetchError>>,
     {
-        let first = self.preferred.load(Relaxed);
-        let mut failure = Refusal::ClusterUnavailable;
-        for index in (first..self.addresses.len()).chain(0..first) {
-            let address = &self.addresses[index];
-            match request(format!("{address}{path}")).await {
-                Ok(Err(refusal)) if refusal.is_no_verdict() => {
-                    warn(address, &refusal);
-                    failure = refusal;
+        let warn = &warn;
+        let deciding = self.failover.run(|address| {
+            let response = request(address.url(physical_tenant, path));
+            async move {
+                match response.await {
+                    Ok(Err(refusal)) if refusal.is_no_verdict() => {
+                        warn(address.base(), &refusal);
+                        Err(Some(refusal))
+                    }
+                    Ok(decision) => Ok(decision),
+                    Err(error) => {
+                        warn(address.base(), &error);
+                        Err(None)
+                    }
                 }
-                Ok(decision) => {
-                    self.preferred.store(index, Relaxed);
-                    return decision;
-                }
-                Err(error) => warn(address, &error),
             }
-        }
-        Err(failure)
+        });
+        deciding.await.unwrap_or_else(|refusals| {
+            Err(refusals.into_iter().flatten().next_back().unwrap_or(Refusal::ClusterUnavailable))
+        })
     }
 }
 
 fn check_failed(address: &str, cause: &dyn Display) {
     event!(Warn, "credential_check_failed", address, cause = quoted(cause));
-}
-
-pub(super) fn scoped(physical_tenant: Option<&str>, path: &str) -> String {
-    physical_tenant.map_or_else(|| path.to_owned(), |id| format!("/physical-tenants/{id}{path}"))
 }

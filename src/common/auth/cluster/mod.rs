@@ -2,13 +2,15 @@
 //!
 //! `api` makes the requests, `verifier` caches and shares their results, `probe` finds out whether
 //! the cluster is secured at all, `settings` how it treats tenants and groups, and `lease` lets
-//! long-lived calls notice when access ends. `reader` asks for what access rules need, in any mode.
+//! long-lived calls notice when access ends. `reader` asks for what access rules need, in any mode,
+//! and `failover` chooses the address.
 //!
 //! A call's `authorization` header goes to `GET /v2/authentication/me`, below the path of the
 //! call's physical tenant. An acceptance is remembered for `cluster_cache`, but not beyond a
 //! token's expiry.
 
 mod api;
+mod failover;
 mod lease;
 mod probe;
 mod reader;
@@ -16,6 +18,7 @@ mod settings;
 mod verifier;
 
 pub use api::DocumentPermission;
+pub use failover::ApiFailover;
 pub use lease::Lease;
 pub use probe::Protection;
 pub use reader::ClusterReader;

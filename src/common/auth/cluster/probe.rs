@@ -92,10 +92,10 @@ async fn has_wrong_path(api: &Api) -> bool {
         let response = api.client.send(Method::GET, &format!("{base}/v2/status"), None).await;
         response.map(|(status, _)| status.as_u16())
     };
-    for address in &api.addresses {
-        let root = SecretUrl::from(address).origin();
-        if root == *address
-            || !matches!(status(address.clone()).await, Ok(401 | 403))
+    for address in api.failover.addresses() {
+        let root = SecretUrl::from(address.base()).origin();
+        if root == address.base()
+            || !matches!(status(address.base().to_owned()).await, Ok(401 | 403))
             || !matches!(status(root).await, Ok(204))
         {
             return false;
@@ -107,9 +107,9 @@ async fn has_wrong_path(api: &Api) -> bool {
 /// Probes all addresses concurrently. One that demands credentials is enough.
 async fn probe(api: &Api) -> Protection {
     let mut probes = JoinSet::new();
-    for address in &api.addresses {
+    for address in api.failover.addresses() {
         let client = api.client.clone();
-        let url = format!("{address}{PATH}");
+        let url = address.url(None, PATH);
         probes.spawn(async move {
             let response = client.send(Method::GET, &url, None).await;
             match response.map(|(status, body)| (status.as_u16(), is_json_object(&body))) {

@@ -9,11 +9,11 @@ use http::Method;
 use http::header::{COOKIE, HeaderName};
 use parking_lot::Mutex;
 
-use super::api::{Api, scoped};
+use super::api::Api;
 use crate::client::{FetchError, is_json_object};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
-use beegate_config::Config;
+use beegate_config::{ApiAddress, Config};
 use beegate_model::{Significance, event};
 use beegate_runtime::clock::instant;
 
@@ -22,7 +22,7 @@ const QUIET: Duration = Duration::from_secs(60);
 
 /// A client of `rest.reads_from`. It caches nothing, and its user limits the concurrent requests.
 pub struct ClusterReader {
-    addresses: Vec<String>,
+    addresses: Vec<ApiAddress>,
     ca_file: String,
     timeout: Duration,
     /// Created on first use, because it loads certificates, and most gateways never need it.
@@ -90,8 +90,11 @@ impl ClusterReader {
                 other => Err(FetchError::Status(other)),
             }
         };
-        let path = scoped(physical_tenant, &format!("/v2/process-definitions/{key}"));
-        api.with_failover(&path, request, |address, cause| self.warn(address, cause)).await
+        let path = format!("/v2/process-definitions/{key}");
+        api.with_failover(physical_tenant, &path, request, |address, cause| {
+            self.warn(address, cause)
+        })
+        .await
     }
 
     fn warn(&self, address: &str, cause: &dyn fmt::Display) {

@@ -77,7 +77,7 @@ impl Revealed {
         physical_tenant: Option<&str>,
     ) -> Self {
         let post = async |path: &str, body: &'static str| {
-            let url = api.url(physical_tenant, path);
+            let url = api.failover.preferred().url(physical_tenant, path);
             let response = api.client.post(&url, credentials.clone(), body).await;
             response
                 .and_then(unless_outage)

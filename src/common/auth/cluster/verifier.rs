@@ -162,7 +162,7 @@ impl Cluster {
         runtime.spawn(probing.run(probe::run(Arc::clone(&api), publisher)));
         let (stop, stopped) = oneshot::channel();
         // One timeout for each address, and one for the queue.
-        let attempts = u32::try_from(api.addresses.len() + 1).unwrap_or(u32::MAX);
+        let attempts = u32::try_from(api.failover.addresses().len() + 1).unwrap_or(u32::MAX);
         let cluster = Arc::new(Self {
             api,
             runtime: runtime.handle().clone(),
@@ -490,7 +490,7 @@ mod tests {
     async fn an_expired_token_is_dropped_without_another_call() {
         let api = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut config = Config::defaults();
-        config.rest.reads_from = vec![format!("http://{}", api.local_addr().unwrap())];
+        config.rest.reads_from = vec![format!("http://{}", api.local_addr().unwrap()).into()];
         let cluster = Cluster::start(&config).unwrap();
         let password = [0; 32];
         let lasting = [1; 32];

@@ -140,7 +140,7 @@ async fn a_refusal_counts_whatever_its_body_and_a_failed_address_is_not_asked_ag
     let (failed, mut config) = cluster(&[503], Duration::ZERO);
     let second = Server::start();
     second.set(ME, &[401, 403], " ".repeat(2 << 20));
-    config.rest.reads_from.push(second.url);
+    config.rest.reads_from.push(second.url.into());
     let authenticator = start(&config);
     for _ in 0..2 {
         assert_eq!(call(&authenticator, PASSWORD).await.err(), Some(Refusal::Rejected));
@@ -168,7 +168,7 @@ async fn a_context_path_is_wrong_only_if_the_status_is_public_at_the_root_alone(
         let (server, mut config) = cluster(&[200], Duration::ZERO);
         server.set("/camunda/v2/status", &[below], "");
         server.set("/v2/status", &[root], "");
-        config.rest.reads_from[0] += "/camunda";
+        config.rest.reads_from[0] = format!("{}/camunda", server.url).into();
         let authenticator = start(&config);
         let is_probing = || authenticator.obstacle().is_some_and(|text| text.starts_with("no API"));
         eventually("the probe ends", || !is_probing()).await;
@@ -199,7 +199,7 @@ async fn an_open_api_admits_nobody_and_one_secured_address_makes_the_gateway_rea
     let changing = Server::start();
     changing.set(TOPOLOGY, &[503], "");
     let mut config = open.config(Mode::Cluster);
-    config.rest.reads_from.push(changing.url.clone());
+    config.rest.reads_from.push(changing.url.as_str().into());
     let began = Instant::now();
     let authenticator = start(&config);
     eventually("it has probed", || authenticator.protection() == Some(Protection::Open)).await;
@@ -215,7 +215,7 @@ async fn an_open_api_admits_nobody_and_one_secured_address_makes_the_gateway_rea
 async fn an_address_that_gives_no_verdict_is_passed_over() {
     let (failed, mut config) = cluster(&[404], Duration::ZERO);
     let (second, _) = cluster(&[200], Duration::ZERO);
-    config.rest.reads_from.push(second.url);
+    config.rest.reads_from.push(second.url.into());
     let authenticator = start(&config);
     for _ in 0..2 {
         assert_eq!(call(&authenticator, PASSWORD).await.err(), None);
@@ -319,7 +319,7 @@ async fn lookups_in_a_session_do_not_extend_it() {
         mock::Response::new(200).set_body_string(r#"{"username": "ann"}"#)
     });
     let mut config = Config::defaults();
-    config.rest.reads_from = vec![url];
+    config.rest.reads_from = vec![url.into()];
     config.authentication.timeout = TEST_TIMEOUT;
     let reader = crate::ClusterReader::new(&config).expect("an API");
     let cookie = b"camunda-session=1";

@@ -82,7 +82,7 @@ impl Server {
 
     fn config(&self, mode: Mode) -> Config {
         let mut config = Config::defaults();
-        config.rest.reads_from = vec![self.url.clone()];
+        config.rest.reads_from = vec![self.url.clone().into()];
         let settings = &mut config.authentication;
         (settings.mode, settings.timeout) = (mode, TEST_TIMEOUT);
         settings.issuer = ISSUER.to_owned();
