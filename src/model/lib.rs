@@ -5,6 +5,7 @@
 
 mod access;
 pub mod actor;
+pub mod address;
 pub mod authorization;
 pub mod backoff;
 mod behaviour;
@@ -29,6 +30,7 @@ pub mod token_bucket;
 
 pub use access::{AccessOperation, NamePattern, RuleIndex};
 pub use actor::{ActorSnapshot, ActorState, PHYSICAL_TENANT, RestartCounts};
+pub use address::Address;
 pub use authorization::{Authorization, BrokerCaller, DEFAULT_TENANT, Subject, Tenants};
 pub use backoff::Backoff;
 pub use behaviour::Behaviour;

@@ -4,7 +4,6 @@
 //! the frontends use them directly. *Protocol* is their transport (framing, SBE envelopes, gossip
 //! messages), which only the connections, the topology and the embedded broker use.
 
-pub mod address;
 pub mod broker_info;
 pub mod configuration;
 pub mod error;
@@ -19,5 +18,5 @@ pub mod sbe;
 pub mod swim;
 pub mod varint;
 
-pub use address::Address;
+pub use beegate_model::address::{self, Address};
 pub use error::DecodeError;
