@@ -1,10 +1,8 @@
-//! The hosts of listeners and contact points.
+//! The hosts of listeners.
 
 use std::net::Ipv6Addr;
 
 use serde::{Deserialize as _, Deserializer, de};
-
-use crate::secret::{MASK, split_scheme};
 
 /// Reads a host. An IPv6 address may be in brackets, as on the JVM; resolvers need it without them.
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
@@ -19,18 +17,6 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<String, 
             "`{host}` is not a host; only an IPv6 address can be in brackets"
         ))
     })
-}
-
-/// Reads contact points. One with a user and password can never be reached, so they are masked here,
-/// before a log or a name server gets them.
-pub(crate) fn contact_points<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
-    let mut points = Vec::<String>::deserialize(from)?;
-    for point in &mut points {
-        if let Some((_, address)) = point.rsplit_once('@') {
-            *point = format!("{}{MASK}@{address}", split_scheme(point).0);
-        }
-    }
-    Ok(points)
 }
 
 /// Whether only this machine reaches a listener on this host.

@@ -133,7 +133,7 @@ mod tests {
                 cluster_size: 3,
                 partitions: PARTITIONS,
                 failover: true,
-                contact_points: vec!["127.0.0.1:1".to_owned()],
+                contact_points: vec!["127.0.0.1:1".into()],
                 data: folder.path().display().to_string(),
                 ..config::Config::defaults().broker
             };

@@ -13,7 +13,7 @@ use beegate_config as config;
 use beegate_engine::PartitionMessage;
 use beegate_model::{BrokerId, MemberId, PartitionId, event};
 use beegate_net::{Handlers, Message, Responder};
-use beegate_wire::address::Address;
+use beegate_wire::address::{Address, InvalidAddress};
 
 /// Subject of a one-way message from one partition to another.
 const MESSAGE: &str = "beegate-partition-message";
@@ -28,8 +28,9 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// # Errors
 /// A contact point is not an address.
 pub fn addresses(config: &config::Broker, local: &Address) -> Result<Vec<Address>, BrokerError> {
-    let read = |text: &String| text.parse().map_err(|_| BrokerError::ContactPoint(text.clone()));
-    let all = config.contact_points.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    let points = config.contact_points.iter().map(config::ContactPoint::address);
+    let all: Result<Vec<_>, _> = points.collect();
+    let all = all.map_err(|InvalidAddress(text)| BrokerError::ContactPoint(text))?;
     Ok(all.into_iter().filter(|address| address != local).collect())
 }
 

@@ -15,8 +15,7 @@ fn sibling(node: i32, dir: &Path, ports: (u16, u16), contact: &str) -> BrokerHan
     (broker.node_id, broker.cluster_size) = (node, 3);
     (broker.command_port, broker.internal_port) = ports;
     broker.data = dir.display().to_string();
-    broker.contact_points =
-        Some(contact.to_owned()).filter(|at| !at.is_empty()).into_iter().collect();
+    broker.contact_points = Vec::from_iter((!contact.is_empty()).then(|| contact.into()));
     start(&broker, &cluster).unwrap()
 }
 

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use super::authentication::User;
+use crate::contact_point::ContactPoint;
 use crate::id_pattern::IdPattern;
 use crate::secret::{NamedSecret, SecretUrl};
 use crate::value;
@@ -19,8 +20,7 @@ pub struct Broker {
     pub node_id: i32,
     pub partitions: u16,
     pub cluster_size: u16,
-    #[serde(deserialize_with = "crate::host::contact_points")]
-    pub contact_points: Vec<String>,
+    pub contact_points: Vec<ContactPoint>,
     pub failover: bool,
     pub data: String,
     pub finished_instances: u32,

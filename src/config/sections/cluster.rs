@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::tls::ClusterTls;
+use crate::contact_point::ContactPoint;
 use crate::value;
 
 /// `[cluster]`.
@@ -13,8 +14,7 @@ use crate::value;
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Cluster {
     pub name: String,
-    #[serde(deserialize_with = "crate::host::contact_points")]
-    pub initial_contact_points: Vec<String>,
+    pub initial_contact_points: Vec<ContactPoint>,
     pub member_id: String,
     #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,

@@ -90,7 +90,7 @@ async fn mode_oidc_forwards_no_change_of_what_the_identity_provider_owns() {
     let cluster = Cluster::start(FOUND).await;
     let mut config = forwarding_to(&[cluster.base()]);
     trust_provider(&mut config, &mock::serve(true_response));
-    config.cluster.initial_contact_points = vec!["127.0.0.1:1".to_owned()];
+    config.cluster.initial_contact_points = vec!["127.0.0.1:1".into()];
     config.authentication.groups_claim = "groups".parse().expect("a path");
     config.authentication.physical_tenants = vec!["a".to_owned()];
     let fixture = gateway(config);

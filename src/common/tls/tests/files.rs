@@ -107,7 +107,7 @@ fn check_reads_the_authorities_of_exactly_the_servers_that_are_called() {
     const PROVIDER: &str = "authentication.ca_file";
     let assert_reads = |expected: &[&str], change: fn(&mut Config)| {
         let mut config = Config::defaults();
-        config.cluster.initial_contact_points = vec!["127.0.0.1:26502".parse().unwrap()];
+        config.cluster.initial_contact_points = vec!["127.0.0.1:26502".into()];
         config.rest.reads_ca_file = "missing.pem".into();
         config.authentication.ca_file = "missing.pem".into();
         config.tracing.otlp_ca_file = "missing.pem".into();
