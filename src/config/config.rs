@@ -110,13 +110,11 @@ impl Config {
         self.broker.authorizations && self.embedded_broker()
     }
 
-    /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set, and lets
-    /// unauthenticated callers use all tenants.
+    /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set.
     pub fn use_embedded_broker(&mut self, base: &str) {
         if self.compatibility.exact {
             return;
         }
-        self.multi_tenancy.open = self.multi_tenancy.enabled;
         if self.rest.reads_from.is_empty() {
             self.rest.reads_from = vec![base.into()];
             self.rest.reads_embedded = true;

@@ -89,6 +89,7 @@ impl Fixture {
         change(&mut config);
         let broker = setup::start_broker(&config);
         if has_searches {
+            config.multi_tenancy.open = config.multi_tenancy.enabled && !config.compatibility.exact;
             config.use_embedded_broker(broker.reads().expect("a search API"));
         }
         // A restarted broker reuses these ports.

@@ -39,7 +39,7 @@ fn start_broker() -> BrokerHandle {
 impl Relayed {
     async fn start(broker: &BrokerHandle) -> Self {
         let mut config = crate::setup::config();
-        config.multi_tenancy.enabled = true;
+        (config.multi_tenancy.enabled, config.multi_tenancy.open) = (true, true);
         config.rest.keys = Keys::String;
         config.use_embedded_broker(broker.reads().expect("searches"));
         let state = Arc::default();

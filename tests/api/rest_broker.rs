@@ -25,6 +25,7 @@ fn view_of(broker: &BrokerHandle) -> ClusterView {
 /// Starts the embedded broker, and forwards searches to it.
 fn broker_with_searches(config: &mut Config) -> BrokerHandle {
     let broker = start_broker(config);
+    config.multi_tenancy.open = config.multi_tenancy.enabled && !config.compatibility.exact;
     config.use_embedded_broker(broker.reads().expect("searches"));
     broker
 }

@@ -102,6 +102,7 @@ pub(crate) fn derive(config: &mut Config, settings: &Merge, context: Context) {
     config.default_hosts(WILDCARD);
     resolve_broker_callers(config);
     resolve_dev_cluster(config, context.dev_control);
+    resolve_open_tenants(config);
     resolve_defaults(config, settings, context);
     config.tracing.is_traces_endpoint = settings.has_traces_endpoint();
     // A broker's response may be as large as the largest request.
@@ -125,13 +126,19 @@ fn resolve_broker_callers(config: &mut Config) {
         BrokerCallers { multi_tenancy, stored_users, initial_users, id_pattern };
 }
 
-/// Lets a gateway in a cluster of embedded brokers treat tenants as with a single one.
 fn resolve_dev_cluster(config: &mut Config, control: Option<SocketAddr>) {
     let has_secrets = !config.broker.secrets.is_empty();
     config.broker.dev_cluster = control.map(|control| DevCluster { control, has_secrets });
-    if (control.is_some() || config.has_several_brokers()) && !config.compatibility.exact {
-        config.multi_tenancy.open = config.multi_tenancy.enabled;
-    }
+}
+
+/// Lets unauthenticated callers use all tenants of our own brokers, unless that is a single
+/// embedded broker without searches.
+fn resolve_open_tenants(config: &mut Config) {
+    let is_open = config.broker.dev_cluster.is_some()
+        || config.has_several_brokers()
+        || (config.embedded_broker() && config.broker.has_search());
+    config.multi_tenancy.open =
+        config.multi_tenancy.enabled && is_open && !config.compatibility.exact;
 }
 
 /// Sets the keys whose default depends on another key, or on the context.
@@ -171,5 +178,27 @@ fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
     }
     if context.is_in_docker && !is_set("drain.timeout") {
         config.drain.timeout = DOCKER_TIMEOUT;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Layers;
+
+    #[test]
+    fn only_the_tenants_of_our_own_brokers_are_open() {
+        for (setting, is_open) in [
+            ("", true),
+            ("broker.cluster_size = 3", true),
+            ("rest.reads_from = ['http://a']", true),
+            ("broker.finished_instances = 0", false),
+            ("compatibility.exact = true", false),
+            ("cluster.initial_contact_points = ['a:1']", false),
+        ] {
+            let text = format!("multi_tenancy.enabled = true\n{setting}");
+            let file = Some(("gate.toml".to_owned(), text));
+            let config = Layers { file, ..Layers::default() }.load().expect("loads").config;
+            assert_eq!(config.multi_tenancy.open, is_open, "{setting}");
+        }
     }
 }

@@ -171,6 +171,11 @@ impl Admission {
         }
     }
 
+    /// Allows this many sessions in place of `limits.sessions`.
+    pub fn limit_sessions(&self, sessions: usize) {
+        self.budget(Limit::Sessions).set_limit(sessions);
+    }
+
     /// The budgets of a new session.
     pub fn sender(&self, session: u64) -> Arc<Sender> {
         let in_flight = self.budget(Limit::PerSession).another();

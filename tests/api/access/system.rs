@@ -39,7 +39,8 @@ fn load(text: &str, config: &mut Config) {
     let file = Some(("test.toml".to_owned(), text.to_owned()));
     let loaded = Layers { file, ..Layers::default() }.load().expect("a configuration").config;
     loaded.validate().expect("a valid configuration");
-    (config.authentication, config.multi_tenancy) = (loaded.authentication, loaded.multi_tenancy);
+    config.authentication = loaded.authentication;
+    config.multi_tenancy.enabled = loaded.multi_tenancy.enabled;
     config.authentication.timeout = TEST_TIMEOUT;
     let ports = (config.broker.command_port, config.broker.internal_port);
     config.broker = loaded.broker;
