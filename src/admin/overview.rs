@@ -24,7 +24,7 @@ pub(super) struct Overview {
 impl Overview {
     /// Starts the uptime now.
     pub(super) fn new(config: &Config, is_dev: bool) -> Self {
-        let mode = if config.embedded_broker() { "embedded-broker" } else { "cluster" };
+        let mode = if config.brokers().is_embedded() { "embedded-broker" } else { "cluster" };
         let rest = &config.rest;
         // A port that the system chose is not known here.
         let has_page = rest.enabled
@@ -66,7 +66,7 @@ impl Overview {
             "gateway_version": gateway_version(&view, self.is_exact),
             "mode": self.mode,
             "dev": self.is_dev,
-            "dev_cluster": gateway.config().broker.dev_cluster,
+            "dev_cluster": gateway.config().brokers().dev_cluster(),
             "tap_payloads": gateway.config().admin.tap_payloads,
             "read_only": role == Role::Reader,
             "cluster": self.cluster,

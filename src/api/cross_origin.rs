@@ -128,7 +128,7 @@ impl CrossOrigin {
     /// The policy for the REST or the monitoring port.
     pub fn of(config: &Config, guarded: bool) -> Self {
         let policy = Self::new(guarded, &config.rest.allowed_origins);
-        Self { is_for_development: config.has_own_brokers(), ..policy }
+        Self { is_for_development: config.brokers().are_own(), ..policy }
     }
 
     fn allows(&self, origin: &str) -> bool {

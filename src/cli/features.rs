@@ -46,7 +46,7 @@ pub fn check(config: &Config, is_dev: bool) -> Result<(), String> {
         Ok(())
     } else if is_dev {
         Err(needs_broker("`beegate dev`"))
-    } else if config.embedded_broker() {
+    } else if config.brokers().is_embedded() {
         let missing = needs_broker("serving without a cluster");
         Err(format!("{missing}: set `cluster.initial_contact_points`"))
     } else if !config.broker.seed.is_empty() {

@@ -6,7 +6,7 @@ use crate::sections::abuse::Abuse;
 use crate::sections::access::Access;
 use crate::sections::admin::Admin;
 use crate::sections::authentication::Authentication;
-use crate::sections::broker::Broker;
+use crate::sections::broker::{Broker, WhoseBrokers};
 use crate::sections::cluster::Cluster;
 use crate::sections::compatibility::Compatibility;
 use crate::sections::documents::{DocumentStore, Documents};
@@ -69,14 +69,12 @@ pub struct Config {
 }
 
 impl Config {
-    /// Whether the embedded broker runs: it is enabled and no contact points are set.
-    pub fn embedded_broker(&self) -> bool {
-        self.broker.enabled && self.cluster.initial_contact_points.is_empty()
-    }
-
-    /// Whether `[broker]` describes this gateway's brokers, in this process or in those of `dev`.
-    pub fn has_own_brokers(&self) -> bool {
-        self.embedded_broker() || self.broker.dev_cluster.is_some()
+    /// Whose brokers the gateway calls.
+    pub fn brokers(&self) -> WhoseBrokers {
+        if self.broker.enabled && self.cluster.initial_contact_points.is_empty() {
+            return WhoseBrokers::Embedded;
+        }
+        self.broker.dev_cluster.map_or(WhoseBrokers::Foreign, WhoseBrokers::OfDev)
     }
 
     /// Whether documents are kept by this gateway, rather than by the cluster or not at all.
@@ -84,7 +82,7 @@ impl Config {
         match self.documents.store {
             DocumentStore::Auto if self.has_foreign_api() => false,
             // A cluster's instances would outlive their documents.
-            DocumentStore::Auto => self.has_own_brokers() || self.compatibility.exact,
+            DocumentStore::Auto => self.brokers().are_own() || self.compatibility.exact,
             DocumentStore::InMemory | DocumentStore::File => true,
             DocumentStore::None => false,
         }
@@ -97,7 +95,7 @@ impl Config {
 
     /// Whether there are no searches, because the data is spread over several embedded brokers.
     pub fn has_several_brokers(&self) -> bool {
-        self.has_own_brokers() && self.broker.cluster_size > 1
+        self.brokers().are_own() && self.broker.cluster_size > 1
     }
 
     /// Whether polls and streams end when their token expires.
@@ -107,7 +105,7 @@ impl Config {
 
     /// Whether the embedded broker runs and enforces its authorizations.
     pub fn enforces_authorizations(&self) -> bool {
-        self.broker.authorizations && self.embedded_broker()
+        self.broker.authorizations && self.brokers().is_embedded()
     }
 
     /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set.

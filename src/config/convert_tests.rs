@@ -75,7 +75,7 @@ fn compare(documents: &[&str], variables: &[(&str, &str)]) -> bool {
     let is_enforced = |config: &Config| config.authentication.mode.is_enforced();
     assert!(is_enforced(&result) || !is_enforced(&original), "{context}");
     assert!(result.multi_tenancy.enabled || !original.multi_tenancy.enabled, "{context}");
-    assert!(original.embedded_broker() || !result.embedded_broker(), "{context}");
+    assert!(original.brokers().is_embedded() || !result.brokers().is_embedded(), "{context}");
     true
 }
 

@@ -17,7 +17,7 @@ impl Config {
             return;
         }
         let has_api = !self.rest.reads_from.is_empty();
-        if self.embedded_broker() && !has_api {
+        if self.brokers().is_embedded() && !has_api {
             // The name covers ::1 too, which some clients reach by default.
             self.default_hosts("localhost");
         }
@@ -25,7 +25,8 @@ impl Config {
             ImpliedBy::ReadsFrom
         } else if is_dev {
             ImpliedBy::Development
-        } else if has_old_points && !self.embedded_broker() && self.open_listener().is_some() {
+        } else if has_old_points && !self.brokers().is_embedded() && self.open_listener().is_some()
+        {
             ImpliedBy::OldGateway
         } else {
             ImpliedBy::Loopback

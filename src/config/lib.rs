@@ -50,7 +50,7 @@ pub use sections::authentication::{
     Authentication, AuthenticationMode, CertificateSource, IdentityProvider, ImpliedBy,
     PasswordHash, TenantRule, User,
 };
-pub use sections::broker::{Broker, BrokerCallers, DevCluster, MappingMode};
+pub use sections::broker::{Broker, BrokerCallers, DevCluster, MappingMode, WhoseBrokers};
 pub use sections::cluster::{Cluster, Compression, Membership};
 pub use sections::compatibility::Compatibility;
 pub use sections::documents::{DocumentStore, Documents};

@@ -40,7 +40,7 @@ pub(super) async fn collect(shared: &Shared, peers: &Peers, instance: Key) -> At
     record.mark_uncertain();
 
     let slept = shared.clock().slept();
-    let has_other_gateways = !shared.config().has_own_brokers();
+    let has_other_gateways = !shared.config().brokers().are_own();
     let item = |attempt| item(attempt, now, slept, has_other_gateways);
     Attempts {
         complete_since: iso_time(record.complete_since.max(fleet_since) + slept),

@@ -166,7 +166,7 @@ impl Frontend {
             jobs_max: config.grpc.max_message_size,
             is_exact,
             embedded: config.rest.reads_embedded,
-            has_own_brokers: config.has_own_brokers(),
+            has_own_brokers: config.brokers().are_own(),
             id_pattern: config.rest.id_pattern.clone(),
             name_limit: NameLimit::new(config),
             unknown_fields: UnknownFields::new(config),
@@ -174,7 +174,7 @@ impl Frontend {
             // 8.6 has no string keys. The embedded broker's release is known before it has joined.
             keys: match config.rest.keys {
                 _ if is_exact => Keys::Number,
-                Keys::Auto if config.has_own_brokers() && own_release >= Release::V8_7 => {
+                Keys::Auto if config.brokers().are_own() && own_release >= Release::V8_7 => {
                     Keys::String
                 }
                 wanted => wanted,
@@ -198,5 +198,5 @@ fn open_store(config: &Config) -> io::Result<Store> {
 /// The data directory of the embedded broker, if there is one.
 fn data_directory(config: &Config) -> Option<&std::path::Path> {
     let data = &config.broker.data;
-    (config.has_own_brokers() && !data.is_empty()).then(|| data.as_ref())
+    (config.brokers().are_own() && !data.is_empty()).then(|| data.as_ref())
 }

@@ -56,7 +56,7 @@ impl Development {
             member = Some(Member::attach().map_err(DevError::Signals)?);
         }
         let seed = Seed::read(config)?;
-        if !config.embedded_broker() {
+        if !config.brokers().is_embedded() {
             return Ok(Self { broker: None, seed: None, dev: None, member });
         }
         let dev = dev.map(|dev| Dev::new(dev, config)).transpose()?;

@@ -74,7 +74,7 @@ impl Seed {
     /// # Errors
     /// A file cannot be used.
     pub fn read(config: &Config) -> Result<Option<Self>, SeedError> {
-        let has_broker = config.embedded_broker();
+        let has_broker = config.brokers().is_embedded();
         let config = &config.broker;
         if config.seed.is_empty() {
             return Ok(None);

@@ -67,7 +67,7 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
     if arguments.json {
         let authentication = json!({"mode": mode, "source": source.to_string()});
         print_json(
-            &json!({"ok": ok, "warnings": warnings, "authentication": authentication, "embedded_broker": loaded.config.embedded_broker()}),
+            &json!({"ok": ok, "warnings": warnings, "authentication": authentication, "embedded_broker": loaded.config.brokers().is_embedded()}),
         );
     } else {
         match warnings.len() {
@@ -75,7 +75,7 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
             1 => print("configuration is valid, with 1 warning"),
             count => print(format!("configuration is valid, with {count} warnings")),
         }
-        if loaded.config.embedded_broker() {
+        if loaded.config.brokers().is_embedded() {
             print("it runs the embedded broker, because it has no cluster.initial_contact_points");
         }
         let mode = mode.as_str().unwrap_or_default();

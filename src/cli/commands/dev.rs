@@ -259,7 +259,7 @@ impl DevArguments {
 pub fn validate(loaded: &Loaded) -> Result<(), String> {
     const KEY: &str = "cluster.initial_contact_points";
     match loaded.sources.get(KEY) {
-        Some(source) if !loaded.config.embedded_broker() => Err(format!(
+        Some(source) if !loaded.config.brokers().is_embedded() => Err(format!(
             "{source}: `{KEY}` names a cluster, but `beegate dev` runs the embedded broker: remove \
              the key, or pass --set {KEY}="
         )),

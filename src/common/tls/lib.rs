@@ -69,7 +69,7 @@ pub fn check(config: &Config) -> Result<Vec<String>, Vec<TlsError>> {
     errors.extend(ClusterTls::load(&config.cluster.tls).err());
     let Config { rest, authentication, tracing, workers, .. } = config;
     let has_api = !rest.reads_from.is_empty();
-    let has_embedded_api = config.embedded_broker() && !config.compatibility.exact;
+    let has_embedded_api = config.brokers().is_embedded() && !config.compatibility.exact;
     let has_provider =
         matches!(authentication.mode, AuthenticationMode::Oidc | AuthenticationMode::Identity);
     let fetches_token = has_api && !workers.backlog.client_id.is_empty();

@@ -38,7 +38,7 @@ pub struct Broker {
     /// Copied from other sections when the configuration is loaded.
     #[serde(skip)]
     pub callers: BrokerCallers,
-    /// Set in the gateways of `beegate dev --brokers N`, whose brokers are other processes.
+    /// Set in the gateways of `beegate dev --brokers N`. Read it through `Config::brokers`.
     #[serde(skip)]
     pub dev_cluster: Option<DevCluster>,
     pub camunda_version: CamundaVersion,
@@ -63,6 +63,37 @@ pub struct BrokerCallers {
     pub initial_users: Vec<User>,
     /// `rest.id_pattern`, which the names of new users must match.
     pub id_pattern: Option<IdPattern>,
+}
+
+/// Whose brokers a gateway calls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WhoseBrokers {
+    /// The embedded broker runs in this process: it is enabled, and no contact points are set.
+    Embedded,
+    /// `beegate dev --brokers N` runs them in other processes.
+    OfDev(DevCluster),
+    /// Somebody else runs them.
+    Foreign,
+}
+
+impl WhoseBrokers {
+    /// Whether the embedded broker runs in this process.
+    pub const fn is_embedded(self) -> bool {
+        matches!(self, Self::Embedded)
+    }
+
+    /// Whether `[broker]` describes them.
+    pub const fn are_own(self) -> bool {
+        !matches!(self, Self::Foreign)
+    }
+
+    /// The `beegate dev` that runs them in other processes, if one does.
+    pub const fn dev_cluster(self) -> Option<DevCluster> {
+        match self {
+            Self::OfDev(cluster) => Some(cluster),
+            Self::Embedded | Self::Foreign => None,
+        }
+    }
 }
 
 /// What a gateway of `beegate dev --brokers N` tells the commands, so that they can do without

@@ -208,5 +208,5 @@ fn a_launch_mode_shows_a_secured_cluster_and_may_turn_the_gateway_off() {
     load(&[OLD_BROKERS, mode("")]).expect("no mode");
     let error = load(&[OLD_BROKERS, mode("broker"), api]).expect_err("no gateway").to_string();
     assert!(error.contains("`rest.enabled`"), "{error}");
-    assert!(!load(&[mode("gateway"), api]).expect("valid").config.embedded_broker());
+    assert!(!load(&[mode("gateway"), api]).expect("valid").config.brokers().is_embedded());
 }

@@ -10,7 +10,7 @@ use crate::config::Config;
 use crate::error::{ConfigError, Source};
 use crate::implied_mode::WILDCARD;
 use crate::sections::authentication::{AuthenticationMode, ImpliedBy};
-use crate::sections::broker::{BrokerCallers, DevCluster};
+use crate::sections::broker::{BrokerCallers, DevCluster, WhoseBrokers};
 use crate::sections::documents::DocumentStore;
 use crate::sections::limits::Limits;
 use crate::sections::rest::RejectUnknownFields;
@@ -134,9 +134,11 @@ fn resolve_dev_cluster(config: &mut Config, control: Option<SocketAddr>) {
 /// Lets unauthenticated callers use all tenants of our own brokers, unless that is a single
 /// embedded broker without searches.
 fn resolve_open_tenants(config: &mut Config) {
-    let is_open = config.broker.dev_cluster.is_some()
-        || config.has_several_brokers()
-        || (config.embedded_broker() && config.broker.has_search());
+    let is_open = match config.brokers() {
+        WhoseBrokers::Embedded => config.broker.has_search() || config.has_several_brokers(),
+        WhoseBrokers::OfDev(_) => true,
+        WhoseBrokers::Foreign => false,
+    };
     config.multi_tenancy.open =
         config.multi_tenancy.enabled && is_open && !config.compatibility.exact;
 }
@@ -147,10 +149,10 @@ fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
     // Unless a setting says otherwise, a cluster may have a relational database.
     if config.limits.name_length == 0 {
         config.limits.name_length =
-            if config.has_own_brokers() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
+            if config.brokers().are_own() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
     }
     // Only a release that the user chose is followed to the letter.
-    if config.embedded_broker()
+    if config.brokers().is_embedded()
         && Behaviour::UnknownFieldsRejected.applies(config.broker.camunda_version.release())
         && is_set(RELEASE)
         && !is_set(REJECT_UNKNOWN_FIELDS)
@@ -160,7 +162,7 @@ fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
     if settings.chooses_memory_store
         && config.documents.store == DocumentStore::Auto
         && config.rest.reads_from.is_empty()
-        && !config.has_own_brokers()
+        && !config.brokers().are_own()
     {
         config.documents.store = DocumentStore::InMemory;
     }

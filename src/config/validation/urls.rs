@@ -9,7 +9,9 @@ type Parser<'a> = &'a dyn Fn(&str) -> Result<HttpUrl, UrlError>;
 
 impl Config {
     pub(super) fn validate_urls(&self, errors: &mut Vec<String>) {
-        if self.embedded_broker() && self.broker.export_to.iter().any(|it| it.expose() == "file:") {
+        if self.brokers().is_embedded()
+            && self.broker.export_to.iter().any(|it| it.expose() == "file:")
+        {
             errors.push("`broker.export_to` has `file:`, which lacks a path".to_owned());
         }
         for address in &self.rest.reads_from {
@@ -19,7 +21,7 @@ impl Config {
         let mut check = |key: &str, text: &str, parse: Parser<'_>| {
             errors.extend(parse(text).err().map(|error| invalid(key, text, error)));
         };
-        for target in self.broker.export_to.iter().filter(|_| self.embedded_broker()) {
+        for target in self.broker.export_to.iter().filter(|_| self.brokers().is_embedded()) {
             match target.expose().split_once(':') {
                 Some(("file", _)) => {}
                 Some(("opensearch", url)) => check("broker.export_to", url, &HttpUrl::base),

@@ -18,7 +18,7 @@ impl DisabledApis {
     pub(in crate::http) fn new(config: &Config) -> Self {
         let settings = &config.authentication;
         let oidc = settings.mode == AuthenticationMode::Oidc
-            && !config.embedded_broker()
+            && !config.brokers().is_embedded()
             && !config.compatibility.exact;
         Self { users: oidc, groups: oidc && !settings.groups_claim.is_empty() }
     }
