@@ -15,7 +15,7 @@ use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use beegate::config::Config;
+use beegate::config::{Config, ReadsApi};
 use beegate_actors::gateway::{Fatal, Gateway, SessionHandle, SessionInfo};
 use beegate_api::grpc::{self, proto as pb};
 use beegate_broker as broker;
@@ -246,7 +246,8 @@ fn embedded_broker(criterion: &mut Criterion) {
     let bare = Arc::new(Mutex::new(bare));
 
     let stop = CancellationToken::new();
-    let server = grpc::serve(&config, gateway, None, stop.clone()).expect("a free port");
+    let server =
+        grpc::serve(&config, &ReadsApi::Absent, gateway, None, stop.clone()).expect("a free port");
     let to = format!("http://{}", server.address());
     let to = Channel::from_shared(to).expect("an address");
     let client = GatewayClient::new(runtime.block_on(to.connect()).expect("connected"));

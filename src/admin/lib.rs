@@ -89,7 +89,8 @@ pub fn serve_admin(
 ) -> io::Result<Listening> {
     let gateway = diagnosis.gateway.clone();
     let registry = gateway.metrics().clone();
-    let overview = overview::Overview::new(config, diagnosis.components.is_dev);
+    let has_searches = diagnosis.backlog.has_searches;
+    let overview = overview::Overview::new(config, diagnosis.components.is_dev, has_searches);
     let slow_log = config.slow_log.clone();
     let tap_payloads = config.admin.tap_payloads;
     let drain = config.drain.clone();

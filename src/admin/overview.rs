@@ -23,14 +23,12 @@ pub(super) struct Overview {
 
 impl Overview {
     /// Starts the uptime now.
-    pub(super) fn new(config: &Config, is_dev: bool) -> Self {
+    pub(super) fn new(config: &Config, is_dev: bool, has_searches: bool) -> Self {
         let mode = if config.brokers().is_embedded() { "embedded-broker" } else { "cluster" };
         let rest = &config.rest;
         // A port that the system chose is not known here.
-        let has_page = rest.enabled
-            && rest.port != 0
-            && !config.compatibility.exact
-            && !rest.reads_from.is_empty();
+        let has_page =
+            rest.enabled && rest.port != 0 && !config.compatibility.exact && has_searches;
         let page = json!({
             "tls": rest.tls.enabled,
             "port": rest.port,

@@ -19,7 +19,7 @@ use beegate_api::lifecycle::Lifecycle;
 use beegate_api::server::ServerHandle;
 use beegate_auth::Authenticator;
 use beegate_cli::dev::Addresses;
-use beegate_config::{Config, LiveConfig};
+use beegate_config::{Config, LiveConfig, ReadsApi};
 
 /// Everything that listens for clients and operators.
 pub(super) struct Frontends {
@@ -59,11 +59,12 @@ impl Frontends {
         gateway: &Gateway,
         development: &Development,
     ) -> Result<Self, RunError> {
-        let authenticator = Authenticator::start(config)?;
+        let api = development.reads_api(config);
+        let authenticator = Authenticator::start(config, &api)?;
         let lifecycle = Lifecycle::new(authenticator.clone());
         gateway.metrics().add(Arc::new(reload::ReloadMetrics(live.clone())));
         gateway.metrics().add(Arc::new(AuthMetrics::new(authenticator.clone())));
-        let ports = Ports { config, live, gateway, development, authenticator, lifecycle };
+        let ports = Ports { config, api, live, gateway, development, authenticator, lifecycle };
 
         let diagnosis = ports.start_diagnosis();
         let (rest, documents) = ports.open_rest(&diagnosis)?.unzip();
@@ -109,6 +110,7 @@ impl Frontends {
 /// What the ports are opened with.
 struct Ports<'a> {
     config: &'a Config,
+    api: ReadsApi,
     live: &'a LiveConfig,
     gateway: &'a Gateway,
     development: &'a Development,
@@ -128,6 +130,7 @@ impl Ports<'_> {
         }
         let (listening, documents) = http::serve(
             self.config,
+            &self.api,
             self.gateway.clone(),
             self.authenticator.clone(),
             self.lifecycle.clone(),
@@ -144,7 +147,7 @@ impl Ports<'_> {
             authenticator: self.authenticator.clone(),
             ..self.development.components(self.config)
         };
-        let diagnosis = Diagnosis::new(self.config, self.gateway.clone(), components);
+        let diagnosis = Diagnosis::new(self.config, &self.api, self.gateway.clone(), components);
         Arc::clone(&diagnosis).watch();
         diagnosis
     }
@@ -182,7 +185,7 @@ impl Ports<'_> {
 
     fn open_grpc(&self, shutdown: &CancellationToken) -> Result<GrpcServer, grpc::ServeError> {
         let authenticator = self.authenticator.clone();
-        grpc::serve(self.config, self.gateway.clone(), authenticator, shutdown.clone())
+        grpc::serve(self.config, &self.api, self.gateway.clone(), authenticator, shutdown.clone())
     }
 }
 

@@ -90,7 +90,7 @@ impl Config {
 
     /// Whether `rest.reads_from` names another process.
     pub(crate) fn has_foreign_api(&self) -> bool {
-        !self.rest.reads_from.is_empty() && !self.rest.reads_embedded
+        !self.rest.reads_from.is_empty()
     }
 
     /// Whether there are no searches, because the data is spread over several embedded brokers.
@@ -106,17 +106,6 @@ impl Config {
     /// Whether the embedded broker runs and enforces its authorizations.
     pub fn enforces_authorizations(&self) -> bool {
         self.broker.authorizations && self.brokers().is_embedded()
-    }
-
-    /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set.
-    pub fn use_embedded_broker(&mut self, base: &str) {
-        if self.compatibility.exact {
-            return;
-        }
-        if self.rest.reads_from.is_empty() {
-            self.rest.reads_from = vec![base.into()];
-            self.rest.reads_embedded = true;
-        }
     }
 
     /// The TLS sections of the listeners, with their names.

@@ -308,7 +308,11 @@ async fn a_browser_sessions_command_is_not_forwarded_with_a_key_or_as_a_claim() 
 #[tokio::test]
 async fn a_result_that_arrives_during_a_drain_is_delivered() {
     let scene = Scene::start(false, |config| config.drain.timeout = TEST_TIMEOUT).await;
-    let other = crate::setup::Frontends::open(&scene.fixture.config, &scene.fixture.gateway);
+    let other = crate::setup::Frontends::open(
+        &scene.fixture.config,
+        &scene.fixture.api,
+        &scene.fixture.gateway,
+    );
     let calls = scene.await_results().await;
     assert!(futures::poll!(Box::pin(scene.fixture.frontends.drain())).is_pending());
     let sessions = || scene.fixture.gateway.actors_of(|kind| kind == "session");

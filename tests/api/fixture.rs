@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use beegate::config::Config;
+use beegate::config::{Config, ReadsApi};
 use beegate_actors::gateway::{Gateway, Shutdown};
 use beegate_admin::{Components, Diagnosis, serve_admin, serve_monitoring};
 use beegate_api::grpc::proto as pb;
@@ -42,6 +42,7 @@ const WORK: [(&str, &[&str]); 4] = [
 /// The fields are dropped in this order, so the gateway stops before its broker.
 pub struct Fixture {
     pub config: Config,
+    pub api: ReadsApi,
     pub gateway: Gateway,
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
@@ -74,6 +75,12 @@ impl Fixture {
         Self::open(config, started)
     }
 
+    /// Like [`Self::detached`]. It reads from `api`, whatever the configuration says.
+    pub fn reading(config: Config, api: ReadsApi, view: ClusterView) -> Self {
+        let started = setup::detached_gateway(&config, view);
+        Self::open_with(config, api, started)
+    }
+
     /// A gateway that has never seen a broker.
     pub fn without_brokers(config: Config) -> Self {
         Self::detached(config, ClusterView::default())
@@ -90,29 +97,37 @@ impl Fixture {
         let broker = setup::start_broker(&config);
         if has_searches {
             config.multi_tenancy.open = config.multi_tenancy.enabled && !config.compatibility.exact;
-            config.use_embedded_broker(broker.reads().expect("a search API"));
         }
         // A restarted broker reuses these ports.
         config.broker.command_port = broker.command_address().port;
         config.broker.internal_port = broker.internal_address().port;
-        let fixture = Self::joining(config, &broker).await;
+        let embedded = has_searches.then(|| broker.reads().expect("a search API"));
+        let api = ReadsApi::choose(&config, embedded);
+        let started = setup::start_gateway(&config, &broker).await;
+        let fixture = Self::open_with(config, api, started);
         Self { broker: Some(broker), ..fixture }
     }
 
-    pub fn open(config: Config, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
+    pub fn open(config: Config, started: (Gateway, Shutdown)) -> Self {
+        let api = ReadsApi::choose(&config, None);
+        Self::open_with(config, api, started)
+    }
+
+    fn open_with(config: Config, api: ReadsApi, (gateway, shutdown): (Gateway, Shutdown)) -> Self {
         let shutdown = shutdown.into();
         let _panics = PanicCheck::start();
         gateway.request_log().open_logs(&config).expect("the logs open");
-        let frontends = Frontends::open(&config, &gateway);
+        let frontends = Frontends::open(&config, &api, &gateway);
         let grpc = frontends.grpc;
         let rest = frontends.rest;
-        Self { config, gateway, grpc, rest, frontends, shutdown, broker: None, _panics }
+        Self { config, api, gateway, grpc, rest, frontends, shutdown, broker: None, _panics }
     }
 
     /// Opens the admin port, which closes with the gateway.
     pub fn open_admin(&self) -> SocketAddr {
         let config = with_unused_ports(&self.config);
-        let diagnosis = Diagnosis::new(&config, self.gateway.clone(), Components::default());
+        let diagnosis =
+            Diagnosis::new(&config, &self.api, self.gateway.clone(), Components::default());
         let admin = serve_admin(&config, diagnosis, self.frontends.lifecycle.clone(), Vec::new());
         admin.expect("the admin port listens").addresses[0]
     }
@@ -121,7 +136,8 @@ impl Fixture {
     pub fn open_monitoring(&self) -> SocketAddr {
         let config = with_unused_ports(&self.config);
         let live = beegate::config::LiveConfig::of(config.clone());
-        let diagnosis = Diagnosis::new(&config, self.gateway.clone(), Components::default());
+        let diagnosis =
+            Diagnosis::new(&config, &self.api, self.gateway.clone(), Components::default());
         let lifecycle = self.frontends.lifecycle.clone();
         let monitoring = serve_monitoring(&config, &live, diagnosis, lifecycle, None);
         monitoring.expect("the monitoring port listens").addresses[0]

@@ -18,7 +18,7 @@ use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::rc::Rc;
 
-use beegate::config::{AuthenticationMode, Config};
+use beegate::config::{AuthenticationMode, Config, ReadsApi};
 use harness::soon;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -141,6 +141,17 @@ fn gateway(config: Config) -> Fixture {
 /// Sends one request to a new gateway.
 async fn send(config: Config, request: Request) -> Response {
     let fixture = gateway(config);
+    request.send(fixture.rest).await
+}
+
+/// Like [`send`]. If `is_embedded`, the gateway takes its only address for the embedded broker's.
+async fn send_as(is_embedded: bool, mut config: Config, request: Request) -> Response {
+    if !is_embedded {
+        return send(config, request).await;
+    }
+    let api = ReadsApi::Embedded(config.rest.reads_from.remove(0));
+    config.validate().expect("a valid configuration");
+    let fixture = Fixture::reading(config, api, Default::default());
     request.send(fixture.rest).await
 }
 

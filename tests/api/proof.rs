@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use beegate::config::Keys;
+use beegate::config::{Keys, ReadsApi};
 use beegate_broker::BrokerHandle;
 use beegate_model::{CommandKind, Release};
 use harness::process::{beegate, run};
@@ -41,12 +41,12 @@ impl Relayed {
         let mut config = crate::setup::config();
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (true, true);
         config.rest.keys = Keys::String;
-        config.use_embedded_broker(broker.reads().expect("searches"));
+        let api = ReadsApi::Embedded(broker.reads().expect("searches").into());
         let state = Arc::default();
         let relay = relay::start(broker.command_address().to_string(), Arc::clone(&state)).await;
         let mut view = harness::views::one_broker(1, &relay);
         Release::SUPPORTED_VERSION.clone_into(&mut view.brokers[0].version);
-        Self { fixture: Fixture::detached(config, view), state }
+        Self { fixture: Fixture::reading(config, api, view), state }
     }
 
     /// Runs one scenario. Returns the report, and what the relay has seen.

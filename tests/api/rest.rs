@@ -136,8 +136,9 @@ async fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
     let mut config = config();
     config.grpc.port = taken.local_addr().expect("bound").port();
     let shutdown = tokio_util::sync::CancellationToken::new();
-    let error = beegate_api::grpc::serve(&config, fixture.gateway.clone(), None, shutdown)
-        .expect_err("taken");
+    let error =
+        beegate_api::grpc::serve(&config, &fixture.api, fixture.gateway.clone(), None, shutdown)
+            .expect_err("taken");
     let text = error.to_string();
     let port = config.grpc.port.to_string();
     assert!(text.contains(&port) && text.contains("--set grpc.port=N"), "{text}");

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use beegate::config::Config;
+use beegate::config::{Config, ReadsApi};
 use beegate_broker::BrokerHandle;
 use beegate_model::ClusterView;
 use harness::TEST_TIMEOUT;
@@ -23,11 +23,11 @@ fn view_of(broker: &BrokerHandle) -> ClusterView {
 }
 
 /// Starts the embedded broker, and forwards searches to it.
-fn broker_with_searches(config: &mut Config) -> BrokerHandle {
+fn broker_with_searches(config: &mut Config) -> (BrokerHandle, ReadsApi) {
     let broker = start_broker(config);
     config.multi_tenancy.open = config.multi_tenancy.enabled && !config.compatibility.exact;
-    config.use_embedded_broker(broker.reads().expect("searches"));
-    broker
+    let api = ReadsApi::choose(config, Some(broker.reads().expect("searches")));
+    (broker, api)
 }
 
 /// Deploys `quick`, which ends at once, and `waits`, which has a job.
@@ -120,8 +120,8 @@ async fn a_command_too_large_for_the_broker_is_refused_by_name() {
 #[tokio::test]
 async fn a_search_reflects_the_commands_before_it() {
     let mut config = config();
-    let broker = broker_with_searches(&mut config);
-    let fixture = Fixture::detached(config, view_of(&broker));
+    let (broker, api) = broker_with_searches(&mut config);
+    let fixture = Fixture::reading(config, api, view_of(&broker));
     let to = fixture.rest;
     let deployed = deploy(to, "<default>").await.json();
     let definition = &deployed["deployments"][1]["processDefinition"]["processDefinitionKey"];
@@ -145,8 +145,8 @@ async fn a_search_reflects_the_commands_before_it() {
 async fn without_authentication_every_caller_may_use_all_tenants() {
     let mut config = config();
     config.multi_tenancy.enabled = true;
-    let broker = broker_with_searches(&mut config);
-    let fixture = Fixture::detached(config, view_of(&broker));
+    let (broker, api) = broker_with_searches(&mut config);
+    let fixture = Fixture::reading(config, api, view_of(&broker));
     let to = fixture.rest;
     let deployed = deploy(to, "a").await.json();
     let definition = &deployed["deployments"][1]["processDefinition"];
@@ -170,10 +170,10 @@ async fn without_authentication_every_caller_may_use_all_tenants() {
 async fn cluster_variables_keep_their_metadata_and_expressions_see_those_of_their_tenant() {
     let mut config = config();
     config.multi_tenancy.enabled = true;
-    let broker = broker_with_searches(&mut config);
+    let (broker, api) = broker_with_searches(&mut config);
     let mut view = view_of(&broker);
     view.brokers[0].version = "8.10.0".to_owned();
-    let fixture = Fixture::detached(config, view);
+    let fixture = Fixture::reading(config, api, view);
     let to = fixture.rest;
     let path = "/v2/cluster-variables/tenants/a";
     let created = post(to, path, r#"{"name":"n","value":[1],"metadata":{"by":"me"}}"#).await;

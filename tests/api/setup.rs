@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use beegate::config::{Config, User};
+use beegate::config::{Config, ReadsApi, User};
 use beegate_actors::gateway::{Fatal, Gateway, MemberOptions, Shutdown};
 use beegate_admin::{Components, Diagnosis};
 use beegate_api::lifecycle::Lifecycle;
@@ -148,18 +148,19 @@ pub struct Frontends {
 
 impl Frontends {
     /// Starts the frontends, with an authenticator if the configuration needs one.
-    pub fn open(config: &Config, gateway: &Gateway) -> Self {
-        let authenticator = Authenticator::start(config).expect("starts");
+    pub fn open(config: &Config, api: &ReadsApi, gateway: &Gateway) -> Self {
+        let authenticator = Authenticator::start(config, api).expect("starts");
         let config = &with_unused_ports(config);
         let stop = CancellationToken::new();
         let lifecycle = Lifecycle::default();
-        let served = grpc::serve(config, gateway.clone(), authenticator.clone(), stop.clone());
+        let served = grpc::serve(config, api, gateway.clone(), authenticator.clone(), stop.clone());
         let served = served.expect("gRPC listens");
         let grpc = served.address();
         let grpc_ended = served.stopped();
-        let diagnosis = Diagnosis::new(config, gateway.clone(), Components::default());
+        let diagnosis = Diagnosis::new(config, api, gateway.clone(), Components::default());
         let listening = http::serve(
             config,
+            api,
             gateway.clone(),
             authenticator.clone(),
             lifecycle.clone(),

@@ -81,7 +81,7 @@ async fn the_densest_requests_are_refused_or_stay_within_64_mib() {
     });
     let mut view = one_broker(1, &broker.address.to_string());
     view.brokers[0].version = "8.10.0".into();
-    let fixture = Fixture::detached(embedded.config.clone(), view);
+    let fixture = Fixture::reading(embedded.config.clone(), embedded.api.clone(), view);
     let mut peaks = Peaks::default();
     grpc::send_all(&fixture, &mut peaks).await;
     rest::send_all(fixture.rest, &job, &mut peaks).await;

@@ -12,7 +12,7 @@ use super::search::{Incident, Search};
 use super::survey::{self, Scope, Survey, TYPES_MAX};
 use super::zeros::Zeros;
 use beegate_actors::gateway::{JobTypeName, Report, Workers};
-use beegate_config::Config;
+use beegate_config::{Config, ReadsApi};
 use beegate_model::{Millis, event};
 use beegate_rest_model::admin::Count;
 use beegate_runtime::clock::{Clock, wall};
@@ -128,10 +128,10 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    pub(crate) fn new(config: &Config, workers: Workers) -> Self {
+    pub(crate) fn new(config: &Config, api: &ReadsApi, workers: Workers) -> Self {
         Self {
-            search: Search::new(config).map(Arc::new),
-            has_searches: !config.rest.reads_from.is_empty(),
+            search: Search::new(config, api).map(Arc::new),
+            has_searches: api.exists(),
             workers,
             interval: config.workers.backlog.interval.into(),
             cache: Arc::default(),

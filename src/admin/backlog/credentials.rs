@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 
 use super::request::{client, post};
 use beegate_auth::{AccessToken, ClientCredentials, caller_header, token_request};
-use beegate_config::Config;
+use beegate_config::{Config, ReadsApi};
 use beegate_model::{BrokerCaller, Subject, Tenants};
 use beegate_runtime::clock::instant;
 use beegate_tls::Egress;
@@ -43,9 +43,9 @@ impl fmt::Debug for Credentials {
 
 impl Credentials {
     /// `None` if none are configured.
-    pub(super) fn new(config: &Config) -> Option<Self> {
+    pub(super) fn new(config: &Config, api: &ReadsApi) -> Option<Self> {
         let settings = &config.workers.backlog;
-        if config.rest.reads_embedded {
+        if api.is_embedded() {
             let gateway = BrokerCaller { subject: Subject::anonymous(), tenants: Tenants::All };
             let name = HeaderName::from_static(caller_header::NAME);
             return Some(Self::Fixed(name, caller_header::encode(&gateway)));

@@ -43,8 +43,9 @@ fn url(base: &str, path: &str) -> Option<Uri> {
 }
 
 impl Probe {
+    /// Probes `rest.reads_from`, and so never the embedded broker.
     pub(super) fn rest_api(Config { rest, .. }: &Config) -> Self {
-        let addresses = rest.reads_from.iter().filter(|_| !rest.reads_embedded);
+        let addresses = rest.reads_from.iter();
         let urls = addresses
             .filter_map(|address| address.url(None, "/v2/topology").parse().ok())
             .collect();

@@ -31,7 +31,7 @@ use crate::lifecycle::Lifecycle;
 use crate::server::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
-use beegate_config::{BasePath, Config, DocumentStore, IdPattern, KeyForm, Keys};
+use beegate_config::{BasePath, Config, DocumentStore, IdPattern, KeyForm, Keys, ReadsApi};
 use beegate_error::Limit;
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::Frontend::Rest;
@@ -130,6 +130,7 @@ impl Frontend {
     /// The document store cannot be opened, or certificates cannot be loaded.
     pub(super) fn new(
         config: &Config,
+        api: &ReadsApi,
         gateway: Gateway,
         authenticator: Option<Authenticator>,
         lifecycle: Lifecycle,
@@ -143,8 +144,9 @@ impl Frontend {
         let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &forward::metric_rows()));
         gateway.metrics().add(metrics.clone());
         let reads = gateway.budget(Limit::Reads).clone();
-        let forwarder = Forwarder::new(config, reads, authenticator.as_ref(), lifecycle.clone())?;
-        let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
+        let forwarder =
+            Forwarder::new(config, api, reads, authenticator.as_ref(), lifecycle.clone())?;
+        let guard = authenticator.map(|one| Guard::new(one, Rest, config, api, &gateway));
         let needs_credentials = guard.is_some();
         Ok(Self {
             fleet: Fleet::new(config, &gateway),
@@ -159,13 +161,13 @@ impl Frontend {
             cross_origin: CrossOrigin::of(config, needs_credentials),
             anonymous: Arc::new(Caller::unauthenticated(Rest, config)),
             guard,
-            lookups: Lookups::new(config),
+            lookups: Lookups::new(config, api),
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             body_max: config.rest.max_body_size,
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,
             is_exact,
-            embedded: config.rest.reads_embedded,
+            embedded: api.is_embedded(),
             has_own_brokers: config.brokers().are_own(),
             id_pattern: config.rest.id_pattern.clone(),
             name_limit: NameLimit::new(config),

@@ -15,7 +15,7 @@ use beegate_api::http::DocumentStore;
 use beegate_api::lifecycle::Lifecycle;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_cli::dev::{Addresses, DevArguments};
-use beegate_config::Config;
+use beegate_config::{Config, ReadsApi};
 use beegate_model::event;
 
 /// How long the ports stay closed while the gateway looks for the embedded broker.
@@ -46,9 +46,9 @@ pub(crate) struct Development {
 }
 
 impl Development {
-    /// Starts the broker if the configuration asks for it, and points the configuration at it.
+    /// Starts the broker if the configuration asks for it.
     pub(crate) fn start(
-        config: &mut Config,
+        config: &Config,
         dev: Option<&DevArguments>,
     ) -> Result<Self, EmbeddedError> {
         let mut member = None;
@@ -61,10 +61,12 @@ impl Development {
         }
         let dev = dev.map(|dev| Dev::new(dev, config)).transpose()?;
         let broker = broker::start(&config.broker, &config.cluster, config.limits.frame_size)?;
-        if let Some(reads) = broker.reads() {
-            config.use_embedded_broker(reads);
-        }
         Ok(Self { broker: Some(broker), seed, dev, member })
+    }
+
+    /// Where the gateway reads. Nothing else may take an address for the embedded broker's.
+    pub(crate) fn reads_api(&self, config: &Config) -> ReadsApi {
+        ReadsApi::choose(config, self.broker.as_ref().and_then(BrokerHandle::reads))
     }
 
     /// The gateway's membership settings. An embedded broker occupies the well-known ports, so the

@@ -7,7 +7,7 @@ use beegate_admin::{Components, Diagnosis, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
 use beegate_api::lifecycle::Lifecycle;
 use beegate_cli::dev::{Addresses, DevArguments};
-use beegate_config::Config;
+use beegate_config::{Config, ReadsApi};
 
 /// The configuration needs the embedded broker.
 #[derive(Debug, thiserror::Error)]
@@ -19,11 +19,15 @@ pub(crate) struct Development;
 
 impl Development {
     pub(crate) fn start(
-        config: &mut Config,
+        config: &Config,
         dev: Option<&DevArguments>,
     ) -> Result<Self, EmbeddedError> {
         beegate_cli::features::check(config, dev.is_some()).map_err(EmbeddedError)?;
         Ok(Self)
+    }
+
+    pub(crate) fn reads_api(&self, config: &Config) -> ReadsApi {
+        ReadsApi::choose(config, None)
     }
 
     pub(crate) fn member_options(&self, config: &Config) -> Result<MemberOptions, StartError> {

@@ -17,7 +17,9 @@ use super::grant::{Grant, Holder, Rights};
 use super::identity::{Identity, StartError, union};
 use super::passwords::Passwords;
 use super::tokens::{LastToken, Tokens};
-use beegate_config::{Authentication, AuthenticationMode, CertificateSource, Config, TenantRule};
+use beegate_config::{
+    Authentication, AuthenticationMode, CertificateSource, Config, ReadsApi, TenantRule,
+};
 use beegate_model::{Principal, PrincipalSource, Subject};
 use beegate_runtime::clock;
 
@@ -94,12 +96,12 @@ impl Authenticator {
     ///
     /// # Errors
     /// [`StartError`]. An unreachable identity provider or cluster is not an error.
-    pub fn start(config: &Config) -> Result<Option<Self>, StartError> {
+    pub fn start(config: &Config, api: &ReadsApi) -> Result<Option<Self>, StartError> {
         let settings = &config.authentication;
         let mapping = Arc::new(ArcSwap::from_pointee(mapping(&settings.tenant_mapping)));
         let method = match settings.mode {
             AuthenticationMode::None => return Ok(None),
-            AuthenticationMode::Cluster => Method::Cluster(Cluster::start(config)?),
+            AuthenticationMode::Cluster => Method::Cluster(Cluster::start(config, api)?),
             AuthenticationMode::Identity | AuthenticationMode::Oidc => {
                 Method::Tokens(Arc::new(Tokens::start(config, Arc::clone(&mapping))?))
             }
@@ -110,7 +112,7 @@ impl Authenticator {
         let asks_broker = config.enforces_authorizations() && !stored_users;
         let shared = Shared {
             method,
-            broker: asks_broker.then(|| Cluster::start(config)).transpose()?,
+            broker: asks_broker.then(|| Cluster::start(config, api)).transpose()?,
             stored_users,
             accept_certificates: settings.accept_certificates,
             multi_tenancy: config.multi_tenancy.enabled,

@@ -32,9 +32,6 @@ pub struct Rest {
     pub reads_timeout: Duration,
     pub reads_ca_file: String,
     pub forward_paths: Vec<BasePath>,
-    /// Whether `reads_from` is the embedded broker.
-    #[serde(skip)]
-    pub reads_embedded: bool,
     #[serde(with = "value::duration")]
     pub max_connection_age: Duration,
     #[serde(with = "value::duration")]

@@ -7,7 +7,7 @@ use beegate::config::{AuthenticationMode, Config};
 use beegate_auth::core::caller_header;
 use beegate_model::{BrokerCaller, Subject, Tenants};
 
-use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send};
+use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send, send_as};
 use crate::fixture::{Fixture, creation, empty_process};
 use crate::setup::{DEMO, demo_user};
 
@@ -247,10 +247,9 @@ async fn only_the_embedded_broker_is_sent_the_caller() {
     let demo = BrokerCaller { subject: Subject::user("demo"), tenants };
     let all = BrokerCaller { subject: Subject::anonymous(), tenants: Tenants::All };
     for (embedded, expected) in [(true, vec![demo]), (false, vec![])] {
-        config.rest.reads_embedded = embedded;
         let forged = search().header("Beegate-Caller", &caller_header::encode(&all));
         let forged = forged.header("Authorization", DEMO);
-        assert_eq!(send(config.clone(), forged).await.status, 200);
+        assert_eq!(send_as(embedded, config.clone(), forged).await.status, 200);
         let received = cluster.last();
         let values = received.lines().filter_map(|line| line.strip_prefix("beegate-caller: "));
         // The mock lowers the case of requests.

@@ -2,7 +2,7 @@
 
 use beegate::config::DocumentStore;
 
-use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send};
+use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send, send_as};
 use crate::fixture::Fixture;
 use crate::http::Request;
 use crate::setup::config;
@@ -226,9 +226,10 @@ async fn documents_go_to_the_cluster_unless_a_store_is_chosen() {
     config.documents.store = DocumentStore::InMemory;
     assert!(send(config.clone(), read()).await.body.contains("store with id 'aws' does not exist"));
 
-    (config.documents.store, config.rest.reads_embedded) = (DocumentStore::Auto, true);
-    assert!(send(config.clone(), read()).await.body.contains("store with id 'aws' does not exist"));
-    assert_eq!(send(config, request("GET /v2/backups")).await.status, 501);
+    config.documents.store = DocumentStore::Auto;
+    let response = send_as(true, config.clone(), read()).await;
+    assert!(response.body.contains("store with id 'aws' does not exist"));
+    assert_eq!(send_as(true, config, request("GET /v2/backups")).await.status, 501);
     assert_eq!(cluster.count(), 4);
 }
 
@@ -247,9 +248,8 @@ async fn an_allowed_origin_may_call_forwarded_paths() {
         ("/v2/new", false, true),
         ("/actuator", false, false),
     ] {
-        config.rest.reads_embedded = is_embedded;
         let preflight = Request { path: path.to_owned(), ..preflight.clone() };
-        let response = send(config.clone(), preflight).await;
+        let response = send_as(is_embedded, config.clone(), preflight).await;
         let methods = response.header("access-control-allow-methods").unwrap_or_default();
         assert_eq!(methods.contains("DELETE"), is_allowed, "{path}");
     }

@@ -71,7 +71,11 @@ async fn the_diagnosis_is_linear_and_lets_probes_pass() {
     let (gateway, shutdown) =
         beegate_actors::Gateway::detached(Config::defaults(), endpoint, Default::default(), fatal)
             .unwrap();
-    let backlog = Backlog::new(&gateway.config(), gateway.workers().clone());
+    let backlog = Backlog::new(
+        &gateway.config(),
+        &beegate_config::ReadsApi::Absent,
+        gateway.workers().clone(),
+    );
     let (few, _) = cost(100, &backlog);
     let (many, longest_step) = cost(1_000, &backlog);
     shutdown.stop(std::time::Duration::ZERO).await;

@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use beegate_access::UnknownFact;
 use beegate_actors::gateway::{OpenCall, SessionHandle};
 use beegate_auth::ClusterReader;
-use beegate_config::Config;
+use beegate_config::{Config, ReadsApi};
 use beegate_error::GatewayError;
 
 /// Callers are spread over this many queues, so that a flood of one delays few others.
@@ -82,13 +82,13 @@ pub(crate) struct Cookie<'a> {
 }
 
 impl Lookups {
-    pub(crate) fn new(config: &Config) -> Self {
-        let attempts = u32::try_from(config.rest.reads_from.len() + 1).unwrap_or(u32::MAX);
+    pub(crate) fn new(config: &Config, api: &ReadsApi) -> Self {
+        let attempts = u32::try_from(api.addresses().len() + 1).unwrap_or(u32::MAX);
         Self {
-            reader: ClusterReader::new(config),
+            reader: ClusterReader::new(config, api),
             queues: std::array::from_fn(|_| Semaphore::new(RUNNING_MAX)),
             spread: RandomState::new(),
-            is_embedded: config.rest.reads_embedded,
+            is_embedded: api.is_embedded(),
             timeout: config.authentication.timeout.saturating_mul(attempts),
         }
     }

@@ -11,7 +11,7 @@ use super::failover::ApiFailover;
 use crate::client::{Client, FetchError, Header, is_json_object};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
-use beegate_config::{ApiAddress, Config};
+use beegate_config::ApiAddress;
 use beegate_model::event;
 use beegate_tls::{Egress, TlsError};
 
@@ -60,12 +60,7 @@ pub(super) struct Api {
 }
 
 impl Api {
-    pub(super) fn new(config: &Config) -> Result<Self, TlsError> {
-        let rest = &config.rest;
-        Self::at(&rest.reads_from, &rest.reads_ca_file, config.authentication.timeout)
-    }
-
-    pub(super) fn at(
+    pub(super) fn new(
         addresses: &[ApiAddress],
         ca_file: &str,
         timeout: Duration,

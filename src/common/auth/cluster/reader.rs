@@ -13,7 +13,7 @@ use super::api::Api;
 use crate::client::{FetchError, is_json_object};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
-use beegate_config::{ApiAddress, Config};
+use beegate_config::{ApiAddress, Config, ReadsApi};
 use beegate_model::{Significance, event};
 use beegate_runtime::clock::instant;
 
@@ -37,10 +37,10 @@ impl fmt::Debug for ClusterReader {
 }
 
 impl ClusterReader {
-    /// `None` if `rest.reads_from` is empty.
-    pub fn new(config: &Config) -> Option<Self> {
-        (!config.rest.reads_from.is_empty()).then(|| Self {
-            addresses: config.rest.reads_from.clone(),
+    /// `None` if there is no API.
+    pub fn new(config: &Config, api: &ReadsApi) -> Option<Self> {
+        api.exists().then(|| Self {
+            addresses: api.addresses().to_vec(),
             ca_file: config.rest.reads_ca_file.clone(),
             timeout: config.authentication.timeout,
             api: OnceLock::new(),
@@ -50,7 +50,7 @@ impl ClusterReader {
 
     fn api(&self) -> Result<&Api, Refusal> {
         let api = self.api.get_or_init(|| {
-            Api::at(&self.addresses, &self.ca_file, self.timeout)
+            Api::new(&self.addresses, &self.ca_file, self.timeout)
                 .inspect_err(|error| event!(Error, "cluster_reader_failed", cause = quoted(error)))
                 .ok()
         });

@@ -33,7 +33,7 @@ use crate::core::{Refusal, caller_header};
 use crate::expiry::{self, SWEEP_INTERVAL};
 use crate::identity::{Identity, StartError};
 use crate::tokens::LastToken;
-use beegate_config::Config;
+use beegate_config::{Config, ReadsApi};
 use beegate_model::{DEFAULT_TENANT, Millis, Subject};
 use beegate_runtime::clock::{self, Clock, whole_millis};
 use beegate_runtime::subsystem::{Fatal, Subsystem};
@@ -149,9 +149,10 @@ impl State {
 
 impl Cluster {
     /// Starts the thread that talks to the cluster, and the probe on it.
-    pub(crate) fn start(config: &Config) -> Result<Arc<Self>, StartError> {
+    pub(crate) fn start(config: &Config, reads: &ReadsApi) -> Result<Arc<Self>, StartError> {
         let settings = &config.authentication;
-        let api = Arc::new(Api::new(config)?);
+        let api =
+            Arc::new(Api::new(reads.addresses(), &config.rest.reads_ca_file, settings.timeout)?);
         let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new())
             .map_err(|_| StartError::Random)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -178,9 +179,9 @@ impl Cluster {
             key,
             principal: PrincipalClaims::new(settings),
             multi_tenancy: config.multi_tenancy.enabled,
-            embedded: config.rest.reads_embedded,
+            embedded: reads.is_embedded(),
             // The embedded broker is cheap to ask, and changes to its users apply at once.
-            ttl: match config.rest.reads_embedded {
+            ttl: match reads.is_embedded() {
                 true => Millis(0),
                 false => Millis(whole_millis(settings.cluster_cache)),
             },
@@ -491,7 +492,7 @@ mod tests {
         let api = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut config = Config::defaults();
         config.rest.reads_from = vec![format!("http://{}", api.local_addr().unwrap()).into()];
-        let cluster = Cluster::start(&config).unwrap();
+        let cluster = Cluster::start(&config, &ReadsApi::choose(&config, None)).unwrap();
         let password = [0; 32];
         let lasting = [1; 32];
         let brief = [2; 32];
@@ -515,9 +516,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_keeps_the_digest_of_a_token_but_no_password() {
-        let mut config = Config::defaults();
-        config.use_embedded_broker(&harness::mock::serve(|_| harness::mock::Response::new(401)));
-        let cluster = Cluster::start(&config).unwrap();
+        let config = Config::defaults();
+        let api =
+            ReadsApi::Embedded(harness::mock::serve(|_| harness::mock::Response::new(401)).into());
+        let cluster = Cluster::start(&config, &api).unwrap();
         for (value, is_kept) in [(header("ann:secret"), false), ("Bearer a.b.c".to_owned(), true)] {
             let authorization = value.as_bytes().into();
             let request =
@@ -534,12 +536,12 @@ mod tests {
     async fn slow_checks_of_wrong_passwords_do_not_delay_an_accepted_caller() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut config = Config::defaults();
-        config.use_embedded_broker(&format!("http://{}", listener.local_addr().unwrap()));
+        let api = ReadsApi::Embedded(format!("http://{}", listener.local_addr().unwrap()).into());
         config.authentication.timeout = Duration::from_secs(3600);
         let stalled = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&stalled);
         std::thread::spawn(move || serve(&listener, &counter));
-        let cluster = Cluster::start(&config).unwrap();
+        let cluster = Cluster::start(&config, &api).unwrap();
         let log_in = |login: &str| {
             let authorization = header(login).into_bytes().into();
             let request =
@@ -559,9 +561,10 @@ mod tests {
     #[tokio::test]
     async fn credentials_that_a_flood_evicted_or_that_nobody_awaited_can_be_checked_later() {
         let mut config = Config::defaults();
-        config.use_embedded_broker(&harness::mock::serve(|_| harness::mock::Response::new(401)));
+        let api =
+            ReadsApi::Embedded(harness::mock::serve(|_| harness::mock::Response::new(401)).into());
         config.authentication.timeout = Duration::from_secs(3600);
-        let cluster = Cluster::start(&config).unwrap();
+        let cluster = Cluster::start(&config, &api).unwrap();
         let request = |attempt: usize| {
             let authorization = header(&format!("ann:{attempt}")).into_bytes().into();
             Arc::new(Request {

@@ -96,7 +96,9 @@ async fn a_new_hash_ends_open_calls_only_if_the_password_is_new() {
         config.authentication.mode = beegate_config::AuthenticationMode::Basic;
         config
     };
-    let authenticator = crate::Authenticator::start(&with_password("old")).expect("starts");
+    let authenticator =
+        crate::Authenticator::start(&with_password("old"), &beegate_config::ReadsApi::Absent)
+            .expect("starts");
     let authenticator = authenticator.expect("a mode");
     let grant = authenticator.grant(Some(&header("demo", "old")), None).expect("a grant");
     let mut revoked = Box::pin(grant.revoked());
@@ -118,7 +120,9 @@ async fn a_reload_that_keeps_a_hash_checks_only_the_tenants_of_its_user() {
     let mut config = Config::defaults();
     config.authentication = settings(vec![user("demo", "s3cret")]);
     config.authentication.mode = beegate_config::AuthenticationMode::Basic;
-    let authenticator = crate::Authenticator::start(&config).expect("starts").expect("a mode");
+    let authenticator = crate::Authenticator::start(&config, &beegate_config::ReadsApi::Absent)
+        .expect("starts")
+        .expect("a mode");
     let grant = authenticator.grant(Some(&header("demo", "never checked")), None).expect("a grant");
     let mut revoked = Box::pin(grant.revoked());
     for (tenants, end) in [(["t1", "t2"], None), (["t1", "t3"], Some(Refusal::Changed))] {

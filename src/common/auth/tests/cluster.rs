@@ -321,7 +321,8 @@ async fn lookups_in_a_session_do_not_extend_it() {
     let mut config = Config::defaults();
     config.rest.reads_from = vec![url.into()];
     config.authentication.timeout = TEST_TIMEOUT;
-    let reader = crate::ClusterReader::new(&config).expect("an API");
+    let api = ReadsApi::choose(&config, None);
+    let reader = crate::ClusterReader::new(&config, &api).expect("an API");
     let cookie = b"camunda-session=1";
     reader.session(cookie, None).await.expect("a user");
     reader.definition(1, Some((http::header::COOKIE, cookie)), None).await.expect("a definition");

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::{Access, Authenticator, Identity, Refusal};
-use beegate_config::{AuthenticationMode as Mode, Config, TenantRule};
+use beegate_config::{AuthenticationMode as Mode, Config, ReadsApi, TenantRule};
 use beegate_runtime::clock;
 
 /// The headers of `demo:demo` and `demo:demp`.
@@ -92,7 +92,7 @@ impl Server {
 }
 
 fn start(config: &Config) -> Authenticator {
-    Authenticator::start(config).expect("starts").expect("a mode")
+    Authenticator::start(config, &ReadsApi::choose(config, None)).expect("starts").expect("a mode")
 }
 
 fn identity(access: Access) -> Identity {

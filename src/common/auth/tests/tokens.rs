@@ -238,7 +238,10 @@ async fn each_change_of_tenants_applies_once_the_cache_time_has_passed() {
 fn an_address_that_is_no_url_prevents_the_start() {
     let (_server, mut config) = with_identity(&[200]);
     config.authentication.identity_base_url = "identity:8080".into();
-    assert_matches!(Authenticator::start(&config), Err(crate::StartError::Address { .. }));
+    assert_matches!(
+        Authenticator::start(&config, &ReadsApi::Absent),
+        Err(crate::StartError::Address { .. })
+    );
 }
 
 #[tokio::test]
