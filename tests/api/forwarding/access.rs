@@ -7,7 +7,7 @@ use beegate::config::{AuthenticationMode, Config};
 use beegate_auth::core::caller_header;
 use beegate_model::{BrokerCaller, Subject, Tenants};
 
-use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send};
+use super::{Cluster, FOUND, forwarding_to, gateway, prefixes, request, search, send, send_as};
 use crate::fixture::{Fixture, creation, empty_process};
 use crate::setup::{DEMO, demo_user};
 
@@ -53,7 +53,7 @@ async fn the_licence_is_the_clusters_and_needs_no_credentials() {
 async fn the_upstreams_in_use_decide_whether_the_cluster_checks_a_session() {
     let open = Cluster::start(FOUND).await;
     let failing = protected_cluster().await;
-    for (others, status) in [(vec![open.base()], 401), (vec![], 200)] {
+    for (others, status) in [(vec![open.base().into()], 401), (vec![], 200)] {
         let mut config = guarded(&failing);
         config.rest.reads_from.extend(others);
         let fixture = gateway(config);
@@ -97,7 +97,7 @@ const OPEN_API: &str = "The API at `rest.reads_from` does not respond with 401 t
 
 fn with_tenants(addresses: &[&Cluster]) -> Fixture {
     let mut config = guarded(addresses[0]);
-    config.rest.reads_from = addresses.iter().map(|cluster| cluster.base()).collect();
+    config.rest.reads_from = addresses.iter().map(|cluster| cluster.base().into()).collect();
     config.multi_tenancy.enabled = true;
     config.authentication.users[0].tenants = vec!["t1".to_owned()];
     gateway(config)
@@ -247,10 +247,9 @@ async fn only_the_embedded_broker_is_sent_the_caller() {
     let demo = BrokerCaller { subject: Subject::user("demo"), tenants };
     let all = BrokerCaller { subject: Subject::anonymous(), tenants: Tenants::All };
     for (embedded, expected) in [(true, vec![demo]), (false, vec![])] {
-        config.rest.reads_embedded = embedded;
         let forged = search().header("Beegate-Caller", &caller_header::encode(&all));
         let forged = forged.header("Authorization", DEMO);
-        assert_eq!(send(config.clone(), forged).await.status, 200);
+        assert_eq!(send_as(embedded, config.clone(), forged).await.status, 200);
         let received = cluster.last();
         let values = received.lines().filter_map(|line| line.strip_prefix("beegate-caller: "));
         // The mock lowers the case of requests.
