@@ -213,7 +213,7 @@ def run_page(page: Path, options: argparse.Namespace) -> str:
     result = run_timed(steps, options.empty)
     if page.resolve() == WORKERS and not options.section:
         # A reader who comes from the README or secure.md keeps its gateway, and skips the page's first step.
-        start = read(README.read_text(), ["beegate", "Basic use"])
+        start = read(README.read_text(), ["Run a process", "Call it over REST and gRPC"])
         again = [*start, *steps[1:], *secured_gateway(), *steps[1:]]
         try:
             result += f"; with the gateways of the README and secure.md, {run_timed(again, options.empty)}"

@@ -33,8 +33,8 @@ fn the_version_names_the_commit() {
 async fn the_first_command_of_the_readme_prints_no_warning() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let readme = std::fs::read_to_string(root.join("README.md")).unwrap();
-    let (_, rest) = readme.split_once("`cargo run -- ").unwrap();
-    let (arguments, _) = rest.split_once('`').unwrap();
+    let (_, rest) = readme.split_once("\ncargo run -- ").unwrap();
+    let (arguments, _) = rest.split_once('\n').unwrap();
     let mut command = on_free_ports();
     command.envs(std::env::vars_os()).current_dir(root).args(arguments.split(' '));
     let mut dev = Running::start(&mut command);

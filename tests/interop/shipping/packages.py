@@ -22,7 +22,7 @@ from service import Machine
 from tap import finish, missing, report, run, skip
 
 ROOT = Path(__file__).resolve().parents[3]
-FIRST_PROCESS = ["--empty", "--section", "beegate", "--section", "Developing processes"]
+FIRST_PROCESS = ["--empty", "--section", "Run a process"]
 LINUX = sys.platform == "linux"
 CONTENTS = """beegate LICENSE NOTICE THIRD-PARTY-LICENSES README.md config.toml systemd/beegate.service
 systemd/config.toml completions/beegate.bash completions/_beegate completions/beegate.fish man/beegate.1
