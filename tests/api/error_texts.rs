@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::fixture::{Fixture, complete, creation, refused, task_process};
 use crate::http::{FORM, Request, Response, form, post, upload};
-use crate::setup::config;
+use crate::setup::{access_rules, config};
 
 fn gateway(exact: bool) -> Fixture {
     let mut config = config();
@@ -268,6 +268,11 @@ async fn an_awaited_result_that_times_out_names_the_request_timeout() {
 async fn common_errors() -> Vec<(String, String)> {
     let fixture = waiting(|it| it.rest.max_body_size = 500).await;
     let alone = gateway(false);
+    let strict = Fixture::start(|it| {
+        it.access = access_rules(&[r#"effect = "deny", operations = ["start"], names = ["q"]"#]);
+        it.limits.name_length = 4;
+    })
+    .await;
     let mut client = fixture.client().await;
     let large = creation("p", &"x".repeat(4 << 20));
     let raised = Fixture::start(|it| it.grpc.max_message_size *= 2).await;
@@ -293,6 +298,8 @@ async fn common_errors() -> Vec<(String, String)> {
         (&fixture, "deployments", json!({})),
         (&fixture, "process-instances/search", json!({})),
         (&alone, "signals/broadcast", json!({"signalName": "s"})),
+        (&strict, "process-instances", json!({"processDefinitionId": "q"})),
+        (&strict, "messages/publication", json!({"name": "m", "correlationKey": "abcde"})),
     ] {
         let response = post(fixture.rest, &format!("/v2/{path}"), body).await;
         errors.push((response.status.to_string(), response.body));
@@ -301,6 +308,8 @@ async fn common_errors() -> Vec<(String, String)> {
     let retry_after = Duration::ZERO;
     for error in [
         GatewayError::Interrupted,
+        GatewayError::IdempotencyKeyReused,
+        GatewayError::KeyUnavailable { cause: detail.clone() },
         GatewayError::OutcomeUnknown { cause: detail.clone() },
         GatewayError::AllPartitionsFailed { attempts: Vec::new() },
         GatewayError::Overloaded { limit: Limit::InFlight, detail: detail.clone() },

@@ -423,7 +423,7 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
 
 #[test]
 fn every_kind_is_staged_and_documented() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/troubleshoot.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/problems.md");
     let manual = std::fs::read_to_string(path).unwrap();
     for kind in Kind::ALL.iter().map(|kind| kind.definition()) {
         let row = format!("| `{}` | {} |", kind.name, kind.severity.name());
