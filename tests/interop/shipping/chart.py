@@ -43,7 +43,9 @@ def compare(chart: list[dict], ours: list[dict]) -> None:
         return port in ports and selected(service["selector"], brokers)
 
     files = [text for found in of(chart, "ConfigMap") for text in found.get("data", {}).values()]
-    named = {match for text in files for match in re.findall(r"clusterName: *\"?([\w-]+)", text)}
+    # Chart 15 has `camunda.cluster.name`, after the node's id.
+    setting = r'(?:clusterName|node-id: .*\n *name): *"?([\w-]+)'
+    named = {match for text in files for match in re.findall(setting, text)}
     for config in configs:
         name = config["cluster"]["name"]
         shipping.report(named == {name}, f"the cluster's name is {name}", f"the chart has {named}")
