@@ -1,4 +1,4 @@
-"""Runs the changelog's step that moves a file store's documents to a cluster. Another process is that cluster."""
+"""Runs the manual's step that moves a file store's documents to a cluster. Another process is that cluster."""
 
 import base64
 import json
@@ -33,7 +33,8 @@ def store(rest, document_id, content, metadata):
 
 
 def step(directory, cluster, **variables):
-    command = re.search(r"`(python3 deploy/upload-documents\.py [^`]*)`", (ROOT / "CHANGELOG.md").read_text())[1]
+    page = (ROOT / "docs/reference/apis.md").read_text()
+    command = re.search(r"`(python3 deploy/upload-documents\.py [^`]*)`", page)[1]
     words = [{"DIRECTORY": str(directory), "URL": cluster}.get(word, word) for word in shlex.split(command)]
     done = subprocess.run(words, cwd=ROOT, env=os.environ | variables, capture_output=True, text=True, timeout=120)
     return done.returncode, done.stdout.strip(), done.stderr
