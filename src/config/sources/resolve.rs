@@ -10,7 +10,7 @@ use crate::config::Config;
 use crate::error::{ConfigError, Source};
 use crate::implied_mode::WILDCARD;
 use crate::sections::authentication::{AuthenticationMode, ImpliedBy};
-use crate::sections::broker::{BrokerCallers, DevCluster};
+use crate::sections::broker::{BrokerCallers, DevCluster, WhoseBrokers};
 use crate::sections::documents::DocumentStore;
 use crate::sections::limits::Limits;
 use crate::sections::rest::RejectUnknownFields;
@@ -102,6 +102,7 @@ pub(crate) fn derive(config: &mut Config, settings: &Merge, context: Context) {
     config.default_hosts(WILDCARD);
     resolve_broker_callers(config);
     resolve_dev_cluster(config, context.dev_control);
+    resolve_open_tenants(config);
     resolve_defaults(config, settings, context);
     config.tracing.is_traces_endpoint = settings.has_traces_endpoint();
     // A broker's response may be as large as the largest request.
@@ -125,13 +126,21 @@ fn resolve_broker_callers(config: &mut Config) {
         BrokerCallers { multi_tenancy, stored_users, initial_users, id_pattern };
 }
 
-/// Lets a gateway in a cluster of embedded brokers treat tenants as with a single one.
 fn resolve_dev_cluster(config: &mut Config, control: Option<SocketAddr>) {
     let has_secrets = !config.broker.secrets.is_empty();
     config.broker.dev_cluster = control.map(|control| DevCluster { control, has_secrets });
-    if (control.is_some() || config.has_several_brokers()) && !config.compatibility.exact {
-        config.multi_tenancy.open = config.multi_tenancy.enabled;
-    }
+}
+
+/// Lets unauthenticated callers use all tenants of our own brokers, unless that is a single
+/// embedded broker without searches.
+fn resolve_open_tenants(config: &mut Config) {
+    let is_open = match config.brokers() {
+        WhoseBrokers::Embedded => config.broker.has_search() || config.has_several_brokers(),
+        WhoseBrokers::OfDev(_) => true,
+        WhoseBrokers::Foreign => false,
+    };
+    config.multi_tenancy.open =
+        config.multi_tenancy.enabled && is_open && !config.compatibility.exact;
 }
 
 /// Sets the keys whose default depends on another key, or on the context.
@@ -140,10 +149,10 @@ fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
     // Unless a setting says otherwise, a cluster may have a relational database.
     if config.limits.name_length == 0 {
         config.limits.name_length =
-            if config.has_own_brokers() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
+            if config.brokers().are_own() { Limits::NAME_LENGTH } else { Limits::COLUMN_LENGTH };
     }
     // Only a release that the user chose is followed to the letter.
-    if config.embedded_broker()
+    if config.brokers().is_embedded()
         && Behaviour::UnknownFieldsRejected.applies(config.broker.camunda_version.release())
         && is_set(RELEASE)
         && !is_set(REJECT_UNKNOWN_FIELDS)
@@ -153,7 +162,7 @@ fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
     if settings.chooses_memory_store
         && config.documents.store == DocumentStore::Auto
         && config.rest.reads_from.is_empty()
-        && !config.has_own_brokers()
+        && !config.brokers().are_own()
     {
         config.documents.store = DocumentStore::InMemory;
     }
@@ -171,5 +180,27 @@ fn resolve_defaults(config: &mut Config, settings: &Merge, context: Context) {
     }
     if context.is_in_docker && !is_set("drain.timeout") {
         config.drain.timeout = DOCKER_TIMEOUT;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Layers;
+
+    #[test]
+    fn only_the_tenants_of_our_own_brokers_are_open() {
+        for (setting, is_open) in [
+            ("", true),
+            ("broker.cluster_size = 3", true),
+            ("rest.reads_from = ['http://a']", true),
+            ("broker.finished_instances = 0", false),
+            ("compatibility.exact = true", false),
+            ("cluster.initial_contact_points = ['a:1']", false),
+        ] {
+            let text = format!("multi_tenancy.enabled = true\n{setting}");
+            let file = Some(("gate.toml".to_owned(), text));
+            let config = Layers { file, ..Layers::default() }.load().expect("loads").config;
+            assert_eq!(config.multi_tenancy.open, is_open, "{setting}");
+        }
     }
 }

@@ -164,6 +164,14 @@ fn a_reload_keeps_the_counts_of_unchanged_rules() {
     assert_eq!(set("").digest(), 0);
 }
 
+/// Gateways of different releases add up their counts only if their digests are equal. It is from
+/// Python's hashlib: the first eight bytes, little-endian, of the SHA-256 of the rules as compact JSON.
+#[test]
+fn the_digest_of_rules_is_fixed() {
+    let rule = "{effect = 'deny', operations = ['start'], names = ['team-*'], reason = 'Ask us.'}";
+    assert_eq!(set(rule).digest(), 0x260a_c4ba_ccff_8399);
+}
+
 #[test]
 fn a_rule_keeps_its_count_and_its_id_when_it_moves() {
     let old = set("{effect = 'report'}, {effect = 'report'}, {effect = 'deny'}");
@@ -172,6 +180,10 @@ fn a_rule_keeps_its_count_and_its_id_when_it_moves() {
         "{effect = 'allow'}, {effect = 'deny'}, {effect = 'report'}, {effect = 'report'}, {effect = 'report'}",
     ));
     assert_eq!(new.counted().map(|(.., count)| count).collect::<Vec<_>>(), [0, 3, 1, 2, 0]);
+    new.count(2);
+    let reloaded = new.replaced_by(new.rules());
+    let by_number = reloaded.counted_by_number().map(|(.., count)| count);
+    assert_eq!(by_number.collect::<Vec<_>>(), [0, 1, 0, 0, 0]);
     assert_eq!((new.number_of(old.id(3)), old.number_of(new.id(1))), (Some(2), None));
 }
 
