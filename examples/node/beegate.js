@@ -32,6 +32,11 @@ export async function startBroker() {
       const deadline = Date.now() + TIMEOUT_MS;
       for (;;) {
         const response = await fetch(`${addresses.rest}/v2/process-instances/${key}`);
+        // With a search lag, as on a cluster, a new instance is not found yet.
+        if (response.status === 404 && Date.now() < deadline) {
+          await setTimeout(20);
+          continue;
+        }
         if (!response.ok) throw new Error(await response.text());
         const { state, hasIncident } = await response.json();
         if (state === 'COMPLETED') return;

@@ -32,7 +32,12 @@ class Broker:
         deadline = time.monotonic() + TIMEOUT_SECONDS
         async with httpx.AsyncClient(base_url=self.rest, timeout=TIMEOUT_SECONDS) as http:
             while True:
-                instance = (await http.get(f"/v2/process-instances/{key}")).raise_for_status().json()
+                response = await http.get(f"/v2/process-instances/{key}")
+                # With a search lag, as on a cluster, a new instance is not found yet.
+                if response.status_code == 404 and time.monotonic() < deadline:
+                    await asyncio.sleep(0.02)
+                    continue
+                instance = response.raise_for_status().json()
                 if instance["state"] == "COMPLETED":
                     return
                 if instance["hasIncident"] or instance["state"] != "ACTIVE" or time.monotonic() > deadline:

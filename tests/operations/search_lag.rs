@@ -100,7 +100,7 @@ fn json_cases_run_without_the_lag_and_say_so() {
     assert_has(&out, "searches lag by 300s only for a command");
     let (code, _, err) = test_in(&folder, &["--search-lag", "301s"]);
     assert_eq!(code, 2);
-    assert_has(&err, "the limit is 5m");
+    assert_has(&err, "must be at most 5m");
 }
 
 #[tokio::test]

@@ -58,7 +58,7 @@ pub struct Broker {
 fn search_lag<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
     let lag = value::duration::deserialize(from)?;
     if lag > Duration::from_mins(5) {
-        return Err(de::Error::custom("the limit is 5m; for a longer lag, pause exporting"));
+        return Err(de::Error::custom("must be at most 5m; for a longer lag, pause exporting"));
     }
     Ok(lag)
 }

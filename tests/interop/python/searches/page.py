@@ -1,6 +1,7 @@
 """Opens every view of the processes page, and takes every action."""
 
 import json
+import math
 import re
 from pathlib import Path
 
@@ -8,7 +9,7 @@ from checks import check
 from launcher import gateway, until
 
 from .cluster import LETTER, MODELS, SIGNING, model, with_courier
-from .visitor import Visitor
+from .visitor import PRESS, Visitor
 
 ASSETS = Path(__file__).resolve().parents[4] / "src/api/http/page/assets"
 # Their functions make the page's requests, and must all run.
@@ -70,7 +71,9 @@ def starts(visitor: Visitor, process: str) -> None:
 def works_on_tasks(visitor: Visitor) -> None:
     starts(visitor, "claim")
     visitor.fills("#dialog textarea", '{"customer": "Ada", "amount": 250, "approved": true}')
-    visitor.confirms("Start")
+    visitor.cluster.relay.due = math.inf
+    check(visitor.run(PRESS, "dialog", "Start"), "an instance is started while the searches stand still")
+    until("its view waits for them", lambda: "Waiting for the searches" in visitor.page.text("instance-h"))
     visitor.sees("waits-rows", "Check the claim")
     visitor.goes("tasks?show=free")
     visitor.presses("tasks-rows", "Claim")
