@@ -1,7 +1,7 @@
 //! Remembers which process a definition's key stands for.
 //!
 //! Each creation names its definition again. So that this takes no lock, a thread also keeps what it
-//! has stored in the last second, and neither stores nor fetches that again.
+//! has stored in the last second, and does not store that again.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub struct DefinitionCache {
 impl DefinitionCache {
     /// The definition, unless it has expired. Using it does not prolong it.
     pub fn get(&self, scope: Scope, key: i64, now: Millis) -> Option<Arc<Definition>> {
-        self.copy(scope, key, now).or_else(|| self.shared.get(&(scope, key), now))
+        self.shared.get(&(scope, key), now)
     }
 
     /// Keeps a definition that was valid at the time `at`.
@@ -43,13 +43,9 @@ impl DefinitionCache {
 
     /// Whether this thread has stored the key for this process so recently that it need not again.
     pub fn has_just_stored(&self, scope: Scope, key: i64, process_id: &str, now: Millis) -> bool {
-        self.copy(scope, key, now).is_some_and(|copy| copy.process_id == process_id)
-    }
-
-    fn copy(&self, scope: Scope, key: i64, now: Millis) -> Option<Arc<Definition>> {
         let mut copies = self.copies().borrow_mut();
-        let (definition, until) = copies.get(&(scope, key))?;
-        (now < *until).then(|| Arc::clone(definition))
+        let copy = copies.get(&(scope, key));
+        copy.is_some_and(|(copy, until)| now < *until && copy.process_id == process_id)
     }
 
     fn copies(&self) -> &RefCell<Copies> {
@@ -87,7 +83,7 @@ mod tests {
         store(&cache, "order", 0);
         std::thread::scope(|threads| drop(threads.spawn(|| store(&cache, "refund", 500))));
         let name = |now| cache.get(ANN, 7, Millis(now)).map(|it| it.process_id.clone());
-        assert_eq!(name(1_000).as_deref(), Some("refund"));
+        assert_eq!(name(500).as_deref(), Some("refund"));
         assert_eq!(name(60_499).as_deref(), Some("refund"));
         assert_eq!(name(60_500), None);
     }

@@ -2,7 +2,7 @@
 //!
 //! A scope is the digest of a description of the caller and of the cluster. Hashing would be a large
 //! part of a call, so each thread keeps the digests of its recent descriptions. It finds one only by
-//! the whole description, and keeps none that may have a password or a cookie.
+//! the whole description, and keeps none that may have credentials.
 
 use std::cell::RefCell;
 use std::sync::LazyLock;
@@ -64,11 +64,7 @@ impl Asker<'_> {
     }
 
     fn may_be_kept(self) -> bool {
-        match self {
-            Self::Caller(_) | Self::Header([]) => true,
-            Self::Header(header) => header.starts_with(b"Bearer "),
-            Self::Session(_) => false,
-        }
+        matches!(self, Self::Caller(_) | Self::Header([]))
     }
 
     fn describe(self, physical_tenant: &str, view: &ClusterView) -> Vec<u8> {
@@ -144,13 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_keeps_no_password_cookie_or_huge_token() {
-        let huge = format!("Bearer {}", "a".repeat(KEPT_BYTES_MAX));
+    fn a_thread_keeps_no_credentials_and_no_huge_name() {
+        let huge = "a".repeat(KEPT_BYTES_MAX);
         for (asker, is_kept) in [
             (Asker::Caller("ann"), true),
             (Asker::Header(b""), true),
-            (Asker::Header(b"Bearer a.b.c"), true),
-            (Asker::Header(huge.as_bytes()), false),
+            (Asker::Header(b"Bearer a.b.c"), false),
+            (Asker::Caller(&huge), false),
             (Asker::Header(b"Basic YTpi"), false),
             (Asker::Session(Cookie { header: b"id=1", physical_tenant: None }), false),
         ] {
