@@ -149,6 +149,20 @@ impl CallError {
         }
     }
 
+    /// The error in the words for a user, with the next step.
+    pub(crate) fn explained(&self) -> String {
+        let problem = match self.cause() {
+            Some(ErrorCause::BrokersTooOld(release)) => {
+                format!("this needs Camunda {release} or later\n{self}")
+            }
+            _ => self.rejection().map_or_else(|| self.to_string(), str::to_owned),
+        };
+        match self.advice() {
+            Some(advice) => format!("{problem}\n{advice}"),
+            None => problem,
+        }
+    }
+
     /// Prints the error with the next step, and returns the exit code.
     pub(crate) fn report(&self) -> ExitCode {
         self.report_after("")
@@ -165,13 +179,7 @@ impl CallError {
 
     /// Like [`Self::report`], after a text that says what has failed.
     pub(crate) fn report_after(&self, prefix: &str) -> ExitCode {
-        let problem = match self.cause() {
-            Some(ErrorCause::BrokersTooOld(release)) => {
-                format!("this needs Camunda {release} or later\n{self}")
-            }
-            _ => self.rejection().map_or_else(|| self.to_string(), str::to_owned),
-        };
-        warn(format!("{prefix}{problem}\n{}", self.advice().unwrap_or_default()));
+        warn(format!("{prefix}{}", self.explained()));
         match self {
             Self::Configuration(_) => BAD_CONFIGURATION.into(),
             Self::Ambiguous(_) => ExitCode::FAILURE,

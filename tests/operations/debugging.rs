@@ -257,7 +257,7 @@ fn an_instance_is_migrated_by_element_id() {
     let (dev, folder) = Dev::with(&loan());
     let key = dev.instance("loan", r#"{"loanId":"l-1","amount":1}"#);
     let migrate = format!("instances migrate {key}");
-    assert_has(&dev.fails(&migrate, 2), "already runs version 1");
+    assert_eq!(dev.ok(&migrate), format!("instance {key} already runs version 1\n"));
     let [(name, loan), _] = loan();
     let deploy = |xml: String| dev.ok(&format!("deploy {}", folder.write(name, &xml)));
     deploy(loan.replace("PT2H", "PT3H"));

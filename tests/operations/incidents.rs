@@ -1,7 +1,8 @@
 //! `incidents` and `resolve` with the searches of a cluster, which lag, stop counting and refuse.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use harness::mock::{self, Request, Response};
 use harness::process::{Process, address, beegate, creation, run};
@@ -80,6 +81,33 @@ fn a_recurrence_is_awaited_and_seen_while_it_is_pending() {
     let (code, _, err) = with_searches(&dev, &rest, &format!("resolve {key}"));
     assert_eq!(code, 1, "{err}");
     assert_has(&err, &format!("was replaced at once by incident {}", i64::MAX));
+}
+
+#[test]
+fn an_incident_that_the_searches_do_not_show_yet_is_awaited() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    for selection in ["KEY", "KEY --group", "--process a --yes"] {
+        dev.ok("jobs a --fail no");
+        let incident = [dev.json("incidents")[0].take()];
+        let resolve = format!("resolve {selection}");
+        let resolve = resolve.replace("KEY", &dev.first("incidents", "incidentKey"));
+        let first_read = OnceLock::new();
+        let rest = mock::serve(move |request| {
+            let is_shown = first_read.get_or_init(Instant::now).elapsed() > Duration::from_secs(1);
+            let is_check = String::from_utf8_lossy(&request.body).contains("elementInstanceKey");
+            match request.url.path() {
+                "/v2/incidents/search" if is_shown && !is_check => search(request, &incident),
+                "/v2/incidents/search" | "/v2/jobs/search" => search(request, &[]),
+                path if is_shown && path.starts_with("/v2/incidents/") => {
+                    Response::new(200).set_body_json(&incident[0])
+                }
+                _ => Response::new(404),
+            }
+        });
+        let (code, _, err) = with_searches(&dev, &rest, &resolve);
+        assert_eq!((code, dev.json("incidents")), (0, json!([])), "{selection}: {err}");
+    }
 }
 
 #[test]
@@ -243,12 +271,13 @@ fn many_incidents_share_their_searches_where_a_release_allows_that() {
     for _ in 0..6 {
         dev.instance("a", "{}");
     }
-    // A filter takes two searches, the jobs one, and the check one. 8.8 adds a check of each incident.
+    // A filter takes a probe of the lag and two searches, the jobs one, and the check one. 8.8 adds
+    // a check of each incident.
     for (selection, has_operators, expected) in [
-        ("--process a --yes", true, 4),
-        ("--process a --yes", false, 10),
+        ("--process a --yes", true, 5),
+        ("--process a --yes", false, 11),
         ("KEYS", true, 3),
-        ("KEYS --group", true, 5),
+        ("KEYS --group", true, 6),
     ] {
         dev.ok("jobs a --max 6 --fail no");
         let incidents = dev.json("incidents");

@@ -46,6 +46,7 @@ mod test_command;
 mod trees;
 mod variables;
 mod verify;
+mod versions;
 mod waits;
 
 use harness::process;

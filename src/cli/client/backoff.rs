@@ -25,6 +25,11 @@ impl Backoff {
         self.limit.set(WAIT_MAX);
     }
 
+    /// Also ends the repetitions that have begun.
+    pub(crate) fn disable(&self) {
+        self.limit.set(Duration::ZERO);
+    }
+
     /// Makes a call until it is not refused, or until the limit has passed.
     pub(super) async fn repeat<T>(
         &self,
@@ -40,7 +45,7 @@ impl Backoff {
             }
             if began.elapsed() >= self.limit.get() {
                 // Otherwise each of thousands of calls could wait as long.
-                self.limit.set(Duration::ZERO);
+                self.disable();
                 return result;
             }
             if !self.has_warned.replace(true) {

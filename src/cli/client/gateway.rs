@@ -336,7 +336,8 @@ impl Rest for Client {
             let authorization = self.authorization().await?;
             self.http().await?.fetch(method.clone(), &url, authorization, body.clone()).await
         };
-        let is_read = method == Method::GET || path.split(['/', '?']).any(|part| part == "search");
+        let is_read = method == Method::GET
+            || path.split(['/', '?']).any(|part| matches!(part, "search" | "statistics"));
         let admitted = async || {
             let sent = self.backoff.repeat(&send, |sent| sent.as_ref().is_ok_and(is_refusal));
             let response = sent.await?;

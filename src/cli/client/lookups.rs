@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Once;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Request, StatusCode};
@@ -70,15 +70,34 @@ impl Client {
         matches!(if_served(probe), Ok(None))
     }
 
+    /// Gives a cluster's searches time to show what happened before the command began. That is for
+    /// a search whose result does not reveal that it lacks something.
+    pub(crate) async fn await_export(&self) {
+        if self.searches_lag().await {
+            warn(format!("waiting {EXPORT_DELAY:?} for the searches to show the latest changes"));
+            tokio::time::sleep(EXPORT_DELAY.saturating_sub(self.began.elapsed())).await;
+        }
+    }
+
     /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.
     pub(crate) async fn after_export<T>(
         &self,
         lookup: impl AsyncFn() -> T,
         is_lacking: impl Fn(&T) -> bool,
     ) -> T {
+        self.after_export_of(self.began, lookup, is_lacking).await
+    }
+
+    /// Like [`Self::after_export`], for what has happened up to a later moment.
+    pub(crate) async fn after_export_of<T>(
+        &self,
+        moment: Instant,
+        lookup: impl AsyncFn() -> T,
+        is_lacking: impl Fn(&T) -> bool,
+    ) -> T {
         let mut found = lookup().await;
         if is_lacking(&found) && self.searches_lag().await {
-            while is_lacking(&found) && self.began.elapsed() < EXPORT_DELAY {
+            while is_lacking(&found) && moment.elapsed() < EXPORT_DELAY {
                 tokio::time::sleep(RETRY_DELAY).await;
                 found = lookup().await;
             }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::environment::{Environment, TENANT};
+use crate::error::CallError;
 use crate::output::hints::duration_option;
 use beegate_model::DEFAULT_TENANT;
 
@@ -157,9 +158,13 @@ impl TenantOption {
         self.named().unwrap_or_else(|| DEFAULT_TENANT.to_owned())
     }
 
-    /// Whether the option is given with an empty value.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.tenant.as_deref() == Some("")
+    /// For a command that changes many things. An unset variable in a script must not select those
+    /// of another tenant.
+    pub(crate) fn refuse_empty(&self) -> Result<(), CallError> {
+        if self.tenant.as_deref() == Some("") {
+            return Err(CallError::Failed("--tenant is empty; name a tenant".to_owned()));
+        }
+        Ok(())
     }
 
     /// The tenant as gRPC takes it: empty for the default one.

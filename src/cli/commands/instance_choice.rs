@@ -1,4 +1,4 @@
-//! The arguments that name a process instance, by its key or by its business id.
+//! The arguments that name process instances: by key, by business id or by process.
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args};
@@ -16,6 +16,8 @@ use beegate_rest_model::{Key, Object, object};
 const LISTED_MAX: usize = 20;
 pub(super) const TENANT_HELP: &str =
     "The tenant of the business id [default: $CAMUNDA_DEFAULT_TENANT_ID]";
+const SELECTION_TENANT_HELP: &str =
+    "The tenant of the process or the business id [default: $CAMUNDA_DEFAULT_TENANT_ID]";
 
 /// The root instances that a business id can name. Called instances inherit their caller's id.
 ///
@@ -62,8 +64,8 @@ impl OneInstance {
 
 /// The instances that a command changes.
 #[derive(Args, Debug)]
-#[command(group = ArgGroup::new("instances").args(["keys", "business_id"]).required(true))]
-#[command(mut_arg("tenant", |tenant| tenant.help(TENANT_HELP).conflicts_with("keys")))]
+#[command(group = ArgGroup::new("instances").args(["keys", "business_id", "process"]).required(true))]
+#[command(mut_arg("tenant", |tenant| tenant.help(SELECTION_TENANT_HELP).conflicts_with("keys")))]
 pub(crate) struct SomeInstances {
     /// The keys of the process instances.
     #[arg(value_name = "KEY")]
@@ -73,11 +75,20 @@ pub(crate) struct SomeInstances {
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     business_id: Option<String>,
 
+    /// Selects the instances of this process id instead, and asks before it changes them.
+    #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
+    pub(super) process: Option<String>,
+
     #[command(flatten)]
-    tenant: TenantOption,
+    pub(super) tenant: TenantOption,
+
+    /// Changes the instances of --process without asking.
+    #[arg(long)]
+    pub(super) yes: bool,
 }
 
 impl SomeInstances {
+    /// The instances that are named. With `--process`, there are none.
     pub(crate) async fn keys(&self, client: &Client) -> Result<Vec<Key>, CallError> {
         match &self.business_id {
             Some(id) => Ok(vec![find(id, Among::ActiveOfTenant, &self.tenant, client).await?]),

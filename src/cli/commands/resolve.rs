@@ -9,12 +9,13 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::{ArgGroup, Args};
-use futures::{Stream, StreamExt as _, stream};
+use futures::{StreamExt as _, stream};
 use serde::Serialize;
 
 use super::definitions::PROCESSES;
 use super::incidents::{Groups, IncidentFilter, all_open};
 use super::instance_choice::Among;
+use super::many::{Verb, with_progress};
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::{CallError, optional};
 use crate::output::{cell, confirm, counted, print, print_json, warn};
@@ -26,7 +27,7 @@ use beegate_rest_model::items::Incident;
 
 /// The pause between two lookups of an incident that a cluster's searches still show as open.
 const INTERVAL: Duration = Duration::from_millis(250);
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+const RESOLVE: Verb = Verb { name: "resolve", doing: "resolving", done: "resolved" };
 const FILTERS: [&str; 6] = ["process", "instance", "business_id", "element", "message", "tenant"];
 
 /// Arguments of `beegate resolve`.
@@ -121,7 +122,7 @@ pub(crate) async fn run(
     } else if arguments.group {
         outcome.confirmed_groups(arguments, client).await?
     } else {
-        outcome.look_up(&arguments.keys, client).await
+        outcome.look_up(arguments, client).await
     };
     outcome.resolve(&incidents, retries, client).await;
     Ok(outcome.report(arguments, client.json))
@@ -133,10 +134,8 @@ async fn confirmed_matches(
     client: &Client,
 ) -> Result<Vec<Incident>, CallError> {
     let ResolveArguments { process, filter, tenant, yes, .. } = arguments;
-    // An unset variable in a script must not select the incidents of all tenants.
-    if tenant.is_empty() {
-        return Err(CallError::Failed("--tenant is empty; name a tenant".to_owned()));
-    }
+    tenant.refuse_empty()?;
+    client.await_export().await;
     let search =
         filter.for_search(Among::ActiveOfTenant, process.as_deref(), tenant, client).await?;
     let mut incidents = all_open(client, search).await?;
@@ -148,10 +147,10 @@ async fn confirmed_matches(
     }
     filter.retain_matches(&mut incidents);
     warn(format!("the filter matches {}", described(&incidents)));
-    if *yes || incidents.is_empty() || confirm("resolve them?")? {
-        return Ok(incidents);
+    if !yes && !incidents.is_empty() {
+        RESOLVE.ask()?;
     }
-    Err(CallError::Failed("nothing was resolved; --yes resolves them without asking".to_owned()))
+    Ok(incidents)
 }
 
 /// The number of incidents, and of each tenant's unless all have the default one.
@@ -180,7 +179,8 @@ async fn search_keys(keys: &[Key], client: &Client) -> BTreeMap<Key, Incident> {
 
 impl Outcome {
     /// The incidents with these keys. Those that the searches lack are resolved at once.
-    async fn look_up(&mut self, keys: &[Key], client: &Client) -> Vec<Incident> {
+    async fn look_up(&mut self, arguments: &ResolveArguments, client: &Client) -> Vec<Incident> {
+        let ResolveArguments { keys, job, .. } = arguments;
         let mut incidents = Vec::new();
         let mut found = search_keys(keys, client).await;
         for &key in BTreeSet::from_iter(keys) {
@@ -188,7 +188,12 @@ impl Outcome {
                 incidents.push(incident);
                 continue;
             }
-            let lookup = client.get(&format!("incidents/{key}")).await;
+            // A new incident is worth waiting for, because only the searches name its job.
+            let is_lacking = |found: &Result<_, _>| {
+                job.is_none() && found.as_ref().is_err_and(CallError::is_not_found)
+            };
+            let get = async || client.get(&format!("incidents/{key}")).await;
+            let lookup = client.after_export(get, is_lacking).await;
             match optional(lookup, &format!("cannot look up incident {key}")) {
                 Some(incident) => incidents.push(incident),
                 None => match client.resolve_incident(key).await {
@@ -207,6 +212,7 @@ impl Outcome {
         arguments: &ResolveArguments,
         client: &Client,
     ) -> Result<Vec<Incident>, CallError> {
+        client.await_export().await;
         let mut found = search_keys(&arguments.keys, client).await;
         let mut groups = Groups::default();
         for &key in BTreeSet::from_iter(&arguments.keys) {
@@ -264,7 +270,7 @@ impl Outcome {
     async fn resolve(&mut self, incidents: &[Incident], retries: Option<i32>, client: &Client) {
         let mut resolved = Vec::new();
         let results = incidents::resolve_all(client, incidents, retries);
-        let mut results = pin!(with_progress("resolving", incidents.len(), results));
+        let mut results = pin!(with_progress(RESOLVE.doing, incidents.len(), results));
         while let Some((incident, result)) = results.next().await {
             match result {
                 Ok(()) => resolved.push(incident),
@@ -329,18 +335,6 @@ impl Outcome {
         }
         self.failures.last().copied().unwrap_or(u8::from(!recurred.is_empty()).into())
     }
-}
-
-fn with_progress<S: Stream>(step: &str, total: usize, items: S) -> impl Stream<Item = S::Item> {
-    let mut done = 0;
-    let mut shown = Instant::now();
-    items.inspect(move |_| {
-        done += 1;
-        if total > 1 && shown.elapsed() >= PROGRESS_INTERVAL {
-            warn(format!("{step}: {done} of {total}"));
-            shown = Instant::now();
-        }
-    })
 }
 
 /// Waits until the searches show what became of incidents, up to the timeout after `began`.

@@ -5,6 +5,7 @@
 
 use std::fmt::{Display, Write as _};
 use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
@@ -14,6 +15,9 @@ use beegate_rest_model::{Json, Object};
 
 /// The widest cell to which the others of its column are padded.
 const COLUMN_WIDTH_MAX: usize = 200;
+
+/// The width of the status that the terminal shows; 0 if it shows none.
+static STATUS_WIDTH: AtomicUsize = AtomicUsize::new(0);
 
 /// Prints lines to standard output. Pass values through `printable` if they must stay on one line.
 pub fn print(text: impl Display) {
@@ -38,8 +42,25 @@ pub fn print(text: impl Display) {
 pub fn warn(message: impl Display) {
     let message = message.to_string();
     let lines: Vec<String> = message.trim_end().lines().map(printable).collect();
+    clear_status();
     // There is nowhere to report a closed terminal.
     let _closed = writeln!(io::stderr(), "beegate: {}", lines.join("\n  "));
+}
+
+/// Shows a line on standard error, which must be a terminal, until the next status or warning.
+pub(crate) fn show_status(line: &str) {
+    clear_status();
+    STATUS_WIDTH.store(line.width(), Ordering::Relaxed);
+    let _closed = write!(io::stderr(), "{}", printable(line));
+}
+
+/// Overwrites the status with spaces, because not every terminal knows escape sequences.
+pub(crate) fn clear_status() {
+    let width = STATUS_WIDTH.swap(0, Ordering::Relaxed);
+    if width > 0 {
+        // The terminal may have echoed Ctrl-C.
+        let _closed = write!(io::stderr(), "\r{}\r", " ".repeat(width + "^C".len()));
+    }
 }
 
 /// Asks for confirmation. Without a terminal, the answer is no.

@@ -16,30 +16,29 @@ use beegate_rest_model::plans::{
 };
 use beegate_rest_model::{Json, Key, Object};
 
-/// A version of an instance's process, by default the newest that has not been deleted.
-async fn definition<R: Rest>(
+/// A version of a process, by default the newest that has not been deleted.
+pub async fn definition<R: Rest>(
     rest: &R,
-    instance: &Instance,
+    process: &str,
+    tenant: &str,
     version: Option<i32>,
 ) -> Result<Option<Definition>, R::Error> {
-    let process = &instance.process_definition_id;
     let filter = json!({
         "processDefinitionId": process,
-        "tenantId": instance.tenant_id,
+        "tenantId": tenant,
         "version": version,
         "isLatestVersion": version.is_none().then_some(true),
     });
     let mut found = rest.first::<Definition>(filter).await?;
     if version.is_none() && found.as_ref().is_some_and(Definition::is_deleted) {
-        let tenant = &instance.tenant_id;
         let filter = json!({"processDefinitionId": process, "tenantId": tenant, "state": "ACTIVE"});
         found = rest.search(filter, "-version", 1).await?.items.pop().or(found);
     }
     Ok(found.filter(|found| found.state.as_deref() != Some("DELETED")))
 }
 
-fn not_deployed<E: Failure>(instance: &Instance, version: Option<i32>) -> E {
-    let process = &instance.process_definition_id;
+/// The error if there is no such [`definition`].
+pub fn not_deployed<E: Failure>(process: &str, version: Option<i32>) -> E {
     let version = version.map(|number| format!("version {number} of ")).unwrap_or_default();
     E::not_exported(format!("{version}{process} is not deployed, or you may not read it"))
 }
@@ -53,6 +52,10 @@ pub async fn migration<R: Rest>(
     let instance = rest.instance(key).await?;
     let mut planner = MigrationPlanner::new(rest, options);
     let target = planner.target(&instance).await?;
+    if instance.process_definition_key == target.key {
+        let version = target.version;
+        return Err(Failure::refused(format!("instance {key} already runs version {version}")));
+    }
     planner.plan(&instance, &target).await
 }
 
@@ -71,23 +74,21 @@ impl<'a, R: Rest> MigrationPlanner<'a, R> {
         Self { rest, options, targets: HashMap::new(), models: HashMap::new() }
     }
 
-    /// The version to which an instance is to be migrated.
+    /// The version to which an instance is to be migrated. It may already run that.
     pub async fn target(&mut self, instance: &Instance) -> Result<Definition, R::Error> {
         let wanted = self.options.version;
-        let process = [instance.tenant_id.clone(), instance.process_definition_id.clone()];
-        let target = match self.targets.entry(process) {
+        let Instance { process_definition_id: process, tenant_id: tenant, .. } = instance;
+        let target = match self.targets.entry([tenant.clone(), process.clone()]) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(place) => place.insert(definition(self.rest, instance, wanted).await?),
+            Entry::Vacant(place) => {
+                place.insert(definition(self.rest, process, tenant, wanted).await?)
+            }
         };
-        let Some(target) = target.clone() else { return Err(not_deployed(instance, wanted)) };
+        let Some(target) = target.clone() else { return Err(not_deployed(process, wanted)) };
         let key = instance.process_instance_key;
         let version = target.version;
         if instance.end_date.is_some() {
             return Err(Failure::refused(format!("instance {key} has ended; rerun it instead")));
-        } else if instance.process_definition_key == target.key {
-            return Err(Failure::not_exported(format!(
-                "instance {key} already runs version {version}"
-            )));
         } else if wanted.is_none() && instance.process_definition_version > Some(version) {
             return Err(Failure::not_exported(format!(
                 "instance {key} runs a newer version than {version}; --process-version moves it back"
@@ -165,7 +166,7 @@ fn type_of(element: &outline::Element) -> String {
 
 /// Maps the renamed elements, and those that kept their id and type. A broker refuses a mapping that
 /// changes the type of an element, or moves an event to another activity.
-fn map_elements(
+pub fn map_elements(
     [old, new]: [&Process; 2],
     active: &BTreeSet<String>,
     renamed: &BTreeMap<String, String>,
@@ -230,8 +231,9 @@ pub async fn rerun<R: Rest>(
     if let Some(parent) = instance.parent_process_instance_key.filter(Key::is_set) {
         return Err(Failure::refused(format!("instance {key} was called by {parent}; rerun that")));
     }
-    let Some(newest) = definition(rest, instance, None).await? else {
-        return Err(not_deployed(instance, None));
+    let process = &instance.process_definition_id;
+    let Some(newest) = definition(rest, process, &instance.tenant_id, None).await? else {
+        return Err(not_deployed(process, None));
     };
     let mut variables = rest.variables(key).await?;
     let changes = if_served(rest.all(json!({"scopeKey": key, "revision": {"$lte": 2}})).await)?;

@@ -6,11 +6,15 @@ use std::process::ExitCode;
 use clap::Args;
 use http::Method;
 use serde_json::json;
+use tokio::sync::Mutex;
 
+use super::changes::{Fate, change_all};
+use super::selection::Selection;
+use super::versions::{self, MIGRATE};
 use crate::client::{Client, GatewayOptions};
 use crate::commands::instance_choice::SomeInstances;
-use crate::error::{CallError, optional};
-use crate::output::{print, print_json, warn};
+use crate::error::{CALL_FAILED, CallError, optional};
+use crate::output::{print, print_json};
 use beegate_operations::Rest as _;
 use beegate_operations::plans::MigrationPlanner;
 use beegate_rest_model::Key;
@@ -22,6 +26,10 @@ use beegate_rest_model::plans::{MigrationOptions, TypeChange};
 pub struct MigrateArguments {
     #[command(flatten)]
     instances: SomeInstances,
+
+    /// With --process, only the instances of this version, even a newer one [default: all older].
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["keys", "business_id"])]
+    from_version: Option<i32>,
 
     /// The target version [default: the newest].
     #[arg(long = "process-version", value_name = "NUMBER")]
@@ -35,6 +43,10 @@ pub struct MigrateArguments {
     pub(crate) gateway: GatewayOptions,
 }
 
+/// Without searches, keys do not help this command.
+const WITHOUT_SEARCHES: &str = "it also reads the models from them, so name keys and mappings in \
+    the API instead: POST /v2/process-instances/KEY/migration";
+
 /// An instance with its target, or why it cannot be migrated.
 type Candidate = Result<(Instance, Definition), CallError>;
 
@@ -43,41 +55,76 @@ fn mapping(given: &str) -> Result<(String, String), &'static str> {
     Ok((old.to_owned(), new.to_owned()))
 }
 
-/// Tries every key, even if one fails.
 pub(crate) async fn run(
     arguments: &MigrateArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
+    let MigrateArguments { instances, from_version, version, map, .. } = arguments;
     client.backoff.enable();
-    let mut keys = arguments.instances.keys(client).await?;
-    if arguments.version.is_none() && client.searches_lag().await {
-        warn("waiting for the searches to show the newest version; --process-version skips that");
+    let options = MigrationOptions { version: *version, renamed: map.iter().cloned().collect() };
+    match Selection::of(instances, WITHOUT_SEARCHES, client).await? {
+        Some(selection) => versions::migrate(&selection, *from_version, &options).await,
+        None => migrate_named(instances.keys(client).await?, &options, client).await,
     }
-    let renamed = arguments.map.iter().cloned().collect();
-    let options = MigrationOptions { version: arguments.version, renamed };
+}
+
+/// Tries every key, even if one fails.
+async fn migrate_named(
+    mut keys: Vec<Key>,
+    options: &MigrationOptions,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
     let mut seen = BTreeSet::new();
     keys.retain(|key| seen.insert(*key));
-    // The target may just have been deployed, and then the previous version passes for the newest.
-    let may_be_outdated = |candidate: &Candidate| match candidate {
-        Ok(_) => arguments.version.is_none(),
+    // Under lag, the previous version passes for the newest. And an instance that has just been
+    // migrated would be mapped again, which moves its token twice if two ids have been swapped.
+    if options.version.is_none() || !options.renamed.is_empty() {
+        client.await_export().await;
+    }
+    let is_outdated = |candidate: &Candidate| match candidate {
+        Ok((instance, target)) => instance.process_definition_key == target.key,
         Err(error) => matches!(error, CallError::NotExported(_)),
     };
-    let find = async || candidates(&keys, &options, client).await;
-    let found = client.after_export(find, |found| found.iter().any(may_be_outdated)).await;
-    let mut planner = MigrationPlanner::new(client, &options);
+    let find = async || candidates(&keys, options, client).await;
+    let found = client.after_export(find, |found| found.iter().any(is_outdated)).await;
+
     let mut code = ExitCode::SUCCESS;
     let mut migrated = Vec::new();
-    for (key, candidate) in keys.iter().zip(found) {
-        match migrate(candidate, &mut planner, client).await {
-            Ok(target) if client.json => migrated.push(json!({
+    let mut report = |key: Key, state: &str, target: &Definition| {
+        if client.json {
+            migrated.push(json!({
                 "processInstanceKey": key,
                 "processDefinitionKey": target.key,
                 "processDefinitionVersion": target.version,
-            })),
-            Ok(target) => {
-                print(format!("instance {key} is migrated to version {}", target.version))
+            }));
+        } else {
+            print(format!("instance {key} {state} version {}", target.version));
+        }
+    };
+    let mut pending = BTreeMap::new();
+    for (&key, candidate) in keys.iter().zip(found) {
+        match candidate {
+            Ok((instance, target)) if instance.process_definition_key == target.key => {
+                report(key, "already runs", &target);
             }
-            Err(error) => code = error.report_about("instance", *key),
+            Ok(candidate) => drop(pending.insert(key, candidate)),
+            Err(error) => code = error.report_about("instance", key),
+        }
+    }
+    keys.retain(|key| pending.contains_key(key));
+
+    let planner = Mutex::new(MigrationPlanner::new(client, options));
+    let send = async |key| migrate(&pending[&key], &planner, client).await;
+    let is_done = |it: &Instance| {
+        let candidate = pending.get(&it.process_instance_key);
+        candidate.is_some_and(|(_, target)| it.process_definition_key == target.key)
+    };
+    let fates = change_all(&MIGRATE, &keys, send, is_done, client).await?;
+    for (&key, fate) in keys.iter().zip(fates) {
+        match fate {
+            Fate::Done => report(key, "is migrated to", &pending[&key].1),
+            Fate::Ended(error) | Fate::Failed(error) => code = error.report_about("instance", key),
+            Fate::Untried => code = CALL_FAILED.into(),
         }
     }
     if client.json {
@@ -110,19 +157,18 @@ async fn candidates(keys: &[Key], options: &MigrationOptions, client: &Client) -
     candidates
 }
 
-/// Migrates an instance, and returns its target.
+/// Migrates an instance, and explains a rejection.
 async fn migrate(
-    candidate: Candidate,
-    planner: &mut MigrationPlanner<'_, Client>,
+    (instance, target): &(Instance, Definition),
+    planner: &Mutex<MigrationPlanner<'_, Client>>,
     client: &Client,
-) -> Result<Definition, CallError> {
-    let (instance, target) = candidate?;
-    let request = planner.request(&instance, &target).await?;
+) -> Result<(), CallError> {
+    let request = planner.lock().await.request(instance, target).await?;
     // The broker decides about unmapped elements, because a cluster's searches lag.
     let path = format!("process-instances/{}/migration", instance.process_instance_key);
-    let Err(error) = client.send(Method::POST, &path, &request).await else { return Ok(target) };
+    let Err(error) = client.send(Method::POST, &path, &request).await else { return Ok(()) };
     let Some(reason) = error.rejection() else { return Err(error) };
-    let plan = planner.plan(&instance, &target).await;
+    let plan = planner.lock().await.plan(instance, target).await;
     let plan = optional(plan, "cannot determine which elements need --map");
     let Some(plan) = plan.filter(|plan| !plan.unmapped.is_empty()) else { return Err(error) };
     let mut reason = reason.to_string();

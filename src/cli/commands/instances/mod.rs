@@ -1,22 +1,25 @@
-//! `beegate instances`: its actions, of which this file has `test-case` and the changes of state.
+//! `beegate instances`: its actions, of which this file has `test-case`.
 
+mod changes;
 mod list;
 mod migrate;
 mod modify;
 mod rerun;
+mod selection;
+mod state;
+mod version_plan;
+mod versions;
 
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use http::Method;
-use serde_json::json;
 
 use super::describe;
-use super::instance_choice::{Among, OneInstance, SomeInstances};
+use super::instance_choice::{Among, OneInstance};
 use super::listing::Listing;
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
-use crate::output::{print, print_json};
+use crate::output::print_json;
 
 use beegate_config::Loader;
 use beegate_operations::{Rest as _, if_served};
@@ -40,30 +43,24 @@ pub enum Action {
     /// that was set later.
     Rerun(rerun::RerunArguments),
     /// Moves instances to the newest version of their process, mapping elements by id.
+    ///
+    /// With --process, it first prints a plan for the active instances of the older versions. If an
+    /// occupied element has no target, nothing moves.
     Migrate(migrate::MigrateArguments),
     /// Prints a completed instance as a JSON test case for `beegate test`.
     TestCase(InstanceArguments),
     /// Cancels instances, with the processes that they have called.
-    Cancel(KeysArguments),
+    Cancel(state::StateArguments),
     /// Stops instances until they are resumed.
-    Suspend(KeysArguments),
+    Suspend(state::StateArguments),
     /// Continues suspended instances.
-    Resume(KeysArguments),
+    Resume(state::StateArguments),
 }
 
 #[derive(Args, Debug)]
 pub struct InstanceArguments {
     #[command(flatten)]
     instance: OneInstance,
-
-    #[command(flatten)]
-    gateway: GatewayOptions,
-}
-
-#[derive(Args, Debug)]
-pub struct KeysArguments {
-    #[command(flatten)]
-    instances: SomeInstances,
 
     #[command(flatten)]
     gateway: GatewayOptions,
@@ -83,9 +80,9 @@ pub(crate) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
         Some(Action::Rerun(args)) => args.gateway.run(loader, args, rerun::run),
         Some(Action::Migrate(args)) => args.gateway.run(loader, args, migrate::run),
         Some(Action::TestCase(args)) => args.gateway.run(loader, &args.instance, test_case),
-        Some(Action::Cancel(args)) => change_state(args, "cancellation", "canceled", loader),
-        Some(Action::Suspend(args)) => change_state(args, "suspension", "suspended", loader),
-        Some(Action::Resume(args)) => change_state(args, "resumption", "resumed", loader),
+        Some(Action::Cancel(args)) => state::run(&state::CANCEL, args, loader),
+        Some(Action::Suspend(args)) => state::run(&state::SUSPEND, args, loader),
+        Some(Action::Resume(args)) => state::run(&state::RESUME, args, loader),
     }
 }
 
@@ -96,30 +93,4 @@ async fn test_case(instance: &OneInstance, client: &Client) -> Result<ExitCode, 
     let missing = || CallError::Failed("only the embedded broker writes test cases".to_owned());
     print_json(&file.ok_or_else(missing)?);
     Ok(ExitCode::SUCCESS)
-}
-
-/// Tries every key, even if one fails.
-fn change_state(
-    arguments: &KeysArguments,
-    operation: &str,
-    state: &str,
-    loader: &Loader,
-) -> ExitCode {
-    arguments.gateway.run(loader, (), async |(), client| {
-        client.backoff.enable();
-        let mut code = ExitCode::SUCCESS;
-        let mut changed = Vec::new();
-        for key in &arguments.instances.keys(client).await? {
-            let path = format!("process-instances/{key}/{operation}");
-            match client.command(("active instance", *key), Method::POST, &path, &json!({})).await {
-                Ok(_) if client.json => changed.push(json!({"processInstanceKey": key})),
-                Ok(_) => print(format!("instance {key} is {state}")),
-                Err(error) => code = error.report_about("instance", *key),
-            }
-        }
-        if client.json {
-            print_json(&changed);
-        }
-        Ok(code)
-    })
 }

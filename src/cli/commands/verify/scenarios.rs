@@ -11,7 +11,6 @@ use super::call::Api;
 use super::cleanup::Cleanup;
 use super::compare::{Difference, Transcript, differences};
 use super::gateway::Gateway;
-use super::interruption::Interruption;
 use super::leaders::unused_key;
 use super::protection::Protection;
 use super::report::{Finding, Outcome, Report, Verdict, fail, pass, skip, warn};
@@ -19,6 +18,7 @@ use super::rows::{Runner, WRONG_VALUE};
 use super::table::pattern::Scope;
 use super::table::{MODELS, Scenario, TABLE};
 use crate::client::AdminClient;
+use crate::commands::interruption::Interruption;
 use beegate_model::DEFAULT_TENANT;
 
 const REPORT_IT: &str = "report it as a bug of beegate, with the output of --json";

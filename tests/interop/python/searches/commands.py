@@ -127,6 +127,30 @@ def changes_and_migrates(cluster: Cluster) -> None:
     check(len(cluster.relay.reads) - before <= 3, "which no lag explains, so it is not tried again")
 
 
+def releases_a_version(cluster: Cluster) -> None:
+    """The searches show neither the instances nor the new version yet, and count only up to two."""
+    job = '<extensionElements><zeebe:taskDefinition type="stock"/></extensionElements>'
+    first = one_step("stock", f'<serviceTask id="step">{job}</serviceTask>')
+    cluster.run(f"deploy {cluster.write('stock.bpmn', first)}")
+    for _ in range(3):
+        cluster.start("stock")
+    second = first.replace('"step"', '"count"')
+    cluster.run(f"deploy {cluster.write('stock.bpmn', second)}")
+    cluster.relay.cap = 2
+    migrate = "instances migrate --process stock --process-version 2 --yes"
+    cluster.run(migrate, "step has 3 instances of version 1", "one of: count", code=2)
+    cluster.run(f"{migrate} --map step=count", "3 migrated, 0 failed")
+    moved = cluster.find("process-instances", processDefinitionId="stock", processDefinitionVersion=2)
+    check(len(moved) == 3, "all of them run the new version", moved)
+    if cluster.release.has("8.10"):
+        cluster.run("instances suspend --process stock --yes", "3 suspended, 0 failed")
+        cluster.run("instances resume --process stock --yes", "3 resumed, 0 failed")
+    else:
+        cluster.run("instances suspend --process stock --yes", "this needs Camunda 8.10 or later", code=2)
+    cluster.run("instances cancel --process stock --process-version 2 --yes", "3 canceled, 0 failed")
+    cluster.relay.cap = 10_000
+
+
 def ends_waits(cluster: Cluster) -> None:
     loan = cluster.start("loan", loanId="a-1", amount=200)
     cluster.run(f"jobs --instance {loan} --complete {{}}", "of type send-offer", "is completed")
@@ -259,6 +283,7 @@ def leaves_none_out(cluster: Cluster) -> None:
 def before_8_8(cluster: Cluster) -> None:
     """Each command names the release that it needs, and `run` starts nothing that it cannot follow."""
     cluster.write("price.bpmn", price("1"))
+    cluster.run("instances cancel --process price", "name keys", "they need Camunda 8.8 or later", code=2)
     for line in ["instances", "jobs", "processes", "instances describe 1", "run price.bpmn"]:
         output = cluster.run(line, "they need Camunda 8.8 or later", code=2)
         check(output == "", "and prints nothing else", output)
@@ -270,6 +295,7 @@ STEPS = [
     describes_and_finds,
     describes_attempts,
     changes_and_migrates,
+    releases_a_version,
     ends_waits,
     repairs,
     counts_jobs,

@@ -27,9 +27,12 @@ COMMANDS = {
     "run price.bpmn": (9, 0),
     """instances rerun {ended} --variables '{{"n": 1, "price": null}}'""": (13, 0),
     "instances migrate {claim} --process-version 1": (7, 0),
+    "instances migrate --process claim --yes": (8, 0),
+    "instances suspend --process claim --yes": (3, 0),
+    "instances resume --process claim --yes": (3, 0),
     "instances move {claim} --from step --to step": (3, 0),
     "tasks complete {task}": (2, 0),
-    "resolve --element step --yes": (7, 1),
+    "resolve --element step --yes": (8, 1),
 }
 VIEWS = {
     "processes": (13, 2),

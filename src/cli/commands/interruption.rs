@@ -1,4 +1,4 @@
-//! SIGINT and SIGTERM, which end a run early but not before its cleanup.
+//! SIGINT and SIGTERM, which end a command early, but not before its cleanup or its report.
 
 use std::future::ready;
 use std::io;

@@ -1,0 +1,142 @@
+//! The instances of `--process`: finding them, asking, changing them, and the report.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::changes::{Fate, change_all};
+use crate::client::{Client, NoSearches, not_ended};
+use crate::commands::instance_choice::SomeInstances;
+use crate::commands::many::Verb;
+use crate::error::{CALL_FAILED, CallError};
+use crate::output::{counted, print, print_json, warn};
+use beegate_operations::Rest as _;
+use beegate_rest_model::items::Instance;
+use beegate_rest_model::{Key, object};
+
+/// How many keys are printed for each cause of failures. The JSON has all.
+const KEYS_SHOWN: usize = 3;
+
+/// One process in one tenant.
+pub(super) struct Selection<'a> {
+    pub(super) process: &'a str,
+    pub(super) tenant: String,
+    pub(super) client: &'a Client,
+    asks: bool,
+}
+
+/// The selected instances by their fate.
+#[derive(Default, Serialize)]
+pub(super) struct Results {
+    done: Vec<Key>,
+    ended: Vec<Key>,
+    /// By cause.
+    failed: BTreeMap<String, Vec<Key>>,
+    untried: Vec<Key>,
+}
+
+impl<'a> Selection<'a> {
+    /// `None` if the arguments name instances. `remedy` says what to do without searches.
+    pub(super) async fn of(
+        arguments: &'a SomeInstances,
+        remedy: &str,
+        client: &'a Client,
+    ) -> Result<Option<Self>, CallError> {
+        let Some(process) = &arguments.process else { return Ok(None) };
+        arguments.tenant.refuse_empty()?;
+        if let Some(NoSearches { detail, .. }) = client.lacks_searches().await? {
+            return Err(CallError::Failed(format!("--process needs searches; {remedy}\n{detail}")));
+        }
+        client.outage_backoff.enable();
+        client.error_backoff.enable();
+        client.await_export().await;
+        let tenant = arguments.tenant.or_default();
+        Ok(Some(Self { process, tenant, client, asks: !arguments.yes }))
+    }
+
+    /// The instances that have not ended, of the versions that match a filter. All are read before
+    /// any is changed, because a change takes it out of the search.
+    pub(super) async fn running(&self, versions: Value) -> Result<Vec<Instance>, CallError> {
+        let filter = json!({
+            "processDefinitionId": self.process,
+            "processDefinitionVersion": versions,
+            "tenantId": self.tenant,
+            "endDate": not_ended(),
+        });
+        let mut found = self.client.all::<Instance>(filter).await?;
+        // Some databases compare without regard to case.
+        found.retain(|it| it.process_definition_id == self.process && it.tenant_id == self.tenant);
+        Ok(found)
+    }
+
+    /// The start of a plan.
+    pub(super) fn headline(&self, verb: &Verb, count: usize) -> String {
+        let Self { process, tenant, .. } = self;
+        format!("{} {} of {process} in the tenant {tenant}", verb.name, counted(count, "instance"))
+    }
+
+    /// Prints the text of a plan. Beside JSON it is a note, which the question still needs.
+    pub(super) fn show(&self, plan: &str) {
+        if self.client.json { warn(plan) } else { print(plan) }
+    }
+
+    /// Asks, and then changes these instances.
+    pub(super) async fn change(
+        &self,
+        verb: &Verb,
+        keys: &[Key],
+        send: impl AsyncFn(Key) -> Result<(), CallError>,
+        is_done: impl Fn(&Instance) -> bool,
+    ) -> Result<Results, CallError> {
+        if self.asks && !keys.is_empty() {
+            verb.ask()?;
+        }
+        let fates = change_all(verb, keys, send, is_done, self.client).await?;
+        let mut results = Results::default();
+        for (&key, fate) in keys.iter().zip(fates) {
+            match fate {
+                Fate::Done => results.done.push(key),
+                Fate::Ended(_) => results.ended.push(key),
+                Fate::Failed(error) => {
+                    let cause = error.explained().replace(&key.to_string(), "KEY");
+                    results.failed.entry(cause).or_default().push(key);
+                }
+                Fate::Untried => results.untried.push(key),
+            }
+        }
+        Ok(results)
+    }
+
+    /// Prints the results. The JSON has the plan even if that was not carried out.
+    pub(super) fn report(
+        &self,
+        verb: &Verb,
+        plan: &impl Serialize,
+        results: Result<Results, CallError>,
+    ) -> Result<ExitCode, CallError> {
+        if self.client.json {
+            print_json(&object! {"plan": plan, "results": results.as_ref().ok()});
+        }
+        let Results { done, ended, failed, untried } = results?;
+        for (cause, keys) in &failed {
+            let shown = Vec::from_iter(keys.iter().take(KEYS_SHOWN).map(Key::to_string)).join(", ");
+            let more = if keys.len() > KEYS_SHOWN { ", …" } else { "" };
+            warn(format!("{} failed: {shown}{more}\n{cause}", counted(keys.len(), "instance")));
+        }
+        let failures: usize = failed.values().map(Vec::len).sum();
+        let mut counts = format!("{} {}, {failures} failed", done.len(), verb.done);
+        for (keys, fate) in [(&ended, "had ended"), (&untried, "not tried")] {
+            if !keys.is_empty() {
+                counts += &format!(", {} {fate}", keys.len());
+            }
+        }
+        self.show(&counts);
+        Ok(if failed.is_empty() && untried.is_empty() {
+            ExitCode::SUCCESS
+        } else {
+            CALL_FAILED.into()
+        })
+    }
+}

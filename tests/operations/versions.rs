@@ -1,0 +1,364 @@
+//! Commands that select the instances of a process: their plans, their questions and their results.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use harness::mock::{self, Request, Response};
+use harness::models::{call_activity, flows, process, start, sub_process, task, user_task};
+use harness::process::{Running, beegate, run, signal};
+use serde_json::{Value, json};
+
+use crate::dev_process::{Dev, Folder, assert_has, one_step, service};
+
+/// A process `p` with these service tasks in a row.
+fn tasks(ids: &[&str]) -> String {
+    let tasks = String::from_iter(ids.iter().map(|id| task(id, id)));
+    process("p", &[start("start"), tasks, flows(&format!("start>{}", ids.join(">")))].concat())
+}
+
+/// With one partition, so that a version can be used as soon as it is deployed.
+fn broker(settings: &[&str]) -> Dev {
+    Dev::start(&[&["--partitions=1"], settings].concat())
+}
+
+fn deploy(dev: &Dev, model: &str) {
+    dev.ok(&format!("deploy {}", Folder::new().write("p.bpmn", model)));
+}
+
+fn start_at(dev: &Dev, element: &str) -> String {
+    dev.ok(&format!("start p --at {element}")).trim().to_owned()
+}
+
+/// A field of each instance, in the order of their keys.
+fn each(dev: &Dev, field: &str) -> Value {
+    let mut items = dev.json("instances --limit 1000").as_array().expect("a list").clone();
+    items.sort_by_key(|item| item["processInstanceKey"].to_string());
+    items.iter().map(|item| item[field].clone()).collect()
+}
+
+fn versions(dev: &Dev) -> Value {
+    each(dev, "processDefinitionVersion")
+}
+
+#[test]
+fn nothing_moves_until_each_occupied_element_has_a_target() {
+    let dev = broker(&[]);
+    deploy(&dev, &tasks(&["reserve", "bill", "gone"]));
+    for element in ["reserve", "bill", "bill"] {
+        start_at(&dev, element);
+    }
+    dev.ok("jobs bill --max 1 --fail no");
+    dev.ok(&format!("instances suspend {}", start_at(&dev, "gone")));
+    deploy(&dev, &tasks(&["reserve", "charge"]));
+    start_at(&dev, "charge");
+    deploy(&dev, &tasks(&["reserve", "pay"]));
+
+    let migrate = "instances migrate --process p --map charge=pay";
+    let (code, out, errors) = run(&mut dev.command(&format!("{migrate} --yes")));
+    let plan = "migrate 4 instances of p in the tenant <default> to version 3
+leave 1 suspended instance
+
+version 1 has 3 instances
+element  instances  target
+bill     2          -
+reserve  1          reserve
+
+version 2 has 1 instance
+element  instances  target
+charge   1          pay
+";
+    assert_eq!((code, out.as_str()), (2, plan));
+    assert_has(&errors, "bill has 2 instances of version 1, and no target");
+    assert_has(&errors, "pass --map bill=NEW with one of: pay, reserve\n");
+    for (map, error) in [
+        ("bill=pay", "nothing was migrated; --yes migrates them without asking"),
+        ("bill=pya --yes", "--map names pya, which version 3 lacks"),
+        ("bill=pay --map resrve=pay --yes", "--map names resrve, which no version of p has"),
+        ("bill=pay --process-version 4 --yes", "version 4 of p is not deployed"),
+    ] {
+        assert_has(&dev.fails(&format!("{migrate} --map {map}"), 2), error);
+    }
+    assert_eq!(versions(&dev), json!([1, 1, 1, 1, 2]));
+
+    // The second run has a mapping for a version whose instances have left.
+    let migrate = format!("{migrate} --map bill=pay --yes");
+    assert_has(&dev.ok(&format!("{migrate} --from-version 2")), "\n1 migrated, 0 failed\n");
+    let report = dev.json(&migrate);
+    let bill = &report["plan"]["versions"][0]["elements"][0];
+    assert_eq!((&bill["instances"], &bill["target"]), (&json!(2), &json!("pay")));
+    assert_eq!(report["results"]["done"].as_array().map(Vec::len), Some(3));
+    assert_eq!(versions(&dev), json!([3, 3, 3, 1, 3]));
+    assert_eq!(dev.first("jobs charge --peek", "elementId"), "pay");
+    assert_has(&dev.ok(&migrate), "\n0 migrated, 0 failed\n");
+}
+
+#[test]
+fn another_type_or_scope_is_known_before_anything_moves() {
+    let dev = broker(&[]);
+    deploy(&dev, &tasks(&["kept", "sign", "pack"]));
+    for element in ["kept", "sign", "pack"] {
+        start_at(&dev, element);
+    }
+    let inner = [start("begin"), task("pack", "pack"), flows("begin>pack")].concat();
+    let body = [
+        start("start"),
+        task("kept", "kept"),
+        user_task("sign", ""),
+        task("added", "added"),
+        sub_process("box", &inner),
+        flows("start>kept>sign>added>box"),
+    ];
+    deploy(&dev, &process("p", &body.concat()));
+    for map in ["", " --map sign=sign"] {
+        let command = format!("instances migrate --process p --yes --json{map}");
+        let (code, out, errors) = run(&mut dev.command(&command));
+        assert_eq!(code, 2);
+        assert_has(
+            &errors,
+            "from service task to user task; pass --map sign=NEW with one of: added",
+        );
+        assert_has(
+            &errors,
+            "pack has 1 instance of version 1, and its scope would change from p to",
+        );
+        let report: Value = serde_json::from_str(&out).expect("JSON");
+        assert_eq!(report["plan"]["versions"][0]["elements"][2]["candidates"], json!(["added"]));
+        assert_eq!(report["results"], Value::Null);
+    }
+    assert_eq!(versions(&dev), json!([1, 1, 1]));
+}
+
+#[test]
+fn called_instances_move_and_newer_ones_only_on_request() {
+    let dev = broker(&[]);
+    deploy(&dev, &one_step("caller", &call_activity("step", "p")));
+    deploy(&dev, &tasks(&["a"]));
+    dev.instance("caller", "{}");
+    deploy(&dev, &tasks(&["a", "b"]));
+    deploy(&dev, &tasks(&["a", "c"]));
+    start_at(&dev, "a");
+    let migrate = "instances migrate --process p --process-version 2 --yes";
+    assert_has(&dev.ok(migrate), "leave 1 instance of newer versions");
+    assert_eq!(versions(&dev), json!([1, 2, 3]));
+    assert_has(&dev.ok(&format!("{migrate} --from-version 2")), "\n0 migrated");
+    dev.ok(&format!("{migrate} --from-version 3"));
+    assert_eq!(versions(&dev), json!([1, 2, 2]));
+}
+
+#[test]
+fn states_change_in_one_tenant_and_called_instances_are_not_canceled() {
+    let dev = broker(&["--set=multi_tenancy.enabled=true"]);
+    dev.ok(&format!("deploy {} --tenant b", Folder::new().write("p.bpmn", &service("p"))));
+    dev.ok("start p --tenant b");
+    deploy(&dev, &one_step("caller", &call_activity("step", "p")));
+    deploy(&dev, &service("p"));
+    dev.instance("caller", "{}");
+    dev.instance("p", "{}");
+    deploy(&dev, &tasks(&["a"]));
+    dev.instance("p", "{}");
+    // Tenant b's, the caller, the called one, and a root of each version.
+    let states = || {
+        let states = each(&dev, "state");
+        let states = states.as_array().expect("a list").iter();
+        String::from_iter(states.map(|state| &state.as_str().expect("a state")[..1]))
+    };
+    for (command, printed, expected) in [
+        ("suspend --process-version 1", "\n2 suspended, 0 failed\n", "AASSA"),
+        ("suspend", "suspend 1 instance of p in the tenant <default>\n", "AASSS"),
+        ("resume --process-version 2", "\n1 resumed, 0 failed\n", "AASSA"),
+        ("cancel", "\nleave 1 called instance to the callers\n2 canceled", "AASTT"),
+        ("resume", "\n1 resumed, 0 failed\n", "AAATT"),
+    ] {
+        let command = format!("instances {command} --process p");
+        let before = states();
+        assert_has(&dev.fails(&command, 2), " them without asking");
+        assert_eq!(states(), before, "{command}");
+        assert_has(&dev.ok(&format!("{command} --yes")), printed);
+        assert_eq!(states(), expected, "{command}");
+    }
+    assert_has(&dev.fails("instances cancel --process q", 0), "no process with the id q");
+    for (wrong, error) in [
+        ("cancel --process p --tenant= --yes", "--tenant is empty"),
+        ("cancel --process= --yes", "a value is required"),
+        ("cancel 1 --process p", "cannot be used with"),
+        ("cancel 1 --process-version 1", "cannot be used with"),
+        ("migrate --business-id a --from-version 1", "cannot be used with"),
+    ] {
+        assert_has(&dev.fails(&format!("instances {wrong}"), 2), error);
+    }
+    let mut cancel = dev.command("instances cancel --process p --yes");
+    assert_eq!(run(cancel.env("CAMUNDA_DEFAULT_TENANT_ID", "b")).0, 0);
+    assert_eq!(states(), "TAATT");
+}
+
+/// 60 instances, behind a quota that makes a command for all of them take seconds.
+async fn slow_broker() -> Dev {
+    let dev = broker(&["--set=quotas.client.rate=10", "--set=quotas.client.burst=1"]);
+    deploy(&dev, &service("p"));
+    let mut started = 0;
+    while started < 60 {
+        let creation = json!({"processDefinitionId": "p"});
+        let sent = dev.request("rest", "POST /v2/process-instances", creation).send().await;
+        started += usize::from(sent.expect("responds").status().is_success());
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    dev
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn ctrl_c_says_how_far_it_came_and_a_terminal_is_asked_about_the_rest() {
+    use std::io::Write as _;
+
+    let dev = slow_broker().await;
+    let mut first = Running::start(&mut dev.command("instances cancel --process p --yes --json"));
+    first.err.until("canceling: ");
+    signal(first.child.id(), "INT");
+    assert_eq!(first.ended().await, Some(2));
+    assert_has(&first.err.rest(), "interrupted after ");
+    let report: Value = serde_json::from_str(&first.out.rest()).expect("JSON");
+    let done = report["results"]["done"].as_array().expect("keys").len();
+    assert!(done > 0 && report["results"]["untried"] != json!([]), "{report}");
+
+    let binary = beegate().get_program().display().to_string();
+    let line =
+        format!("'{binary}' instances cancel --process p --rest-address {}", dev.address("rest"));
+    let mut script = std::process::Command::new("script");
+    script.env_clear().env("PATH", std::env::var_os("PATH").expect("a PATH"));
+    let mut second =
+        Running::start(script.args(["--quiet", "--return", "--command", &line, "/dev/null"]));
+    second.out.until(&format!("cancel {} instances of p", 60 - done));
+    second.child.stdin.as_mut().expect("a pipe").write_all(b"y\n").expect("written");
+    let shown = second.out.until(&format!("{} canceled, 0 failed", 60 - done));
+    assert_has(&shown, "cancel them? [y/N]");
+    assert_has(&shown, "canceling [#");
+    assert_eq!(second.ended().await, Some(0));
+}
+
+const FIRST: i64 = 1 << 51;
+
+/// A cluster whose 1,200 instances of version 1 leave its searches as they are migrated. Its brokers
+/// reject the first few, each for a reason that the searches show late or never.
+#[derive(Default)]
+struct Cluster {
+    migrated: BTreeSet<i64>,
+    has_refused: bool,
+    checks: usize,
+    reads: usize,
+}
+
+impl Cluster {
+    fn serve() -> (String, Arc<Mutex<Self>>) {
+        let cluster = Arc::new(Mutex::new(Self::default()));
+        let shared = Arc::clone(&cluster);
+        (mock::serve(move |request| shared.lock().expect("no panic").respond(request)), cluster)
+    }
+
+    fn respond(&mut self, request: &Request) -> Response {
+        let path = Vec::from_iter(request.url.path().split('/').skip(2));
+        if let ["process-instances", key, "migration"] = path[..] {
+            return self.migrate(key.parse().expect("a key"));
+        }
+        self.reads += 1;
+        let ok = Response::new(200);
+        let items = match path[..] {
+            ["process-instances", "search"] => {
+                return ok.set_body_json(self.search(&request.body_json().expect("JSON")));
+            }
+            ["process-definitions", _, "xml"] => return ok.set_body_string(service("p")),
+            ["process-definitions", "search"] => {
+                json!([{"processDefinitionKey": "2", "processDefinitionId": "p", "version": 2}])
+            }
+            ["process-definitions", "1", "statistics", "element-instances"] => {
+                json!([{"elementId": "step", "active": 1200, "incidents": 0}])
+            }
+            _ => return Response::new(404),
+        };
+        ok.set_body_json(json!({"items": items}))
+    }
+
+    fn migrate(&mut self, key: i64) -> Response {
+        let rejection = |status: u16, reason: &str| {
+            let detail = format!("Command 'MIGRATE' rejected with code 'ANY': {reason}");
+            Response::new(status).set_body_json(json!({"detail": detail}))
+        };
+        match key - FIRST {
+            0 => rejection(404, &format!("no process instance found with key '{key}'")),
+            1 => rejection(400, "a non-existing source element id"),
+            2 => rejection(409, "a concurrent command was executed"),
+            3 => rejection(404, "no process definition found with key '2'"),
+            4..9 => rejection(409, &format!("instance '{key}' has an unsupported element")),
+            9 if !std::mem::replace(&mut self.has_refused, true) => {
+                Response::new(503).set_body_json(json!({"title": "RESOURCE_EXHAUSTED"}))
+            }
+            _ => {
+                assert!(self.migrated.insert(key), "{key} is migrated twice");
+                Response::new(204)
+            }
+        }
+    }
+
+    fn search(&mut self, request: &Value) -> Value {
+        let named = request["filter"]["processInstanceKey"]["$in"].as_array();
+        self.checks += usize::from(named.is_some());
+        let item = |key: i64| {
+            let is_shown = self.checks > 2;
+            let version = if is_shown && key == FIRST + 1 { 2 } else { 1 };
+            json!({
+                "processInstanceKey": key.to_string(), "state": "ACTIVE", "tenantId": "<default>",
+                "processDefinitionId": "p", "processDefinitionKey": version,
+                "processDefinitionVersion": version,
+                "endDate": (is_shown && key == FIRST + 2).then_some("2030-01-01T00:00:00Z"),
+            })
+        };
+        let from = request["page"]["after"].as_str().map_or(0, |at| at.parse().expect("a cursor"));
+        let keys = (FIRST..FIRST + 1200).filter(|key| match named {
+            Some(named) => named.contains(&json!(key.to_string())),
+            None => !self.migrated.contains(key),
+        });
+        let items = Vec::from_iter(keys.skip(from).take(1000).map(item));
+        let end = (from + items.len()).to_string();
+        let page = json!({"totalItems": 100, "hasMoreTotalItems": true, "endCursor": end});
+        json!({"items": items, "page": page})
+    }
+}
+
+fn against(rest: &str, arguments: &str) -> (i32, String, String) {
+    run(beegate().args(arguments.split(' ')).args(["--rest-address", rest, "--timeout", "90s"]))
+}
+
+#[test]
+fn a_cluster_loses_no_instance_between_pages_and_its_rejections_are_sorted_out() {
+    let (rest, cluster) = Cluster::serve();
+    let (code, out, errors) = against(&rest, "instances migrate --process p --yes");
+    assert_eq!(code, 2, "{out}{errors}");
+    assert_has(&out, "\n1192 migrated, 6 failed, 2 had ended\n");
+    let [first, second, third] = [4, 5, 6].map(|number| FIRST + number);
+    let group = format!("5 instances failed: {first}, {second}, {third}, …\n  instance 'KEY' has");
+    assert_has(&errors, &group);
+    assert_has(&errors, &format!("1 instance failed: {}\n  no process definition", FIRST + 3));
+    let cluster = cluster.lock().expect("no panic");
+    assert_eq!(cluster.migrated.len(), 1191);
+    // Two probes of the lag and one of the searches, the target, two pages, two models, statistics.
+    assert_eq!(cluster.reads - cluster.checks, 9);
+}
+
+#[test]
+fn a_named_instance_is_done_once_the_searches_show_its_target_but_not_if_it_has_ended() {
+    for (number, expected) in [(0, 2), (1, 0), (2, 2)] {
+        let (rest, _) = Cluster::serve();
+        let command = format!("instances migrate {} --process-version 2", FIRST + number);
+        let (code, out, errors) = against(&rest, &command);
+        assert_eq!((code, out.contains("is migrated")), (expected, expected == 0), "{errors}");
+    }
+}
+
+#[test]
+fn without_searches_the_error_says_to_name_keys() {
+    let problem = json!({"detail": "This endpoint requires a secondary storage"});
+    let rest = mock::serve(move |_| Response::new(403).set_body_json(&problem));
+    for action in ["migrate", "cancel", "suspend", "resume"] {
+        let (code, _, errors) = against(&rest, &format!("instances {action} --process p --yes"));
+        assert!(code == 2 && errors.contains("name keys"), "{errors}");
+    }
+}
