@@ -4,9 +4,11 @@
 //! files, variables and the command line and resolves them, `jvm` translates the JVM gateway's
 //! settings, and `validation` checks the result.
 
+mod api_address;
 mod base_path;
 mod claim_path;
 mod config;
+mod contact_point;
 mod convert;
 mod encoding;
 mod entry;
@@ -18,6 +20,7 @@ mod jvm;
 mod live;
 mod outgoing;
 mod print;
+mod reads_api;
 mod reload;
 mod secret;
 mod sections;
@@ -26,10 +29,12 @@ mod url;
 mod validation;
 mod value;
 
+pub use api_address::ApiAddress;
 pub use base_path::BasePath;
 pub use beegate_model::CamundaVersion;
 pub use claim_path::ClaimPath;
 pub use config::{Config, DEFAULTS};
+pub use contact_point::ContactPoint;
 pub use convert::{Converted, convert};
 pub use encoding::decode;
 pub use entry::Entry;
@@ -37,6 +42,7 @@ pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
 pub use outgoing::{OutgoingProxies, USE_PROXY};
+pub use reads_api::ReadsApi;
 pub use reload::Adopted;
 pub use secret::{NamedSecret, SecretUrl};
 pub use sections::abuse::Abuse;
@@ -46,7 +52,7 @@ pub use sections::authentication::{
     Authentication, AuthenticationMode, CertificateSource, IdentityProvider, ImpliedBy,
     PasswordHash, TenantRule, User,
 };
-pub use sections::broker::{Broker, BrokerCallers, DevCluster, MappingMode};
+pub use sections::broker::{Broker, BrokerCallers, DevCluster, MappingMode, WhoseBrokers};
 pub use sections::cluster::{Cluster, Compression, Membership};
 pub use sections::compatibility::Compatibility;
 pub use sections::documents::{DocumentStore, Documents};

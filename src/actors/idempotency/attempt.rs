@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::gauges::Gauges;
 use super::lookup::{Lookup, OwnKeys, still_running};
-use super::peers::Peers;
+use crate::fleet::peers::Peers;
 use crate::fleet::shares_keys;
 use crate::runtime::cell::ActorCell;
 use crate::runtime::supervise::with_jitter;
@@ -23,11 +23,11 @@ use crate::ticket::CommandResult;
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_limits::budget::Purpose;
 use beegate_limits::permits::Permits;
-use beegate_model::{Backoff, Command, Millis, Route};
+use beegate_model::{Backoff, Command, Millis, PartitionId};
 use beegate_routing::failures::Cause;
 use beegate_routing::idempotency::{
-    Claim, Deadlines, Finding, Outcome, Query, first_route, is_already_claimed, met_backpressure,
-    met_full_memory, met_limit,
+    Claim, Deadlines, Finding, Outcome, Query, first_partition, is_already_claimed,
+    met_backpressure, met_full_memory, met_limit,
 };
 
 /// The pauses of a claim or command that meets backpressure.
@@ -56,51 +56,59 @@ pub(super) struct AttemptParts {
     pub peers: Peers,
 }
 
-pub(super) struct Attempt<'a, K> {
+pub(super) struct KeyedAttempt<'a, K> {
     pub parts: &'a AttemptParts,
     pub own: &'a K,
     pub call: &'a KeyedCall,
 }
 
-impl<K: OwnKeys> Attempt<'_, K> {
+/// How an attempt's request for the claim has ended.
+enum Claiming {
+    /// It has the claim, and perhaps the command's [`first_partition`].
+    Holds(Claim, Option<PartitionId>),
+    /// It sends nothing, and this is the call's result.
+    Ends(CommandResult),
+}
+
+impl<K: OwnKeys> KeyedAttempt<'_, K> {
     /// Returns the claim that it has had, if any, and the call's result.
     pub(super) async fn run(&self, unused: Option<Claim>) -> (Option<Claim>, CommandResult) {
-        let claimed = match unused {
-            Some(claim) => Ok((claim, None)),
+        let claiming = match unused {
+            Some(claim) => Claiming::Holds(claim, None),
             None => self.claim().await,
         };
-        match claimed {
-            Ok((claim, route)) => (Some(claim), self.execute(route).await),
-            Err(result) => (None, result),
+        match claiming {
+            Claiming::Holds(claim, first) => (Some(claim), self.execute(first).await),
+            Claiming::Ends(result) => (None, result),
         }
     }
 
-    /// Gets the claim and the command's [`first_route`], or else the call's result.
-    async fn claim(&self) -> Result<(Claim, Option<Route>), CommandResult> {
+    /// Requests the claim from the brokers, or else from the gateway that has it.
+    async fn claim(&self) -> Claiming {
         let shared = &self.parts.shared;
         let KeyedCall { query, deadlines, command, .. } = self.call;
         let mut refusals = 0;
         loop {
             let ttl = shared.config().idempotency.ttl;
             let (request, claim) = Claim::request(&query.key, ttl, deadlines, self.now());
-            let error = match self.send(request).await {
+            let error = match self.send(request, None).await {
                 Ok(_) => {
-                    let route = first_route(&command.route, &query.key, &shared.view());
-                    return Ok((claim, route));
+                    let first = first_partition(&command.route, &query.key, &shared.view());
+                    return Claiming::Holds(claim, first);
                 }
-                Err(error) if is_already_claimed(&error) => {
-                    return Ok((self.ask_fleet().await?, None));
-                }
+                Err(error) if is_already_claimed(&error) => return self.ask_fleet().await,
                 Err(error) if met_backpressure(&error) => error,
-                Err(error) => return Err(Err(self.not_claimed(error))),
+                Err(error) => return Claiming::Ends(Err(self.not_claimed(error))),
             };
             refusals += 1;
-            self.pause(refusals, error).await.map_err(Err)?;
+            if let Err(error) = self.pause(refusals, error).await {
+                return Claiming::Ends(Err(error));
+            }
         }
     }
 
     /// Finds the gateway that has the claim, and takes that over or gets its result.
-    async fn ask_fleet(&self) -> Result<Claim, CommandResult> {
+    async fn ask_fleet(&self) -> Claiming {
         let AttemptParts { shared, peers, gauges, .. } = self.parts;
         let KeyedCall { query, deadlines, .. } = self.call;
         self.own.set_has_claim(query.key, false);
@@ -115,12 +123,12 @@ impl<K: OwnKeys> Attempt<'_, K> {
             gauges.recalled.fetch_add(1, Relaxed);
         }
         let unavailable = |cause: &str| GatewayError::KeyUnavailable { cause: cause.to_owned() };
-        Err(Err(match finding {
+        let error = match finding {
             Finding::Ended(Outcome::Unused(claim)) => {
                 self.own.set_has_claim(query.key, true);
-                return Ok(claim);
+                return Claiming::Holds(claim, None);
             }
-            Finding::Ended(Outcome::Replied(reply)) => return Err(Ok(reply)),
+            Finding::Ended(Outcome::Replied(reply)) => return Claiming::Ends(Ok(reply)),
             Finding::Ended(Outcome::Unknown(cause)) => GatewayError::OutcomeUnknown { cause },
             Finding::Running => still_running(),
             Finding::Reused => GatewayError::IdempotencyKeyReused,
@@ -131,7 +139,8 @@ impl<K: OwnKeys> Attempt<'_, K> {
             Finding::Absent => GatewayError::OutcomeUnknown {
                 cause: "the brokers know the key, but no gateway has its response".to_owned(),
             },
-        }))
+        };
+        Claiming::Ends(Err(error))
     }
 
     /// The caller's error for a claim that has failed. It must invite a retry, and must not read as
@@ -155,19 +164,11 @@ impl<K: OwnKeys> Attempt<'_, K> {
 
     /// Sends the command. Unlike the claim, it also waits out this gateway's limits, because without
     /// a fleet no other gateway could use the claim.
-    async fn execute(&self, first_route: Option<Route>) -> CommandResult {
+    async fn execute(&self, mut first: Option<PartitionId>) -> CommandResult {
         self.parts.gauges.ran.fetch_add(1, Relaxed);
-        let command = &self.call.command;
-        if let Some(route) = first_route {
-            match self.send(Command { route, ..command.clone() }).await {
-                // Another partition may have room.
-                Err(error) if error.exhausted_reason().is_some() => {}
-                result => return result,
-            }
-        }
         let mut refusals = 0;
         loop {
-            let error = match self.send(command.clone()).await {
+            let error = match self.send(self.call.command.clone(), first.take()).await {
                 Err(error) if met_backpressure(&error) || met_limit(&error) => error,
                 result => return result,
             };
@@ -193,13 +194,14 @@ impl<K: OwnKeys> Attempt<'_, K> {
     }
 
     /// Waits for a broker's response for longer than the client does, so that a retry gets it.
-    async fn send(&self, mut command: Command) -> CommandResult {
+    async fn send(&self, mut command: Command, first: Option<PartitionId>) -> CommandResult {
         let AttemptParts { thread, cell, submitter, .. } = self.parts;
         let Deadlines { send_by, give_up } = self.call.deadlines;
         command.timeout = Some(self.time_until(give_up));
         let permits = self.call.permits.lock().take().expect("a call has one ticket at a time");
         cell.sent();
-        let (result, permits) = submitter.execute_by(send_by, *thread, command, permits).await;
+        let (result, permits) =
+            submitter.execute_by(send_by, first, *thread, command, permits).await;
         *self.call.permits.lock() = Some(permits);
         result
     }

@@ -270,7 +270,9 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         let now = stage.facts.now;
         (0..3).for_each(|_| stage.failures.record(Cause::ClaimRefused, "", &"not allowed", now));
     }),
-    ("outcome_unknown", "so far. Example", |stage| stage.refuse(Cause::OutcomeUnknown, "")),
+    ("outcome_unknown", "so far, with retries. Example", |stage| {
+        stage.refuse(Cause::OutcomeUnknown, "")
+    }),
     ("no_authentication_mode", "runs 8.8.0", |stage| {
         stage.facts.is_open_only_to_old_brokers = true;
         stage.view().brokers[0].version = "8.8.0".into();
@@ -423,7 +425,7 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
 
 #[test]
 fn every_kind_is_staged_and_documented() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/troubleshoot.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/problems.md");
     let manual = std::fs::read_to_string(path).unwrap();
     for kind in Kind::ALL.iter().map(|kind| kind.definition()) {
         let row = format!("| `{}` | {} |", kind.name, kind.severity.name());

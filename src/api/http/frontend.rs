@@ -31,7 +31,7 @@ use crate::lifecycle::Lifecycle;
 use crate::server::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
-use beegate_config::{BasePath, Config, DocumentStore, IdPattern, KeyForm, Keys};
+use beegate_config::{BasePath, Config, DocumentStore, IdPattern, KeyForm, Keys, ReadsApi};
 use beegate_error::Limit;
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::Frontend::Rest;
@@ -130,6 +130,7 @@ impl Frontend {
     /// The document store cannot be opened, or certificates cannot be loaded.
     pub(super) fn new(
         config: &Config,
+        api: &ReadsApi,
         gateway: Gateway,
         authenticator: Option<Authenticator>,
         lifecycle: Lifecycle,
@@ -143,8 +144,9 @@ impl Frontend {
         let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &forward::metric_rows()));
         gateway.metrics().add(metrics.clone());
         let reads = gateway.budget(Limit::Reads).clone();
-        let forwarder = Forwarder::new(config, reads, authenticator.as_ref(), lifecycle.clone())?;
-        let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
+        let forwarder =
+            Forwarder::new(config, api, reads, authenticator.as_ref(), lifecycle.clone())?;
+        let guard = authenticator.map(|one| Guard::new(one, Rest, config, api, &gateway));
         let needs_credentials = guard.is_some();
         Ok(Self {
             fleet: Fleet::new(config, &gateway),
@@ -159,14 +161,14 @@ impl Frontend {
             cross_origin: CrossOrigin::of(config, needs_credentials),
             anonymous: Arc::new(Caller::unauthenticated(Rest, config)),
             guard,
-            lookups: Lookups::new(config),
+            lookups: Lookups::new(config, api),
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             body_max: config.rest.max_body_size,
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,
             is_exact,
-            embedded: config.rest.reads_embedded,
-            has_own_brokers: config.has_own_brokers(),
+            embedded: api.is_embedded(),
+            has_own_brokers: config.brokers().are_own(),
             id_pattern: config.rest.id_pattern.clone(),
             name_limit: NameLimit::new(config),
             unknown_fields: UnknownFields::new(config),
@@ -174,7 +176,7 @@ impl Frontend {
             // 8.6 has no string keys. The embedded broker's release is known before it has joined.
             keys: match config.rest.keys {
                 _ if is_exact => Keys::Number,
-                Keys::Auto if config.has_own_brokers() && own_release >= Release::V8_7 => {
+                Keys::Auto if config.brokers().are_own() && own_release >= Release::V8_7 => {
                     Keys::String
                 }
                 wanted => wanted,
@@ -198,5 +200,5 @@ fn open_store(config: &Config) -> io::Result<Store> {
 /// The data directory of the embedded broker, if there is one.
 fn data_directory(config: &Config) -> Option<&std::path::Path> {
     let data = &config.broker.data;
-    (config.has_own_brokers() && !data.is_empty()).then(|| data.as_ref())
+    (config.brokers().are_own() && !data.is_empty()).then(|| data.as_ref())
 }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::{Access, Authenticator, Identity, Refusal};
-use beegate_config::{AuthenticationMode as Mode, Config, TenantRule};
+use beegate_config::{AuthenticationMode as Mode, Config, ReadsApi, TenantRule};
 use beegate_runtime::clock;
 
 /// The headers of `demo:demo` and `demo:demp`.
@@ -82,7 +82,7 @@ impl Server {
 
     fn config(&self, mode: Mode) -> Config {
         let mut config = Config::defaults();
-        config.rest.reads_from = vec![self.url.clone()];
+        config.rest.reads_from = vec![self.url.clone().into()];
         let settings = &mut config.authentication;
         (settings.mode, settings.timeout) = (mode, TEST_TIMEOUT);
         settings.issuer = ISSUER.to_owned();
@@ -92,7 +92,7 @@ impl Server {
 }
 
 fn start(config: &Config) -> Authenticator {
-    Authenticator::start(config).expect("starts").expect("a mode")
+    Authenticator::start(config, &ReadsApi::choose(config, None)).expect("starts").expect("a mode")
 }
 
 fn identity(access: Access) -> Identity {
