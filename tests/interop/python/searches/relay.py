@@ -125,6 +125,12 @@ class Relay:
     def respond(self, method: str, target: str, request: Json | None, is_forwarded: bool) -> Any:
         path = target.split("?")[0]
         (self.reads if is_forwarded else self.own_reads).append(path)
+        if path == "published-messages/search":
+            # With this, a command asks whether searches lag. It may then wait for them without a request,
+            # so an export that began before its last change must not be the only one.
+            self.advance()
+            time.sleep(LAG)
+            self.advance()
         pattern = matching(self.release.paths, path)
         if pattern is None:
             raise Problem(404, f"No static resource v2/{path}.")
