@@ -70,15 +70,6 @@ impl Client {
         matches!(if_served(probe), Ok(None))
     }
 
-    /// Gives a cluster's searches time to show what happened before the command began. That is for
-    /// a search whose result does not reveal that it lacks something.
-    pub(crate) async fn await_export(&self) {
-        if self.searches_lag().await {
-            warn(format!("waiting {EXPORT_DELAY:?} for the searches to show the latest changes"));
-            tokio::time::sleep(EXPORT_DELAY.saturating_sub(self.began.elapsed())).await;
-        }
-    }
-
     /// Repeats a lookup while a cluster's lag may be the reason why it lacks something.
     pub(crate) async fn after_export<T>(
         &self,
@@ -103,6 +94,15 @@ impl Client {
             }
         }
         found
+    }
+
+    /// Gives a cluster's searches time to show what happened before the command began. That is for
+    /// a search whose result does not reveal that it lacks something.
+    pub(crate) async fn await_export(&self) {
+        if self.searches_lag().await {
+            warn(format!("waiting {EXPORT_DELAY:?} for the searches to show the latest changes"));
+            tokio::time::sleep(EXPORT_DELAY.saturating_sub(self.began.elapsed())).await;
+        }
     }
 
     /// Looks up an instance that may just have been started.
