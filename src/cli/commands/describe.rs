@@ -67,7 +67,8 @@ pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError
     }
     // Of a long history, the end matters most.
     let filter = json!({"processInstanceKey": key});
-    let elements = client.search(filter, "-elementInstanceKey", ITEMS_MAX).await?;
+    let elements =
+        client.search::<WithRaw<Element>>(filter, "-elementInstanceKey", ITEMS_MAX).await?;
     report_omitted(&elements, "elements");
     let own = |field: &str, condition| json!({"processInstanceKey": key, field: condition});
     let message_subscriptions = open_subscriptions(client, &instance).await?;
