@@ -22,7 +22,8 @@ fn broker(settings: &[&str]) -> Dev {
 }
 
 fn deploy(dev: &Dev, model: &str) {
-    dev.ok(&format!("deploy {}", Folder::new().write("p.bpmn", model)));
+    let folder = Folder::new();
+    dev.ok(&format!("deploy {}", folder.write("p.bpmn", model)));
 }
 
 fn start_at(dev: &Dev, element: &str) -> String {
@@ -148,14 +149,18 @@ fn called_instances_move_and_newer_ones_only_on_request() {
 #[test]
 fn states_change_in_one_tenant_and_called_instances_are_not_canceled() {
     let dev = broker(&["--set=multi_tenancy.enabled=true"]);
-    dev.ok(&format!("deploy {} --tenant b", Folder::new().write("p.bpmn", &service("p"))));
-    dev.ok("start p --tenant b");
-    deploy(&dev, &one_step("caller", &call_activity("step", "p")));
-    deploy(&dev, &service("p"));
-    dev.instance("caller", "{}");
-    dev.instance("p", "{}");
-    deploy(&dev, &tasks(&["a"]));
-    dev.instance("p", "{}");
+    let folder = Folder::new();
+    for (tenant, model, started) in [
+        ("b", service("p"), "p"),
+        ("<default>", service("p"), ""),
+        ("<default>", one_step("caller", &call_activity("step", "p")), "caller p"),
+        ("<default>", tasks(&["a"]), "p"),
+    ] {
+        dev.ok(&format!("deploy {} --tenant {tenant}", folder.write("p.bpmn", &model)));
+        for id in started.split_whitespace() {
+            dev.ok(&format!("start {id} --tenant {tenant}"));
+        }
+    }
     // Tenant b's, the caller, the called one, and a root of each version.
     let states = || {
         let states = each(&dev, "state");
