@@ -39,13 +39,32 @@ pub struct Permits {
     /// The bytes that it holds, in addition to one unit of `limits.in_flight`.
     bytes: usize,
     session: Option<Permit>,
+    /// Takes the place of `session` after [`Self::share_session`].
+    shared_session: Option<SharedPermit>,
     partition: Option<(Permit, Option<Entered>)>,
     broker: Option<Permit>,
     /// Set by [`Self::count_as_held`].
     pub stalled: Option<Box<HoldPermits>>,
 }
 
+/// A permit with two holders, which is released as soon as either drops it.
+#[derive(Debug)]
+pub struct SharedPermit(Arc<Mutex<Option<Permit>>>);
+
+impl Drop for SharedPermit {
+    fn drop(&mut self) {
+        self.0.lock().take();
+    }
+}
+
 impl Permits {
+    /// Lets the caller of a command that may outlast it free the command's place on its connection.
+    pub fn share_session(&mut self) -> SharedPermit {
+        let permit = Arc::new(Mutex::new(self.session.take()));
+        self.shared_session = Some(SharedPermit(Arc::clone(&permit)));
+        SharedPermit(permit)
+    }
+
     /// The bytes that it counts.
     pub fn bytes(&self) -> usize {
         self.bytes
@@ -60,13 +79,13 @@ impl Permits {
 
     /// Counts the command as held until its next attempt, because its leader is silent or busy.
     pub fn count_as_held(&mut self, permits: HoldPermits) {
-        self.session = None;
+        (self.session, self.shared_session) = (None, None);
         self.stalled = Some(Box::new(permits));
     }
 
     /// Makes room on the command's connection and at its partition, while it waits for a leader.
     pub fn release_for_hold(&mut self) {
-        self.session = None;
+        (self.session, self.shared_session) = (None, None);
         self.hold_partition(None);
     }
 
@@ -224,6 +243,7 @@ impl Admission {
             budgets,
             bytes: 0,
             session: Some(session),
+            shared_session: None,
             partition: None,
             broker: None,
             stalled: None,
@@ -242,7 +262,15 @@ impl Admission {
         let budgets = self.local();
         budgets.in_flight.claim_always(1);
         budgets.bytes.claim_always(bytes);
-        Permits { budgets, bytes, session: None, partition: None, broker: None, stalled: None }
+        Permits {
+            budgets,
+            bytes,
+            session: None,
+            shared_session: None,
+            partition: None,
+            broker: None,
+            stalled: None,
+        }
     }
 
     /// Counts a large command for its `broker`, unless that has no others to leave room for.

@@ -130,6 +130,24 @@ async fn a_claim_does_not_wait_for_a_limit_of_the_gateway() {
 }
 
 #[actix_rt::test]
+async fn a_call_that_has_timed_out_leaves_its_place_on_the_connection() {
+    let mut config = patient();
+    config.limits.in_flight_per_session = 1;
+    let scene = Scene::start(config).await;
+    let slow = create(&scene.session, "a", within(500, creation()));
+    scene.pass(100).await;
+    let refused = create(&scene.session, "b", creation());
+    scene.pass(0).await;
+    assert_failed(refused, "limits.in_flight_per_session");
+    scene.pass_until("the timeout", || slow.is_finished()).await;
+    assert_eq!(scene.usage()[0], 1, "its attempt still waits");
+    number_responses(&scene.broker);
+    let next = create(&scene.session, "b", creation());
+    scene.pass(100).await;
+    response_of(next).await.expect("created");
+}
+
+#[actix_rt::test]
 async fn a_stop_ends_the_wait_for_a_busy_broker() {
     let scene = Scene::start(patient()).await;
     scene.broker.on_claim(busy);
