@@ -207,18 +207,15 @@ pub fn begin(
     Some(lifecycle::create(tx, instance, consumed, take(element)))
 }
 
-/// The tokens that wait at a join for branches that will not come. Its direct activation stands for
+/// The tokens that wait at a join if no other branch can still come. Its direct activation stands for
 /// those branches, so it takes these tokens along.
 fn stranded_tokens(container: &ElementInstance, join: ElementIndex) -> Vec<FlowIndex> {
     let element = container.definition.process.element(join);
     let (waiting, missing): (Vec<_>, Vec<_>) =
         element.incoming.iter().copied().partition(|flow| container.tokens.contains_key(flow));
-    let can_arrive = |flows: &[FlowIndex]| inclusive_join::can_arrive(container, join, flows);
-    let is_stranded = !waiting.is_empty()
-        && match gateway::is_join(element) {
-            true => missing.iter().any(|flow| !can_arrive(&[*flow])),
-            false => inclusive_join::is_inclusive_join(element) && !can_arrive(&missing),
-        };
+    let is_join = gateway::is_join(element) || inclusive_join::is_inclusive_join(element);
+    let is_stranded =
+        is_join && !waiting.is_empty() && !inclusive_join::can_arrive(container, join, &missing);
     if is_stranded { waiting } else { Vec::new() }
 }
 
