@@ -352,7 +352,8 @@ impl Ledger {
         match result.outcome {
             Outcome::Extended(timeout) => {
                 let lock_end = result.broker_deadline;
-                self.track(Activation { deadline: result.at + timeout, lock_end, ..job });
+                let deadline = result.at + timeout;
+                self.track(Activation { locked: result.at, deadline, lock_end, ..job });
                 return is_own;
             }
             Outcome::ResultFailed => {

@@ -267,6 +267,8 @@ pub(super) struct Activation {
     pub(super) is_released: bool,
     /// When it was activated.
     pub(super) since: Millis,
+    /// When its lock was taken, or last renewed.
+    pub(super) locked: Millis,
     pub(super) deadline: Millis,
     pub(super) broker_deadline: Option<Millis>,
     /// That deadline after any extension.
@@ -484,6 +486,7 @@ impl Observations {
             place,
             is_released: false,
             since: now,
+            locked: now,
             deadline,
             broker_deadline,
             lock_end: broker_deadline,

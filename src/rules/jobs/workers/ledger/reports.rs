@@ -46,7 +46,7 @@ impl Ledger {
         let mut held_of_tenant = BTreeMap::<u64, BTreeMap<&str, u64>>::new();
         let mut long_locks = BTreeMap::<u64, BTreeMap<String, u64>>::new();
         for job in self.jobs.values().filter(|job| counts.contains_key(&job.worker.id)) {
-            let is_stuck = job.deadline - now > LONG_LOCK && now - job.since >= SLOT_HELD;
+            let is_stuck = job.deadline - job.locked > LONG_LOCK && now - job.since >= SLOT_HELD;
             if is_stuck && job.is_limited() {
                 let tenant = job.tenant.as_deref().unwrap_or(DEFAULT_TENANT).to_owned();
                 *long_locks.entry(job.worker.type_id).or_default().entry(tenant).or_default() += 1;

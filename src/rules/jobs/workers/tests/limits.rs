@@ -112,11 +112,11 @@ fn long_locks_are_counted_once_they_have_held_their_slots_for_a_while() {
     gateway.activate("a", &[1, 2, 3], 0);
     gateway.activate("b", &[4], 0);
     let _rules = limited(&mut gateway, None);
-    // Only the rest of a lock counts, so that renewing a short one never makes it long.
-    let limit = HOUR + Millis(20_000);
-    for (name, key, lock) in [("a", 1, limit), ("a", 2, limit + Millis(1)), ("b", 4, HOUR + HOUR)] {
+    for (name, key, lock) in [("a", 1, HOUR), ("a", 2, HOUR + Millis(1)), ("b", 4, HOUR + HOUR)] {
         gateway.finish(name, key, Outcome::Extended(lock), 0);
     }
+    // A renewal does not make a lock longer.
+    gateway.finish("a", 1, Outcome::Extended(HOUR), 1_000);
     let counts = |gateway: &mut Gateway, now| gateway.report(now).job_types.remove(0).long_locks;
     assert!(counts(&mut gateway, 19_999).is_empty());
     assert_eq!(counts(&mut gateway, 20_000), [("a".into(), 1), ("b".into(), 1)].into());
