@@ -240,7 +240,8 @@ pub async fn rerun<R: Rest>(
     if let Some(changes) = &changes {
         let mut lost = rewind(&mut variables, changes);
         // The variables of a message or a signal are local to the start event, before its mappings.
-        let carried = match start_event(rest, key).await? {
+        let start = json!({"processInstanceKey": key, "elementInstanceScopeKey": key, "type": "START_EVENT"});
+        let carried = match rest.first::<Element>(start).await? {
             Some(start) => rest.variables(start.element_instance_key).await?,
             None => Object::default(),
         };
@@ -267,10 +268,6 @@ pub async fn rerun<R: Rest>(
     })
 }
 
-async fn start_event<R: Rest>(rest: &R, instance: Key) -> Result<Option<Element>, R::Error> {
-    rest.first(json!({"processInstanceKey": instance, "type": "START_EVENT"})).await
-}
-
 /// The id of the event at which an instance began, if a plain start of the `newest` version would
 /// take another path.
 pub async fn other_start<R: Rest>(
@@ -285,9 +282,8 @@ pub async fn other_start<R: Rest>(
     if !new.is_some_and(|process| process.elements.iter().any(is_triggered)) {
         return Ok(None);
     }
-    let Some(start) = start_event(rest, instance.process_instance_key).await? else {
-        return Ok(None);
-    };
+    let start = json!({"processInstanceKey": instance.process_instance_key, "type": "START_EVENT"});
+    let Some(start) = rest.first::<Element>(start).await? else { return Ok(None) };
     let old = rest.process(start.process_definition_key, id).await?;
     let was_triggered =
         old.is_some_and(|it| it.element(&start.element_id).is_some_and(is_triggered));

@@ -40,7 +40,7 @@ pub(crate) async fn run(
     if let Some(event) = plans::other_start(client, &instance, plan.process_definition_key).await? {
         return Err(CallError::Failed(format!(
             "instance {key} began at the event `{event}`, and a rerun would take the plain start; \
-             trigger that event again, as with `beegate publish`, or choose “Run again” on the page"
+             trigger that event again, choose “Run again” on the page, or use `beegate start`"
         )));
     }
     let mut values = variables::object(&plan.variables)?;
