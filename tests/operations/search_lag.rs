@@ -33,6 +33,13 @@ async fn without_a_lag_only_a_pause_makes_the_searches_late() {
     assert!(!dev.fails(describe, 2).contains("lag"));
     success(dev.request("admin", "POST /actuator/exporting/pause", Value::Null)).await;
     assert_has(&dev.fails(describe, 2), "searches may lag");
+    assert_has(&dev.fails("instances migrate --process p --yes", 2), "if exporting is paused");
+
+    let folder = Folder::new();
+    dev.ok(&format!("deploy {}", folder.write("p.bpmn", &service("p"))));
+    let lookup = format!("GET /v2/process-instances/{}", dev.instance("p", "{}"));
+    success(dev.request("admin", "POST /actuator/exporting/resume", Value::Null)).await;
+    success(dev.request("rest", &lookup, Value::Null)).await;
 }
 
 #[test]

@@ -115,7 +115,8 @@ impl Feed {
         }
     }
 
-    fn release_due(&self) {
+    /// Passes on the held changes that are due.
+    pub fn release_due(&self) {
         // Commands would wait for a writer that gets the changes of a long pause all at once.
         let has_room = || self.shared.backlog.records() < self.lag.limits.unindexed * 3 / 4;
         let now = Instant::now();

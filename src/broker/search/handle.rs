@@ -163,6 +163,8 @@ impl Search {
     /// The reason why the database is not available.
     pub async fn committed(&self) -> Result<(), Unavailable> {
         let (done, committed) = oneshot::channel();
+        // Otherwise a search right after the end of a pause would miss its changes.
+        self.feed.release_due();
         self.feed.send(Task::Commit(done));
         committed.await.map_err(|_| Unavailable::ShuttingDown)?.map_err(Unavailable::Search)
     }

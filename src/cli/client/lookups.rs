@@ -119,11 +119,20 @@ impl Client {
 
     /// Gives a cluster's searches time to show what happened before the command began. That is for
     /// a search whose result does not reveal that it lacks something.
-    pub(crate) async fn await_export(&self) {
-        if self.searches_lag().await {
-            warn(format!("waiting {EXPORT_DELAY:?} for the searches to show the latest changes"));
-            tokio::time::sleep(EXPORT_DELAY.saturating_sub(self.began.elapsed())).await;
+    pub(crate) async fn await_export(&self) -> Result<(), CallError> {
+        if !self.searches_lag().await {
+            return Ok(());
         }
+        let stated = self.embedded_lag().await;
+        let delay = EXPORT_DELAY.max(stated.unwrap_or_default() + 2 * RETRY_DELAY);
+        warn(format!("waiting {delay:?} for the searches to show the latest changes"));
+        tokio::time::sleep(delay.saturating_sub(self.began.elapsed())).await;
+        // Without a lag, only a pause or its backlog keeps an embedded broker's searches behind.
+        if stated.is_some() && self.embedded_lag().await == Some(Duration::ZERO) {
+            let cause = "the searches are still behind; if exporting is paused, resume it first";
+            return Err(CallError::Failed(cause.to_owned()));
+        }
+        Ok(())
     }
 
     /// Looks up an instance that may just have been started.

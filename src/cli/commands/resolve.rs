@@ -135,7 +135,7 @@ async fn confirmed_matches(
 ) -> Result<Vec<Incident>, CallError> {
     let ResolveArguments { process, filter, tenant, yes, .. } = arguments;
     tenant.refuse_empty()?;
-    client.await_export().await;
+    client.await_export().await?;
     let search =
         filter.for_search(Among::ActiveOfTenant, process.as_deref(), tenant, client).await?;
     let mut incidents = all_open(client, search).await?;
@@ -212,7 +212,7 @@ impl Outcome {
         arguments: &ResolveArguments,
         client: &Client,
     ) -> Result<Vec<Incident>, CallError> {
-        client.await_export().await;
+        client.await_export().await?;
         let mut found = search_keys(&arguments.keys, client).await;
         let mut groups = Groups::default();
         for &key in BTreeSet::from_iter(&arguments.keys) {
@@ -222,7 +222,9 @@ impl Outcome {
             };
             match async { groups.select(like?, client).await }.await {
                 Ok(()) => {}
-                Err(error) if arguments.keys.len() == 1 => return Err(error),
+                Err(error) if arguments.keys.len() == 1 => {
+                    return Err(client.mention_lag(error).await);
+                }
                 Err(error) => self.add_failure(key, &error),
             }
         }

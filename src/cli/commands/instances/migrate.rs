@@ -79,7 +79,7 @@ async fn migrate_named(
     // Under lag, the previous version passes for the newest. And an instance that has just been
     // migrated would be mapped again, which moves its token twice if two ids have been swapped.
     if options.version.is_none() || !options.renamed.is_empty() {
-        client.await_export().await;
+        client.await_export().await?;
     }
     let is_outdated = |candidate: &Candidate| match candidate {
         Ok((instance, target)) => instance.process_definition_key == target.key,

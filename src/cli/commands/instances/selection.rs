@@ -51,7 +51,7 @@ impl<'a> Selection<'a> {
         }
         client.outage_backoff.enable();
         client.error_backoff.enable();
-        client.await_export().await;
+        client.await_export().await?;
         let tenant = arguments.tenant.or_default();
         Ok(Some(Self { process, tenant, client, asks: !arguments.yes }))
     }
