@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use harness::mock::{self, Request, Response};
-use harness::models::{call_activity, flows, process, start, sub_process, task, user_task};
+use harness::models::{
+    call_activity, element, flows, for_each, process, repeated, start, sub_process, task, user_task,
+};
 use harness::process::{Running, beegate, run, signal};
 use serde_json::{Value, json};
 
@@ -75,6 +77,7 @@ charge   1          pay
         ("bill=pay", "nothing was migrated; --yes migrates them without asking"),
         ("bill=pya --yes", "--map names pya, which version 3 lacks"),
         ("bill=pay --map resrve=pay --yes", "--map names resrve, which no version of p has"),
+        ("bill=pay --map bill=reserve --yes", "--map gives bill two targets"),
         ("bill=pay --process-version 4 --yes", "version 4 of p is not deployed"),
     ] {
         assert_has(&dev.fails(&format!("{migrate} --map {map}"), 2), error);
@@ -127,6 +130,34 @@ fn another_type_or_scope_is_known_before_anything_moves() {
         assert_eq!(report["results"], Value::Null);
     }
     assert_eq!(versions(&dev), json!([1, 1, 1]));
+}
+
+#[test]
+fn another_kind_of_user_task_or_of_loop_is_known_before_anything_moves() {
+    let model = |sign: String, is_sequential| {
+        let pack = repeated(&task("pack", "pack"), &for_each("[1]", is_sequential));
+        process("p", &[start("start"), sign, pack, flows("start>sign>pack")].concat())
+    };
+    let dev = broker(&[]);
+    deploy(&dev, &model(user_task("sign", ""), false));
+    for element in ["sign", "pack"] {
+        start_at(&dev, element);
+    }
+    deploy(&dev, &model(element("userTask", "sign", ""), true));
+    let errors = dev.fails("instances migrate --process p --yes", 2);
+    assert_has(&errors, "from user task to job-based user task");
+    assert_has(&errors, "to sequential multi-instance service task");
+    assert_eq!(versions(&dev), json!([1, 1]));
+    let mistyped = "instances cancel --process p --process-version 9 --yes";
+    assert_has(&dev.fails(mistyped, 0), "version 9 of p is not deployed");
+}
+
+#[test]
+fn a_swap_is_refused_while_searches_lag() {
+    let dev = broker(&["--search-lag=1s"]);
+    deploy(&dev, &tasks(&["a", "b"]));
+    let swap = "instances migrate --process p --map a=b --map b=a --yes";
+    assert_has(&dev.fails(swap, 2), "not safe to repeat while searches lag");
 }
 
 #[test]
@@ -225,19 +256,40 @@ async fn ctrl_c_says_how_far_it_came_and_a_terminal_is_asked_about_the_rest() {
     let done = report["results"]["done"].as_array().expect("keys").len();
     assert!(done > 0 && report["results"]["untried"] != json!([]), "{report}");
 
-    let binary = beegate().get_program().display().to_string();
-    let line =
-        format!("'{binary}' instances cancel --process p --rest-address {}", dev.address("rest"));
-    let mut script = std::process::Command::new("script");
-    script.env_clear().env("PATH", std::env::var_os("PATH").expect("a PATH"));
-    let mut second =
-        Running::start(script.args(["--quiet", "--return", "--command", &line, "/dev/null"]));
+    let mut second = in_terminal(&dev, "instances cancel --process p");
     second.out.until(&format!("cancel {} instances of p", 60 - done));
     second.child.stdin.as_mut().expect("a pipe").write_all(b"y\n").expect("written");
     let shown = second.out.until(&format!("{} canceled, 0 failed", 60 - done));
     assert_has(&shown, "cancel them? [y/N]");
     assert_has(&shown, "canceling [#");
     assert_eq!(second.ended().await, Some(0));
+}
+
+#[cfg(target_os = "linux")]
+fn in_terminal(dev: &Dev, arguments: &str) -> Running {
+    let binary = beegate().get_program().display().to_string();
+    let line = format!("'{binary}' {arguments} --rest-address {}", dev.address("rest"));
+    let mut script = std::process::Command::new("script");
+    script.env_clear().env("PATH", std::env::var_os("PATH").expect("a PATH"));
+    Running::start(script.args(["--quiet", "--return", "--command", &line, "/dev/null"]))
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn an_instance_that_is_migrated_while_the_question_is_open_stops_the_command() {
+    use std::io::Write as _;
+
+    let dev = broker(&[]);
+    deploy(&dev, &tasks(&["a"]));
+    let key = start_at(&dev, "a");
+    deploy(&dev, &tasks(&["a", "b"]));
+    let mut cancel = in_terminal(&dev, "instances cancel --process p --process-version 1");
+    cancel.out.until("cancel 1 instance of p");
+    dev.ok(&format!("instances migrate {key}"));
+    cancel.child.stdin.as_mut().expect("a pipe").write_all(b"y\n").expect("written");
+    cancel.out.until("were migrated meanwhile");
+    assert_eq!(cancel.ended().await, Some(2));
+    assert_eq!(each(&dev, "state"), json!(["ACTIVE"]));
 }
 
 const FIRST: i64 = 1 << 51;

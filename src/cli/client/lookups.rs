@@ -68,9 +68,8 @@ impl Client {
     pub(crate) async fn searches_lag(&self) -> bool {
         let probe = self.first::<PublishedMessage>(json!({"messageKey": Key(0)})).await;
         match if_served(probe) {
-            Ok(None) => true,
+            Ok(None) | Err(_) => true,
             Ok(Some(_)) => self.embedded_lag().await.is_some(),
-            Err(_) => false,
         }
     }
 

@@ -96,6 +96,9 @@ pub struct Element {
     pub trigger: String,
     pub interrupts: bool,
     pub is_multi_instance: bool,
+    pub is_sequential: bool,
+    /// Whether it is a user task that the engine manages, instead of a job.
+    pub is_native_task: bool,
     pub input_element: Option<String>,
     pub job_type: Option<String>,
     /// JSON.
@@ -305,6 +308,8 @@ fn element(node: Node<'_, '_>, named: &Named<'_, '_>) -> Element {
         trigger: definition.and_then(|definition| trigger(definition, named)).unwrap_or_default(),
         interrupts: !matches!(interrupts, Some("false" | "0")),
         is_multi_instance: repeat.is_some(),
+        is_sequential: repeat.is_some_and(|repeat| is_true(repeat, "isSequential")),
+        is_native_task: below(node, "extensionElements/userTask").next().is_some(),
         input_element: items.and_then(|items| attribute(items, "inputElement")),
         job_type: below(node, "extensionElements/taskDefinition")
             .find_map(|task| attribute(task, "type")),

@@ -153,7 +153,9 @@ async fn active_elements<R: Rest>(rest: &R, instance: Key) -> Result<BTreeSet<St
 
 /// The type of an element in words, such as "timer boundary event".
 fn type_of(element: &outline::Element) -> String {
-    let mut words = Vec::from_iter(element.is_multi_instance.then_some("multi-instance"));
+    let mut words = Vec::from_iter(element.is_sequential.then_some("sequential"));
+    words.extend(element.is_multi_instance.then_some("multi-instance"));
+    words.extend((element.kind == "userTask" && !element.is_native_task).then_some("job-based"));
     words.extend(element.event.as_deref());
     words.push(&element.kind);
     let mut name = String::new();
@@ -176,6 +178,9 @@ pub fn map_elements(
         old.kind == new.kind
             && old.event == new.event
             && old.is_multi_instance == new.is_multi_instance
+            && old.is_sequential == new.is_sequential
+            // Newer brokers turn a job into a user task, but none does the opposite.
+            && (new.is_native_task || !old.is_native_task)
     };
     let is_alike = |old: &outline::Element, new: &outline::Element| {
         let host = old.host.as_ref().map(|host| renamed.get(host).unwrap_or(host));

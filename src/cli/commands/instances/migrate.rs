@@ -62,6 +62,9 @@ pub(crate) async fn run(
     let MigrateArguments { instances, from_version, version, map, .. } = arguments;
     client.backoff.enable();
     let options = MigrationOptions { version: *version, renamed: map.iter().cloned().collect() };
+    if let Some((old, _)) = map.iter().find(|(old, new)| options.renamed[old] != *new) {
+        return Err(CallError::Failed(format!("--map gives {old} two targets")));
+    }
     match Selection::of(instances, WITHOUT_SEARCHES, client).await? {
         Some(selection) => versions::migrate(&selection, *from_version, &options).await,
         None => migrate_named(instances.keys(client).await?, &options, client).await,

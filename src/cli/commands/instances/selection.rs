@@ -1,5 +1,6 @@
 //! The instances of `--process`: finding them, asking, changing them, and the report.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
@@ -12,7 +13,7 @@ use crate::commands::instance_choice::SomeInstances;
 use crate::commands::many::Verb;
 use crate::error::{CALL_FAILED, CallError};
 use crate::output::{counted, print, print_json, warn};
-use beegate_operations::Rest as _;
+use beegate_operations::{Rest as _, plans};
 use beegate_rest_model::items::Instance;
 use beegate_rest_model::{Key, object};
 
@@ -25,6 +26,8 @@ pub(super) struct Selection<'a> {
     pub(super) tenant: String,
     pub(super) client: &'a Client,
     asks: bool,
+    /// Of each instance that [`Self::running`] has found. They may change while a question is open.
+    definitions: RefCell<BTreeMap<Key, Key>>,
 }
 
 /// The selected instances by their fate.
@@ -53,7 +56,13 @@ impl<'a> Selection<'a> {
         client.error_backoff.enable();
         client.await_export().await?;
         let tenant = arguments.tenant.or_default();
-        Ok(Some(Self { process, tenant, client, asks: !arguments.yes }))
+        Ok(Some(Self {
+            process,
+            tenant,
+            client,
+            asks: !arguments.yes,
+            definitions: RefCell::default(),
+        }))
     }
 
     /// The instances that have not ended, of the versions that match a filter. All are read before
@@ -68,7 +77,21 @@ impl<'a> Selection<'a> {
         let mut found = self.client.all::<Instance>(filter).await?;
         // Some databases compare without regard to case.
         found.retain(|it| it.process_definition_id == self.process && it.tenant_id == self.tenant);
+        let definitions =
+            found.iter().map(|it| (it.process_instance_key, it.process_definition_key));
+        self.definitions.replace(definitions.collect());
         Ok(found)
+    }
+
+    /// Warns if the user has named a version that has no instances because it does not exist.
+    pub(super) async fn check_version(&self, version: Option<i32>) -> Result<(), CallError> {
+        let Self { process, tenant, client, .. } = self;
+        if let Some(number) = version
+            && plans::definition(*client, process, tenant, version).await?.is_none()
+        {
+            warn(format!("version {number} of {process} is not deployed"));
+        }
+        Ok(())
     }
 
     /// The start of a plan.
@@ -92,6 +115,15 @@ impl<'a> Selection<'a> {
     ) -> Result<Results, CallError> {
         if self.asks && !keys.is_empty() {
             verb.ask()?;
+            let before = self.definitions.take();
+            self.running(Value::Null).await?;
+            let after = self.definitions.take();
+            if keys.iter().any(|key| after.get(key).is_some_and(|it| Some(it) != before.get(key))) {
+                return Err(CallError::Failed(format!(
+                    "nothing was {}, because some of them were migrated meanwhile; run this again",
+                    verb.done
+                )));
+            }
         }
         let fates = change_all(verb, keys, send, is_done, self.client).await?;
         let mut results = Results::default();

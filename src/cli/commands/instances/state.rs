@@ -108,6 +108,8 @@ impl Transition {
                 PROCESSES.missing(client, process, &arguments.instances.tenant).await
         {
             warn(missing);
+        } else if running.is_empty() {
+            selection.check_version(arguments.version).await?;
         }
         let is_done = |instance: &Instance| instance.state == self.state;
         let mut keys = Vec::new();

@@ -123,6 +123,11 @@ fn target_of(
     let Some((source, target)) = old.element(id).zip(target) else {
         return Err("no target".to_owned());
     };
+    if ["startEvent", "endEvent", "intermediateThrowEvent", "boundaryEvent"]
+        .contains(&&*source.kind)
+    {
+        return Err("such an event cannot be migrated while it is active".to_owned());
+    }
     let scope =
         if source.scope == old.id { Some(&*new.id) } else { targets.get(&*source.scope).copied() };
     // A sub-process without a target is an obstacle of its own.

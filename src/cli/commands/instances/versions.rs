@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::selection::Selection;
 use super::version_plan::VersionPlan;
+use crate::client::Client;
 use crate::commands::many::Verb;
 use crate::error::CallError;
 use crate::output::counted;
@@ -43,6 +44,7 @@ pub(super) async fn migrate(
     let Some(target) = target.filter(|target| !target.is_deleted()) else {
         return Err(plans::not_deployed(process, options.version));
     };
+    refuse_chain(&options.renamed, client).await?;
     let plan = plan(selection, from_version, &target, &options.renamed).await?;
     selection.show(&plan.text(selection));
 
@@ -63,6 +65,22 @@ pub(super) async fn migrate(
     let is_done = |instance: &Instance| instance.process_definition_key == target.key;
     let results = selection.change(&MIGRATE, &keys, send, is_done).await;
     selection.report(&MIGRATE, &plan, results)
+}
+
+/// Searches that lag can select an instance that has been migrated, and a broker would apply the
+/// mappings to it again. If one leads into another, as in a swap, that moves its token twice.
+async fn refuse_chain(
+    renamed: &BTreeMap<String, String>,
+    client: &Client,
+) -> Result<(), CallError> {
+    let moves_on = |id: &&String| renamed.get(*id).is_some_and(|next| next != *id);
+    match renamed.values().find(moves_on) {
+        Some(id) if client.searches_lag().await => Err(CallError::Failed(format!(
+            "--map leads both to and from {id}, which is not safe to repeat while searches lag; \
+             name the instances by their keys"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 async fn plan<'a>(
@@ -95,6 +113,7 @@ async fn plan<'a>(
         }
     }
     if by_version.is_empty() {
+        selection.check_version(from_version).await?;
         return Ok(plan);
     }
 
