@@ -149,8 +149,8 @@ async fn send_as(is_embedded: bool, mut config: Config, request: Request) -> Res
     if !is_embedded {
         return send(config, request).await;
     }
-    let api = ReadsApi::Embedded(config.rest.reads_from.remove(0));
     config.validate().expect("a valid configuration");
+    let api = ReadsApi::Embedded(config.rest.reads_from.remove(0));
     let fixture = Fixture::reading(config, api, Default::default());
     request.send(fixture.rest).await
 }

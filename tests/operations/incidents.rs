@@ -253,7 +253,10 @@ fn counted_searches(incidents: Value, has_operators: bool) -> (String, Arc<Atomi
         count.fetch_add(1, Relaxed);
         let body = String::from_utf8_lossy(&request.body);
         match request.url.path() {
-            "/v2/jobs/search" => search(request, &[]),
+            "/v2/jobs/search" | "/v2/published-messages/search" => search(request, &[]),
+            "/v2/searches/status" => {
+                Response::new(200).set_body_json(json!({"isCurrent": true, "lagMillis": 0}))
+            }
             _ if !has_operators && body.contains("$in") => Response::new(400),
             _ if body.contains("elementInstanceKey") => search(request, &[]),
             _ if body.contains("$in") => {
@@ -271,13 +274,13 @@ fn many_incidents_share_their_searches_where_a_release_allows_that() {
     for _ in 0..6 {
         dev.instance("a", "{}");
     }
-    // A filter takes a probe of the lag and two searches, the jobs one, and the check one. 8.8 adds
+    // A filter takes two probes of the lag and two searches, the jobs one, and the check one. 8.8 adds
     // a check of each incident.
     for (selection, has_operators, expected) in [
-        ("--process a --yes", true, 5),
-        ("--process a --yes", false, 11),
+        ("--process a --yes", true, 6),
+        ("--process a --yes", false, 12),
         ("KEYS", true, 3),
-        ("KEYS --group", true, 6),
+        ("KEYS --group", true, 7),
     ] {
         dev.ok("jobs a --max 6 --fail no");
         let incidents = dev.json("incidents");
