@@ -396,8 +396,8 @@ fn a_cluster_loses_no_instance_between_pages_and_its_rejections_are_sorted_out()
     assert_has(&errors, &format!("1 instance failed: {}\n  no process definition", FIRST + 3));
     let cluster = cluster.lock().expect("no panic");
     assert_eq!(cluster.migrated.len(), 1191);
-    // Three probes of the lag and one of the searches, the target, two pages, two models, statistics.
-    assert_eq!(cluster.reads - cluster.checks, 10);
+    // Two probes of the lag and one of the searches, the target, two pages, two models, statistics.
+    assert_eq!(cluster.reads - cluster.checks, 9);
 }
 
 #[test]

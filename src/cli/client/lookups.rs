@@ -46,6 +46,13 @@ pub(crate) struct NoSearches {
     pub(crate) dev_cluster: Option<DevCluster>,
 }
 
+/// How far the searches are behind.
+enum Lag {
+    Unknown,
+    /// As an embedded broker states.
+    AtLeast(Duration),
+}
+
 impl Client {
     /// Tries a search, to learn whether the gateway states that it has none.
     pub(crate) async fn lacks_searches(&self) -> Result<Option<NoSearches>, CallError> {
@@ -63,13 +70,18 @@ impl Client {
         Ok(problem.filter(|it| is_refused && it.detail.contains("secondary storage")))
     }
 
-    /// Whether the searches may lack a command that was acknowledged. A cluster's always may. Only
-    /// the embedded broker lists messages, and it says whether it holds changes back.
+    /// Whether the searches may lack a command that was acknowledged.
     pub(crate) async fn searches_lag(&self) -> bool {
+        self.lag().await.is_some()
+    }
+
+    /// A cluster's searches always may lag. Only the embedded broker lists messages, and it says
+    /// whether it holds changes back.
+    async fn lag(&self) -> Option<Lag> {
         let probe = self.first::<PublishedMessage>(json!({"messageKey": Key(0)})).await;
         match if_served(probe) {
-            Ok(None) | Err(_) => true,
-            Ok(Some(_)) => self.embedded_lag().await.is_some(),
+            Ok(None) | Err(_) => Some(Lag::Unknown),
+            Ok(Some(_)) => self.embedded_lag().await.map(Lag::AtLeast),
         }
     }
 
@@ -119,10 +131,11 @@ impl Client {
     /// Gives a cluster's searches time to show what happened before the command began. That is for
     /// a search whose result does not reveal that it lacks something.
     pub(crate) async fn await_export(&self) -> Result<(), CallError> {
-        if !self.searches_lag().await {
-            return Ok(());
-        }
-        let stated = self.embedded_lag().await;
+        let stated = match self.lag().await {
+            None => return Ok(()),
+            Some(Lag::Unknown) => None,
+            Some(Lag::AtLeast(stated)) => Some(stated),
+        };
         let delay = EXPORT_DELAY.max(stated.unwrap_or_default() + 2 * RETRY_DELAY);
         warn(format!("waiting {delay:?} for the searches to show the latest changes"));
         tokio::time::sleep(delay.saturating_sub(self.began.elapsed())).await;

@@ -123,6 +123,7 @@ def changes_and_migrates(cluster: Cluster) -> None:
     cluster.run(f"deploy {MODELS / 'shipment.bpmn'}")
     cluster.run(f"instances migrate {key}", "is migrated to version 3")
     cluster.run(f"jobs --instance {key} --complete {{}}", "is completed")
+    cluster.relay.catch_up()
     before = len(cluster.relay.reads)
     cluster.run(f"instances migrate {key} --process-version 1", "has ended", code=2)
     check(len(cluster.relay.reads) - before <= 3, "which no lag explains, so it is not tried again")
