@@ -153,6 +153,24 @@ fn another_kind_of_user_task_or_of_loop_is_known_before_anything_moves() {
 }
 
 #[test]
+fn an_active_element_that_no_broker_migrates_is_known_before_anything_moves() {
+    let listener = r#"<zeebe:executionListeners>
+        <zeebe:executionListener eventType="start" type="l"/></zeebe:executionListeners>"#;
+    let model = |last: &str| {
+        let plain = element("task", "plain", listener);
+        let flows = flows(&format!("start>plain>{last}"));
+        process("p", &[start("start"), plain, task(last, last), flows].concat())
+    };
+    let dev = broker(&[]);
+    deploy(&dev, &model("a"));
+    start_at(&dev, "plain");
+    deploy(&dev, &model("b"));
+    let errors = dev.fails("instances migrate --process p --yes", 2);
+    assert_has(&errors, "nothing was migrated");
+    assert_has(&errors, "such an element cannot be migrated while it is active");
+}
+
+#[test]
 fn a_swap_is_refused_while_searches_lag() {
     let dev = broker(&["--search-lag=1s"]);
     deploy(&dev, &tasks(&["a", "b"]));

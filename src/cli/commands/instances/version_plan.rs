@@ -11,6 +11,10 @@ use beegate_rest_model::items::{Definition, ElementCounts};
 use beegate_rest_model::plans::{Migration, TypeChange};
 use beegate_rest_model::{Key, object};
 
+/// The types of elements that brokers do not migrate. Only a listener or an incident keeps one active.
+const IMMOVABLE: [&str; 6] =
+    ["startEvent", "endEvent", "intermediateThrowEvent", "boundaryEvent", "task", "manualTask"];
+
 #[derive(Serialize)]
 pub(super) struct VersionPlan {
     version: i32,
@@ -123,10 +127,8 @@ fn target_of(
     let Some((source, target)) = old.element(id).zip(target) else {
         return Err("no target".to_owned());
     };
-    if ["startEvent", "endEvent", "intermediateThrowEvent", "boundaryEvent"]
-        .contains(&&*source.kind)
-    {
-        return Err("such an event cannot be migrated while it is active".to_owned());
+    if IMMOVABLE.contains(&&*source.kind) {
+        return Err("such an element cannot be migrated while it is active".to_owned());
     }
     let scope =
         if source.scope == old.id { Some(&*new.id) } else { targets.get(&*source.scope).copied() };
