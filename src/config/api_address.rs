@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::url::{HttpUrl, UrlError};
 
 /// An entry of `rest.reads_from`. An invalid one loads too, so that validation can report it with
-/// the other mistakes.
+/// the other errors.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(from = "String", into = "String")]
 pub struct ApiAddress {

@@ -6,7 +6,7 @@ use crate::secret::{MASK, split_scheme};
 use beegate_model::address::{Address, InvalidAddress};
 
 /// An entry of `cluster.initial_contact_points` or `broker.contact_points`. An invalid one loads
-/// too, so that validation can report it with the other mistakes, and only if it is used.
+/// too, so that validation can report it with the other errors, and only if it is used.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(from = "String", into = "String")]
 pub struct ContactPoint {

@@ -178,7 +178,7 @@ impl Peers {
     }
 
     /// Serves the requests about idempotency keys of a subject, while this gateway shares its keys.
-    /// A stranger is passed to `refused`, and is told that the subject has no handler.
+    /// An unauthenticated request is passed to `refused`, and gets the error for an unknown subject.
     pub fn serve_keys<Q: BinaryMessage, R: BinaryMessage>(
         &self,
         handlers: &mut Handlers,

@@ -163,7 +163,7 @@ impl Stated {
         let is_on_its_host = match [index, other].into_iter().find(|index| self.has_host[*index]) {
             Some(with_host) => address.has_host_of(listeners[with_host]),
             None if self.has_port[index] => true,
-            // Every gateway has the default port, so that one tells nothing about a remote host.
+            // Every gateway has the default port, so that one does not identify a remote host.
             None => {
                 let is_beside = |other: &Endpoint| address.has_host_of(other);
                 address.is_local() || addresses[other].as_ref().is_some_and(is_beside)

@@ -1,4 +1,4 @@
-//! What the commands that change many things share: the question before, and the progress.
+//! What the commands that change many things share: the confirmation, and the progress.
 
 use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};

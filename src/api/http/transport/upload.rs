@@ -33,7 +33,7 @@ const FORWARDER_POLL: Duration = Duration::from_millis(10);
 /// The body of one request.
 pub(in crate::http) struct Upload(Rc<RefCell<Body>>);
 
-/// Tells its connection which pieces have left the buffer.
+/// Reports to its connection which pieces have left the buffer.
 pub(super) struct Body {
     payload: Payload,
     tiny_reads: Option<TinyReads>,

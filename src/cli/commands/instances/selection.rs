@@ -26,7 +26,7 @@ pub(super) struct Selection<'a> {
     pub(super) tenant: String,
     pub(super) client: &'a Client,
     asks: bool,
-    /// Of each instance that [`Self::running`] has found. They may change while a question is open.
+    /// Of each instance that [`Self::running`] has found. They may change while the prompt is open.
     definitions: RefCell<BTreeMap<Key, Key>>,
 }
 
@@ -100,7 +100,7 @@ impl<'a> Selection<'a> {
         format!("{} {} of {process} in the tenant {tenant}", verb.name, counted(count, "instance"))
     }
 
-    /// Prints the text of a plan. Beside JSON it is a note, which the question still needs.
+    /// Prints the text of a plan. Beside JSON it is a note, which the prompt still needs.
     pub(super) fn show(&self, plan: &str) {
         if self.client.json { warn(plan) } else { print(plan) }
     }

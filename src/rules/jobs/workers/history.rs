@@ -234,7 +234,7 @@ impl History {
     }
 
     /// Expects no more late results from a cluster that was purged or restored, because it reuses keys.
-    pub(super) fn forget_timeouts(&mut self, physical_tenant: TenantId) {
+    pub(super) fn clear_timeouts(&mut self, physical_tenant: TenantId) {
         self.timeouts.retain(|(_, own), _| *own != physical_tenant);
     }
 

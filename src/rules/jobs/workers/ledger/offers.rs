@@ -64,7 +64,7 @@ impl Ledger {
     /// Ends all counts of a cluster that was purged or restored, because it reuses keys.
     pub fn cluster_replaced(&mut self, physical_tenant: TenantId) {
         self.timeouts.clear(physical_tenant);
-        self.history.forget_timeouts(physical_tenant);
+        self.history.clear_timeouts(physical_tenant);
         for job in self.jobs.values_mut() {
             if job.worker.physical_tenant == physical_tenant {
                 job.failure_state = None;

@@ -1,4 +1,4 @@
-//! What the ledger tells the admin port, the other gateways and the metrics about its workers.
+//! What the ledger reports to the admin port, the other gateways and the metrics about its workers.
 
 use std::collections::BTreeMap;
 
