@@ -24,8 +24,8 @@ use beegate_model::{PartitionId, event};
 
 /// The format version. Increase it when older releases cannot read the file, and keep reading the
 /// old format in [`Store::open`]. Format 3 has the tables of 2, but may refer to variables by number.
-/// Formats 4 and 5 have further events and fields.
-const FORMAT: u32 = 5;
+/// Formats 4 to 6 have further events and fields.
+const FORMAT: u32 = 6;
 /// The SQLite application id of a broker's database (`bgat`).
 const APPLICATION: u32 = 0x6267_6174;
 const TABLES: &str = "

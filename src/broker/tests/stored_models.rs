@@ -132,7 +132,7 @@ async fn finish_instances(folder: &str) {
     let last = json!({"processDefinitionId": "values", "elementId": "last"});
     assert_eq!(found(&broker, "jobs", last).await[0]["customHeaders"], json!({"separator": " "}));
     broker.stop();
-    for (file, format) in [("partition-1.db", 5), ("search.db", 4)] {
+    for (file, format) in [("partition-1.db", 6), ("search.db", 4)] {
         let database = rusqlite::Connection::open(dir.path().join(file)).unwrap();
         assert_eq!(database.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(format));
     }

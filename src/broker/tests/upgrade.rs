@@ -242,7 +242,7 @@ async fn what_a_more_lenient_release_stored_can_be_finished() {
     broker.stop();
     // That release must refuse the log now, because it cannot read shared values.
     let log = rusqlite::Connection::open(dir.path().join("partition-1.db")).unwrap();
-    assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(5));
+    assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(6));
 }
 
 #[tokio::test]

@@ -63,7 +63,11 @@ pub(super) fn can_arrive(
 }
 
 /// The elements with a path to one of the flows that does not pass through the join.
-fn upstream(process: &Process, join: ElementIndex, flows: &[FlowIndex]) -> BTreeSet<ElementIndex> {
+pub(super) fn upstream(
+    process: &Process,
+    join: ElementIndex,
+    flows: &[FlowIndex],
+) -> BTreeSet<ElementIndex> {
     let mut found = BTreeSet::new();
     let mut next: Vec<_> = flows.iter().map(|flow| process.flow(*flow).source).collect();
     while let Some(element) = next.pop() {

@@ -4,12 +4,12 @@
 //! events and input mappings.
 
 use super::context::{Context, Failure};
-use super::{ad_hoc, gateway, inclusive_join, lifecycle, subscriptions};
+use super::{ad_hoc, lifecycle, subscriptions};
 use crate::execution::incident;
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Entries, Event, Part, Phase, State};
 use crate::variables::scope;
-use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Process};
+use beegate_bpmn::{ElementIndex, ElementKind, Process};
 use beegate_model::Key;
 
 /// The reason why an element cannot be activated directly.
@@ -115,15 +115,6 @@ impl Target {
         let sub_processes = self.missing.iter().filter(|level| matches!(level, Level::Whole(_)));
         sub_processes.map(|level| level.element())
     }
-
-    /// Whether tokens wait at the element, which is then a join.
-    pub fn has_tokens_at(&self, state: &State, element: ElementIndex) -> bool {
-        let container = state.elements.get(self.scope).filter(|_| self.missing.is_empty());
-        container.is_some_and(|container| {
-            let incoming = &container.definition.process.element(element).incoming;
-            incoming.iter().any(|flow| container.tokens.contains_key(flow))
-        })
-    }
 }
 
 /// The reason why an element has no scope to be activated in.
@@ -201,22 +192,8 @@ pub fn begin(
         };
         scope = entered?;
     }
-    let container = tx.state.elements.get(scope)?;
-    let consumed = stranded_tokens(container, element);
-    let instance = Box::new(ElementInstance::inside(container, element));
-    Some(lifecycle::create(tx, instance, consumed, take(element)))
-}
-
-/// The tokens that wait at a join if no other branch can still come. Its direct activation stands for
-/// those branches, so it takes these tokens along.
-fn stranded_tokens(container: &ElementInstance, join: ElementIndex) -> Vec<FlowIndex> {
-    let element = container.definition.process.element(join);
-    let (waiting, missing): (Vec<_>, Vec<_>) =
-        element.incoming.iter().copied().partition(|flow| container.tokens.contains_key(flow));
-    let is_join = gateway::is_join(element) || inclusive_join::is_inclusive_join(element);
-    let is_stranded =
-        is_join && !waiting.is_empty() && !inclusive_join::can_arrive(container, join, &missing);
-    if is_stranded { waiting } else { Vec::new() }
+    let instance = Box::new(ElementInstance::inside(tx.state.elements.get(scope)?, element));
+    Some(lifecycle::create(tx, instance, Vec::new(), take(element)))
 }
 
 /// Activates a sub-process without starting anything in it.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::definitions::Definition;
 use super::running::Running;
 use super::variables::Entries;
-use beegate_bpmn::{Element, ElementIndex, FlowIndex};
+use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
 /// The lifecycle phase of an element instance. See `LIFECYCLE.md`.
@@ -129,6 +129,10 @@ pub struct ElementInstance {
     pub ends_after: Box<[ElementIndex]>,
     /// For a process instance: its tags and business id, if any.
     pub names: Option<Box<Labels>>,
+    /// How many of the tokens at its parallel joins do not keep it from ending. Camunda counts one
+    /// token less for each element that a modification activates, but the join can still use it.
+    #[serde(default)]
+    pub excused_tokens: usize,
 }
 
 /// The tags and business id of a process instance.
@@ -190,6 +194,7 @@ impl ElementInstance {
             triggered: false,
             ends_after: Box::default(),
             names: None,
+            excused_tokens: 0,
         }
     }
 
@@ -200,7 +205,28 @@ impl ElementInstance {
 
     /// Whether nothing runs inside.
     pub fn is_empty(&self) -> bool {
-        self.children == 0 && self.tokens.is_empty()
+        self.children == 0 && !self.awaits_tokens()
+    }
+
+    /// Whether tokens on its flows keep it from ending.
+    pub fn awaits_tokens(&self) -> bool {
+        self.tokens.values().sum::<usize>() > self.excused_tokens
+    }
+
+    /// The number of tokens that wait at its joining parallel gateways.
+    pub fn tokens_at_parallel_joins(&self) -> usize {
+        let process = &self.definition.process;
+        let at_join = self.tokens.iter().filter(|(flow, _)| {
+            let target = process.element(process.flow(**flow).target);
+            matches!(target.kind, ElementKind::ParallelGateway) && target.incoming.len() > 1
+        });
+        at_join.map(|(_, count)| count).sum()
+    }
+
+    /// Discards the tokens on its flows.
+    pub fn drop_tokens(&mut self) {
+        self.tokens.clear();
+        self.excused_tokens = 0;
     }
 
     /// A new instance of `element` in `scope`, without a key.

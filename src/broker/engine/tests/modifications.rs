@@ -368,10 +368,59 @@ fn a_token_that_is_added_at_a_join_leaves_the_waiting_one_for_its_branch() {
     for kind in ["parallel", "inclusive"] {
         let (mut cluster, instance) = waiting_at_join(kind);
         modify(&mut cluster, instance, vec![begin("join")], &[]);
-        for job_type in ["ship", "bill", "ship"] {
-            let (job, _) = cluster.take(1, job_type);
-            cluster.complete(job, json!({}));
-        }
+        complete_jobs(&mut cluster, &["ship", "bill", "ship"]);
         cluster.check_empty();
     }
+}
+
+/// Completes one job of each type, in this order.
+fn complete_jobs(cluster: &mut Cluster, job_types: &[&str]) {
+    for job_type in job_types {
+        let (job, _) = cluster.take(1, job_type);
+        cluster.complete(job, json!({}));
+    }
+}
+
+#[test]
+fn an_instance_ends_after_its_last_branch_was_moved_past_the_join() {
+    for kind in ["parallel", "inclusive"] {
+        let (mut cluster, instance) = waiting_at_join(kind);
+        move_tokens(&mut cluster, instance, by_id("bill", "ship"));
+        assert_eq!(cluster.active(instance), ["ship"], "{kind}");
+        complete_jobs(&mut cluster, &["ship"]);
+        cluster.check_empty();
+    }
+}
+
+#[test]
+fn a_branch_that_is_moved_past_the_join_and_back_still_joins() {
+    for kind in ["parallel", "inclusive"] {
+        let (mut cluster, instance) = waiting_at_join(kind);
+        move_tokens(&mut cluster, instance, by_id("bill", "ship"));
+        move_tokens(&mut cluster, instance, by_id("ship", "bill"));
+        complete_jobs(&mut cluster, &["bill", "ship"]);
+        cluster.check_empty();
+    }
+}
+
+#[test]
+fn a_branch_that_is_moved_within_itself_and_then_to_the_join_continues() {
+    for kind in ["parallel", "inclusive"] {
+        let (mut cluster, instance) = waiting_at_join(kind);
+        move_tokens(&mut cluster, instance, by_id("bill", "bill"));
+        move_tokens(&mut cluster, instance, by_id("bill", "join"));
+        complete_jobs(&mut cluster, &["ship"]);
+        cluster.check_empty();
+    }
+}
+
+#[test]
+fn a_token_waits_at_its_parallel_join_after_the_other_branch_is_terminated() {
+    let (mut cluster, instance) = waiting_at_join("parallel");
+    let (_, job) = cluster.take(1, "bill");
+    modify(&mut cluster, instance, Vec::new(), &[Key(job.element_instance_key)]);
+    assert!(cluster.engines[0].state.elements.get(instance).is_some());
+    modify(&mut cluster, instance, vec![begin("bill")], &[]);
+    complete_jobs(&mut cluster, &["bill", "ship"]);
+    cluster.check_empty();
 }

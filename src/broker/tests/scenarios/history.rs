@@ -14,7 +14,7 @@ pub struct History {
     open: BTreeMap<Key, Key>,
     /// Every key that was introduced.
     keys: BTreeSet<Key>,
-    /// The tokens that wait at the parallel gateways of each scope.
+    /// The tokens that Camunda counts on the flows of each scope, without those at inclusive gateways.
     pub tokens: BTreeMap<Key, usize>,
     /// How often each element completed (true) or was terminated, without multi-instance bodies.
     pub ended: BTreeMap<(String, bool), usize>,
@@ -31,7 +31,7 @@ impl History {
                 assert_eq!(self.elements[&scope.key].0, "ELEMENT_ACTIVATED", "the scope of a flow");
                 let process = &scope.definition.process;
                 let target = process.element(process.flow(*flow).target);
-                if matches!(target.kind, ElementKind::ParallelGateway) {
+                if !matches!(target.kind, ElementKind::InclusiveGateway(_)) {
                     *self.tokens.entry(scope.key).or_default() += 1;
                 }
             }
@@ -66,10 +66,8 @@ impl History {
         assert!(self.keys.insert(element.key), "the key of {id} is used twice");
         if let Some(parent) = parent {
             assert_eq!(self.elements[&parent].0, "ELEMENT_ACTIVATED", "the parent of {id}");
-            if matches!(element.element().kind, ElementKind::ParallelGateway) {
-                let tokens = self.tokens.entry(parent).or_default();
-                *tokens = tokens.saturating_sub(element.element().incoming.len());
-            }
+            let tokens = self.tokens.entry(parent).or_default();
+            *tokens = tokens.saturating_sub(tokens_taken(element));
         }
         self.elements.insert(element.key, ("ELEMENT_ACTIVATING", parent));
     }
@@ -110,6 +108,21 @@ impl History {
         if ends {
             self.open.remove(&key);
         }
+    }
+}
+
+/// The tokens that Camunda subtracts when an element is activated, by a flow or by a modification.
+fn tokens_taken(instance: &ElementRef) -> usize {
+    let process = &instance.definition.process;
+    let element = instance.element();
+    let follows_event_gateway = element.incoming.iter().any(|flow| {
+        matches!(process.element(process.flow(*flow).source).kind, ElementKind::EventBasedGateway)
+    });
+    match element.kind {
+        ElementKind::ParallelGateway => element.incoming.len(),
+        ElementKind::InclusiveGateway(_) => 0,
+        _ if follows_event_gateway => 0,
+        _ => element.incoming.len().min(1),
     }
 }
 

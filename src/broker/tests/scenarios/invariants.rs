@@ -31,6 +31,10 @@ pub fn nothing_is_left(view: &View) {
 }
 
 /// Every element instance waits for something that can be named.
+///
+/// A scope without children has nothing that could reach a join, so it must end. Camunda has one
+/// exception: it keeps the scope while it counts a token at a parallel join. That happens if another
+/// branch ended elsewhere or was terminated, or if a modification left more tokens than it activated.
 pub fn everything_waits(view: &View, history: &History) {
     let parents: BTreeSet<Key> = view.elements.values().filter_map(parent).collect();
     for element in view.elements.values().filter(|it| !parents.contains(&it.key)) {

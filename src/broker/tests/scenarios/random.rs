@@ -9,6 +9,7 @@ use super::elements::DECISIONS;
 use super::generator;
 use super::view::View;
 use super::world::World;
+use beegate_bpmn::Element;
 use beegate_engine::{ElementRef, Incident};
 use beegate_model::{CommandKind, Key};
 
@@ -71,9 +72,9 @@ fn operate(
 ) -> Option<()> {
     let instance = element.process_instance;
     let process = &element.definition.process;
-    // An activated gateway consumes no tokens, which `History` could not detect.
-    let targets = process.elements.iter().filter(|it| !it.bpmn_element_type().ends_with("GATEWAY"));
-    let target = &targets.choose(random)?.id;
+    let is_join = |it: &&Element| it.incoming.len() > 1;
+    let join = process.elements.iter().filter(is_join).choose(random).filter(|_| random.random());
+    let target = &join.or_else(|| process.elements.iter().choose(random))?.id;
     let instructions = match random.random_range(0..8) {
         0 => json!({"terminateInstructions": [{"elementInstanceKey": element.key.0}]}),
         1 => json!({"activateInstructions": [{"elementId": target, "ancestorScopeKey": -1}]}),
@@ -131,6 +132,10 @@ fn run(seed: u64) {
             _ => drop(operate(&mut world, &view, element, random)),
         }
     }
+    // A token that is left at a join shows only when all other work is done.
+    if random.random() {
+        finish_work(&mut world, random);
+    }
     // It may have ended with the last command, or be ending already.
     world.call(CommandKind::CancelProcessInstance, instance, json!({})).ok();
     loop {
@@ -142,6 +147,16 @@ fn run(seed: u64) {
         } else {
             // Only canceling listeners are left.
             assert!(work(&mut world, &view, random), "the canceled instance does not end");
+        }
+    }
+}
+
+/// Does what the model expects, for as long as there is such a thing.
+fn finish_work(world: &mut World, random: &mut StdRng) {
+    for _ in 0..STEPS {
+        let view = world.check();
+        if view.elements.is_empty() || !work(world, &view, random) {
+            return;
         }
     }
 }
