@@ -170,7 +170,12 @@ pub fn completed(tx: &mut Transaction<'_>, context: &Context) {
     }
     let caller = tx.state.elements.get(key).and_then(|process| process.caller);
     if let Some(caller) = caller {
-        tx.push(Step::CompleteWith { key: caller, variables: scope::visible(tx.state, key) });
+        tx.push(if tx.state.is_ending(caller) {
+            // It was interrupted just now, and waits for this instance to end.
+            Step::CheckScope { key: caller }
+        } else {
+            Step::CompleteWith { key: caller, variables: scope::visible(tx.state, key) }
+        });
     }
     remove(tx, key, Event::ElementCompleted { key });
 }
