@@ -56,12 +56,13 @@ pub fn has_started(tx: &Transaction<'_>, context: &Context) -> bool {
 pub fn completed(tx: &mut Transaction<'_>, key: Key, event: ListenerEvent, variables: Entries) {
     let Some(instance) = tx.state.elements.get(key) else { return };
     let phase = instance.phase;
-    let outside = instance.scope;
+    let outside = instance.scope.map_or(key, |scope| tx.state.flow_scope(scope));
     tx.emit(Event::ListenerDone { key });
     match event {
         ListenerEvent::Start | ListenerEvent::BeforeAll => scope::set_local(tx, key, variables),
+        // Unlike the results of output mappings, they go no further than the enclosing scope.
         ListenerEvent::End | ListenerEvent::Cancel | ListenerEvent::Task(_) => {
-            scope::propagate_from(tx, key, outside.unwrap_or(key), variables)
+            scope::set_local_from(tx, key, outside, variables)
         }
     }
     match phase {

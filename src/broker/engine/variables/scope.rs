@@ -93,7 +93,12 @@ pub fn update(tx: &mut Transaction<'_>, scope: Key, update: VariableUpdate, entr
 
 /// Sets local variables of a scope.
 pub fn set_local(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
-    let affected = set(tx, scope, scope, entries);
+    set_local_from(tx, scope, scope, entries);
+}
+
+/// Like [`set_local`], for variables that the element instance `by` passes to a scope.
+pub fn set_local_from(tx: &mut Transaction<'_>, by: Key, scope: Key, entries: Entries) {
+    let affected = set(tx, by, scope, entries);
     condition::check(tx, affected);
 }
 
