@@ -4,16 +4,16 @@ use serde_json::json;
 
 use super::compensation::{ALL, undoable};
 use super::conditions::on;
-use super::harness::{Cluster, creation, done, rejected};
+use super::harness::{Cluster, done, rejected};
 use super::models::{
     associations_last, boundary, element, end, event_sub_process, flows, for_each, gateway,
     message, on_message, on_timer, process_with, repeated, start, sub_process, task, throw,
 };
 use crate::Response;
+use crate::state::Entry;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::{
-    MappingInstruction, ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
-    ProcessInstanceRecord, StartInstruction, UserTaskRecord,
+    MappingInstruction, ProcessInstanceMigrationRecord, ProcessInstanceRecord, UserTaskRecord,
 };
 
 fn migrate(cluster: &mut Cluster, instance: Key, target: i64, plan: &[(&str, &str)]) -> Response {
@@ -317,20 +317,17 @@ fn an_instance_is_not_migrated_before_its_start_instructions_are_applied() {
     let body = [listener, &start("s"), &task("a", "a"), &task("b", "b"), &flows("s>a>b")].concat();
     deploy(&mut cluster, "p", &body);
     let target = deploy(&mut cluster, "q", &body);
-    let record = ProcessInstanceCreationRecord {
-        start_instructions: vec![StartInstruction { element_id: "b".to_owned() }],
-        ..creation("p", json!({}))
-    };
-    let created = cluster.call(1, CommandKind::CreateProcessInstance, Key::NONE, &record);
-    let instance = Key(done::<ProcessInstanceCreationRecord>(&created).1.process_instance_key);
+    let instance = cluster.create(1, "p", json!({}));
+    // Only the data of earlier releases has start instructions that wait for a listener.
+    let elements = &mut cluster.engines[0].state.elements;
+    let waiting = elements.get(instance).expect("the instance").clone();
+    let starts = Vec::from_iter(waiting.definition.process.find("b"));
+    elements.update(instance, |it| it.entry = Entry::Elements(starts));
     let refused = migrate(&mut cluster, instance, target, &[("b", "b")]);
     let (kind, reason) = rejected(&refused);
     assert_eq!(kind, RejectionType::InvalidState);
     assert!(reason.contains("its start instructions have not been applied"), "{reason}");
-    let (job, _) = cluster.take(1, "before");
-    cluster.complete(job, json!({}));
-    done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, instance, target, &[("b", "b")]));
 
-    let plain = cluster.create(1, "p", json!({}));
-    done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, plain, target, &[("b", "b")]));
+    cluster.engines[0].state.elements.update(instance, |it| it.entry = waiting.entry);
+    done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, instance, target, &[("b", "b")]));
 }
