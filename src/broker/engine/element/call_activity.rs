@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::context::{Context, Failure};
 use super::{expression, linked, process};
 use crate::execution::transaction::Transaction;
-use crate::state::{Definition, IncidentKind};
+use crate::state::{Definition, Entries, IncidentKind};
 use crate::variables::scope;
 use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex};
 use beegate_feel::Value;
@@ -134,6 +134,9 @@ pub fn start(
 ) {
     let variables = if call.propagate_all_parent_variables {
         scope::visible(tx.state, context.key)
+    } else if context.element().io_mapping.inputs.is_empty() {
+        // Not even the item of a multi-instance activity is passed then.
+        Entries::new()
     } else {
         tx.state.variables.local_entries(context.key)
     };
