@@ -148,7 +148,7 @@ pub fn target_scope(
             let found = state.elements.get(*key);
             found.is_some_and(|found| Level::of(found) == next && found.phase == Phase::Active)
         };
-        let mut found = state.elements.children(scope).into_iter().filter(is_next);
+        let mut found = flow_children(state, scope).filter(is_next);
         match (found.next(), found.next()) {
             (Some(only), None) => {
                 scope = only;
@@ -164,6 +164,14 @@ pub fn target_scope(
         }
     }
     Ok(Target { scope, missing })
+}
+
+/// The children of a scope, and the compensation handlers that run inside its throw events.
+fn flow_children(state: &State, scope: Key) -> impl Iterator<Item = Key> {
+    let children = state.elements.children(scope);
+    let throw_events = children.iter().filter(|child| state.flow_scope(**child) == scope);
+    let handlers = Vec::from_iter(throw_events.flat_map(|event| state.elements.children(*event)));
+    children.into_iter().chain(handlers)
 }
 
 /// Creates an element instance after setting `variables`, which are keyed by the element of their
