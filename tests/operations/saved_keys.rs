@@ -51,6 +51,19 @@ async fn a_retry_after_a_stop_or_a_kill_starts_no_second_instance() {
     assert!(!files.any(|name| name.to_string_lossy().starts_with("idempotency")));
 }
 
+/// Waits for a problem whose evidence begins with this text.
+async fn problem_with_evidence(gateway: &Process, start: &str) -> Value {
+    let is_wanted = |it: &&Value| it["evidence"].as_str().is_some_and(|it| it.starts_with(start));
+    let mut retry = harness::Retry::default();
+    loop {
+        let response = gateway.admin_json("/problems").await;
+        match response["problems"].as_array().expect("a list").iter().find(is_wanted) {
+            Some(problem) => return problem.clone(),
+            None => retry.pause("the problem").await,
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn each_unknown_outcome_is_counted_and_logged_and_doctor_reports_them() {
     const CALLS: &str = "beegate_idempotent_creations_total";
@@ -66,6 +79,10 @@ async fn each_unknown_outcome_is_counted_and_logged_and_doctor_reports_them() {
         let fields = format!(r#"command=CreateProcessInstance name="work" business_id="{id}""#);
         gateway.logged(&format!("event=outcome_unknown {fields}")).await;
     }
+    // Only the log has the business id.
+    let evidence = r#"3 so far, with retries. Example: CreateProcessInstance of "work""#;
+    assert_eq!(problem_with_evidence(&gateway, "3 so far").await["evidence"], evidence);
+
     let variables = r#"{"beegateIdempotencyKey": 1}"#.to_owned();
     let message = PublishMessageRequest { name: "paid".into(), variables, ..Default::default() };
     client.publish_message(message.clone()).await.expect("published");
@@ -75,16 +92,7 @@ async fn each_unknown_outcome_is_counted_and_logged_and_doctor_reports_them() {
     assert_eq!(gateway.metric(&format!(r#"{CALLS}{{outcome="unknown"}}"#)).await, 4);
     assert_eq!(gateway.metric(&format!(r#"{CALLS}{{outcome="refused"}}"#)).await, 1);
 
-    let mut retry = harness::Retry::default();
-    let problem = loop {
-        let mut problems = gateway.admin_json("/problems").await["problems"].take();
-        let all = problems.as_array_mut().expect("a list");
-        let is_complete = |it: &&mut Value| it["evidence"].to_string().starts_with("\"4 so far");
-        match all.iter_mut().find(is_complete) {
-            Some(problem) => break problem.take(),
-            None => retry.pause("the problem").await,
-        }
-    };
+    let problem = problem_with_evidence(&gateway, "4 so far").await;
     assert_eq!(problem["kind"], "outcome_unknown");
     assert!(problem["next_step"].to_string().contains("exporter has caught up"), "{problem}");
 }

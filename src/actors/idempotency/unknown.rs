@@ -36,9 +36,7 @@ pub(super) fn report(shared: &Shared, command: &Command, cause: &str) {
         caller = escaped(caller.as_deref().unwrap_or_default()),
         cause = escaped(cause)
     );
-    let example = match business_id.as_str() {
-        "" => format!("{kind} of {name:?}"),
-        id => format!("{kind} of {name:?}, with the business id {id:?}"),
-    };
+    // Without the business id, because users attach `doctor --report` to bug reports.
+    let example = format!("{kind} of {name:?}");
     shared.failures().record(Cause::OutcomeUnknown, "", &example, shared.clock().now());
 }
