@@ -418,7 +418,7 @@ fn a_branch_that_is_moved_within_itself_and_then_to_the_join_continues() {
 fn a_token_waits_at_its_parallel_join_after_the_other_branch_is_terminated() {
     let (mut cluster, instance) = waiting_at_join("parallel");
     let (_, job) = cluster.take(1, "bill");
-    modify(&mut cluster, instance, Vec::new(), &[Key(job.element_instance_key)]);
+    modify(&mut cluster, instance, Vec::new(), &[job.element_instance_key]);
     assert!(cluster.engines[0].state.elements.get(instance).is_some());
     modify(&mut cluster, instance, vec![begin("bill")], &[]);
     complete_jobs(&mut cluster, &["bill", "ship"]);
