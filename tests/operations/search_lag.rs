@@ -15,7 +15,8 @@ async fn a_new_instance_is_not_found_and_describe_says_why() {
     let folder = Folder::new();
     folder.write("p.bpmn", &service("p"));
     let dev = Dev::start(&["--seed", folder.path(), "--search-lag", "5m"]);
-    assert_eq!(dev.get("searches/status").await, json!({"isCurrent": false, "lagMillis": 300_000}));
+    let status = json!({"isCurrent": false, "isPaused": false, "lagMillis": 300_000});
+    assert_eq!(dev.get("searches/status").await, status);
     let key = dev.instance("p", "{}");
     let lookup = format!("GET /v2/process-instances/{key}");
     assert_eq!(response(dev.request("rest", &lookup, Value::Null)).await.0, 404);
@@ -40,6 +41,48 @@ async fn without_a_lag_only_a_pause_makes_the_searches_late() {
     let lookup = format!("GET /v2/process-instances/{}", dev.instance("p", "{}"));
     success(dev.request("admin", "POST /actuator/exporting/resume", Value::Null)).await;
     success(dev.request("rest", &lookup, Value::Null)).await;
+}
+
+#[tokio::test]
+async fn a_selection_notices_a_pause_beside_a_lag() {
+    let folder = Folder::new();
+    folder.write("p.bpmn", &service("p"));
+    let dev = Dev::start(&["--seed", folder.path(), "--search-lag", "1s"]);
+    success(dev.request("admin", "POST /actuator/exporting/pause", Value::Null)).await;
+    dev.instance("p", "{}");
+    let cancel = "instances cancel --process p --yes";
+    assert_has(&dev.fails(cancel, 2), "if exporting is paused");
+    success(dev.request("admin", "POST /actuator/exporting/resume", Value::Null)).await;
+    assert_has(&dev.ok(cancel), "1 canceled");
+}
+
+#[tokio::test]
+async fn resolve_keeps_retries_that_the_searches_do_not_show_yet() {
+    let folder = Folder::new();
+    folder.write("p.bpmn", &service("p"));
+    let dev = Dev::start(&["--seed", folder.path(), "--search-lag", "5m"]);
+    let poll = json!({"type": "p", "timeout": 600_000, "maxJobsToActivate": 1});
+    for _ in 0..2 {
+        dev.instance("p", "{}");
+        let job = dev.post("jobs/activation", poll.clone()).await["jobs"][0]["jobKey"].take();
+        let failure = format!("jobs/{}/failure", job.as_str().expect("a key"));
+        dev.post(&failure, json!({"retries": 0})).await;
+    }
+    catch_up(&dev).await;
+    let incidents = dev.json("incidents");
+    let field = |at: usize, name: &str| incidents[at][name].as_str().expect("a key");
+    let raise = format!("PATCH /v2/jobs/{}", field(0, "jobKey"));
+    success(dev.request("rest", &raise, json!({"changeset": {"retries": 5}}))).await;
+
+    // The timeout ends the wait for a recurrence, which these searches cannot show.
+    let keys = [0, 1].map(|at| field(at, "incidentKey")).join(" ");
+    dev.ok(&format!("resolve {keys} --timeout 5s"));
+    catch_up(&dev).await;
+    let retries = [0, 1].map(|at| {
+        dev.json(&format!("jobs --instance {}", field(at, "processInstanceKey")))[0]["retries"]
+            .take()
+    });
+    assert_eq!(retries, [5, 1]);
 }
 
 #[test]

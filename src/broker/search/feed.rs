@@ -149,8 +149,11 @@ impl Feed {
 
     /// Whether searches lag, and by how much at least.
     pub fn status(&self) -> SearchStatus {
-        let lag_millis = self.lag.duration.as_millis() as u64;
-        SearchStatus { is_current: self.is_current(&self.held.lock()), lag_millis }
+        SearchStatus {
+            is_current: self.is_current(&self.held.lock()),
+            is_paused: self.lag.exporting.is_paused(),
+            lag_millis: self.lag.duration.as_millis() as u64,
+        }
     }
 
     fn is_current(&self, held: &Held) -> bool {

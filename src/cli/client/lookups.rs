@@ -139,10 +139,14 @@ impl Client {
         let delay = EXPORT_DELAY.max(stated.unwrap_or_default() + 2 * RETRY_DELAY);
         warn(format!("waiting {delay:?} for the searches to show the latest changes"));
         tokio::time::sleep(delay.saturating_sub(self.began.elapsed())).await;
-        // Without a lag, only a pause or its backlog keeps an embedded broker's searches behind.
-        if stated.is_some() && self.embedded_lag().await == Some(Duration::ZERO) {
-            let cause = "the searches are still behind; if exporting is paused, resume it first";
-            return Err(CallError::Failed(cause.to_owned()));
+        if stated.is_some() {
+            let status: SearchStatus = self.get("searches/status").await?;
+            // Without a lag, only the backlog of a pause keeps the searches behind.
+            if status.is_paused || (status.lag_millis == 0 && !status.is_current) {
+                let cause =
+                    "the searches are still behind; if exporting is paused, resume it first";
+                return Err(CallError::Failed(cause.to_owned()));
+            }
         }
         Ok(())
     }

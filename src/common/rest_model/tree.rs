@@ -36,7 +36,9 @@ pub struct ClockStatus {
 pub struct SearchStatus {
     /// Whether a search shows every command that was acknowledged before it.
     pub is_current: bool,
-    /// `broker.search_lag`. While exporting is paused, changes wait longer.
+    /// Whether exporting is paused, so that no further change appears.
+    pub is_paused: bool,
+    /// `broker.search_lag`.
     pub lag_millis: u64,
 }
 
