@@ -1,8 +1,8 @@
 //! The commands that inspect, drive and repair instances.
 
 use harness::models::{
-    call_activity, flows, for_each, io, on_message, process_with, repeated, start, start_message,
-    task, triggered_start, with_name,
+    call_activity, end, flows, for_each, io, on_message, process_with, repeated, start,
+    start_message, task, triggered_start, with_name,
 };
 use serde_json::json;
 
@@ -238,6 +238,30 @@ async fn a_rerun_has_the_message_before_its_mapping_and_takes_no_other_start() {
     assert_eq!(plan["variables"], r#"{"order":{"id":7}}"#);
     assert_has(&dev.fails(&format!("instances rerun {key}"), 2), "began at the event `ordered`");
     assert_eq!(dev.json("instances").as_array().map(Vec::len), Some(1));
+}
+
+#[test]
+fn a_rerun_takes_the_plain_start_only_if_that_does_the_same() {
+    let mapping = io(&[], &[("=n", "m")]);
+    let mapped = format!("<bpmn:extensionElements>{mapping}</bpmn:extensionElements>");
+    let model = |of_message: &str, of_plain: &str, target: &str| {
+        let body = [
+            triggered_start("ordered", &format!("{of_message}{}", on_message("placed"))),
+            triggered_start("s", of_plain),
+            end("a"),
+            end("b"),
+            flows(&format!("ordered>a, s>{target}")),
+        ];
+        process_with("order", &body.concat(), &start_message("placed"))
+    };
+    let (dev, folder) = Dev::with(&[("a.bpmn", model("", "", "a"))]);
+    dev.ok(r#"publish placed --variables {"n":7}"#);
+    let rerun = format!("instances rerun {}", dev.first("instances", "processInstanceKey"));
+    assert_eq!(dev.json(&rerun)["variables"], json!({"n": 7}));
+    for other in [model("", "", "b"), model(&mapped, "", "a"), model("", &mapped, "a")] {
+        dev.ok(&format!("deploy {}", folder.write("a.bpmn", &other)));
+        assert_has(&dev.fails(&rerun, 2), "began at the event `ordered`");
+    }
 }
 
 #[tokio::test]

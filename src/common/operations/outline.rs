@@ -99,6 +99,8 @@ pub struct Element {
     pub is_sequential: bool,
     /// Whether it is a user task that the engine manages, instead of a job.
     pub is_native_task: bool,
+    /// Whether it has output mappings or execution listeners.
+    pub has_effects: bool,
     pub input_element: Option<String>,
     pub job_type: Option<String>,
     /// JSON.
@@ -306,10 +308,14 @@ fn element(node: Node<'_, '_>, named: &Named<'_, '_>) -> Element {
         host: if is_handler { scope.parent().map(id) } else { attribute(node, "attachedToRef") },
         event: definition.map(|definition| name(definition).replace("EventDefinition", "")),
         trigger: definition.and_then(|definition| trigger(definition, named)).unwrap_or_default(),
-        interrupts: !matches!(interrupts, Some("false" | "0")),
+        interrupts: matches!(interrupts, None | Some("true")),
         is_multi_instance: repeat.is_some(),
         is_sequential: repeat.is_some_and(|repeat| is_true(repeat, "isSequential")),
         is_native_task: below(node, "extensionElements/userTask").next().is_some(),
+        has_effects: below(node, "extensionElements/ioMapping/output")
+            .chain(below(node, "extensionElements/executionListeners/executionListener"))
+            .next()
+            .is_some(),
         input_element: items.and_then(|items| attribute(items, "inputElement")),
         job_type: below(node, "extensionElements/taskDefinition")
             .find_map(|task| attribute(task, "type")),
@@ -344,8 +350,9 @@ fn attribute(node: Node<'_, '_>, name: &str) -> Option<String> {
     node.attribute(name).filter(|value| !value.is_empty()).map(str::to_owned)
 }
 
+/// Unlike XML Schema, Camunda takes `1` for false.
 fn is_true(node: Node<'_, '_>, attribute: &str) -> bool {
-    matches!(node.attribute(attribute), Some("true" | "1"))
+    node.attribute(attribute) == Some("true")
 }
 
 fn name<'a>(node: Node<'a, '_>) -> &'a str {
@@ -359,6 +366,21 @@ fn id(node: Node<'_, '_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Camunda's model library reads them with Java's `Boolean.parseBoolean`.
+    #[test]
+    fn only_the_word_true_is_true() {
+        for (value, expected) in [("true", true), ("false", false), ("1", false), ("0", false)] {
+            let outline = Outline::parse(&format!(
+                "<definitions><process id='p' isExecutable='true'>
+                    <task id='a'><multiInstanceLoopCharacteristics isSequential='{value}'/></task>
+                    <boundaryEvent id='b' cancelActivity='{value}'/>
+                </process></definitions>"
+            ));
+            let [task, event] = &outline.processes[0].elements[..] else { panic!("{outline:?}") };
+            assert_eq!((task.is_sequential, event.interrupts), (expected, expected), "{value}");
+        }
+    }
 
     #[test]
     fn a_model_beyond_the_limits_is_not_read() {

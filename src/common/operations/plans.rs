@@ -284,15 +284,32 @@ pub async fn other_start<R: Rest>(
     let is_triggered =
         |it: &outline::Element| it.kind == "startEvent" && it.scope == *id && it.event.is_some();
     let new = rest.process(newest, id).await?;
-    if !new.is_some_and(|process| process.elements.iter().any(is_triggered)) {
+    let Some(new) = new.filter(|process| process.elements.iter().any(is_triggered)) else {
         return Ok(None);
-    }
+    };
     let start = json!({"processInstanceKey": instance.process_instance_key, "type": "START_EVENT"});
     let Some(start) = rest.first::<Element>(start).await? else { return Ok(None) };
     let old = rest.process(start.process_definition_key, id).await?;
     let was_triggered =
         old.is_some_and(|it| it.element(&start.element_id).is_some_and(is_triggered));
-    Ok(was_triggered.then_some(start.element_id))
+    let differs = was_triggered && !is_like_plain_start(&new, &start.element_id);
+    Ok(differs.then_some(start.element_id))
+}
+
+/// Whether the plain start event does the same as the start event with this id.
+fn is_like_plain_start(process: &Process, id: &str) -> bool {
+    let is_plain = |it: &&outline::Element| {
+        it.kind == "startEvent" && it.scope == process.id && it.event.is_none()
+    };
+    let Some((event, plain)) = process.element(id).zip(process.elements.iter().find(is_plain))
+    else {
+        return false;
+    };
+    let next = |start: &outline::Element| {
+        let outgoing = process.flows().filter(|[_, source, _]| source.id == start.id);
+        BTreeSet::from_iter(outgoing.map(|[.., target]| &target.id))
+    };
+    event.id == plain.id || (!event.has_effects && !plain.has_effects && next(event) == next(plain))
 }
 
 /// Turns the current variables into those of the creation. Returns the names for which that fails.
