@@ -97,6 +97,18 @@ charge   1          pay
 }
 
 #[test]
+fn an_instance_counts_once_although_only_one_of_its_tokens_has_an_incident() {
+    let dev = broker(&[]);
+    deploy(&dev, &tasks(&["a", "b"]));
+    dev.ok(&format!("instances move {} --to a", start_at(&dev, "a")));
+    dev.ok("jobs a --max 1 --fail no");
+    start_at(&dev, "b");
+    deploy(&dev, &tasks(&["a", "b", "c"]));
+    let report = dev.json("instances migrate --process p --yes");
+    assert_eq!(report["plan"]["versions"][0]["elements"][0]["instances"], 1);
+}
+
+#[test]
 fn another_type_or_scope_is_known_before_anything_moves() {
     let dev = broker(&[]);
     deploy(&dev, &tasks(&["kept", "sign", "pack"]));

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::output::{counted, table};
 use beegate_operations::outline::Process;
 use beegate_operations::plans::map_elements;
-use beegate_rest_model::items::{Definition, ElementCounts};
+use beegate_rest_model::items::Definition;
 use beegate_rest_model::plans::{Migration, TypeChange};
 use beegate_rest_model::{Key, object};
 
@@ -43,18 +43,11 @@ impl VersionPlan {
     pub(super) fn new(
         version: i32,
         keys: Vec<Key>,
-        counts: &[ElementCounts],
+        occupied: BTreeMap<String, usize>,
         models @ [old, _]: [&Process; 2],
         renamed: &BTreeMap<String, String>,
         target: &Definition,
     ) -> Self {
-        let mut occupied = BTreeMap::new();
-        // The statistics also count the process itself, and the inner instances of ad-hoc ones.
-        for counts in counts.iter().filter(|counts| old.element(&counts.element_id).is_some()) {
-            // An instance is in both numbers if only some of its tokens there have an incident.
-            let instances = keys.len().min((counts.active + counts.incidents) as usize);
-            occupied.extend((instances > 0).then(|| (counts.element_id.clone(), instances)));
-        }
         let active = BTreeSet::from_iter(occupied.keys().cloned());
 
         // A broker refuses a mapping from an id that only another version has.
@@ -80,7 +73,7 @@ impl VersionPlan {
             let target = found.clone().ok();
             elements.push(Occupied {
                 element_id: id,
-                instances,
+                instances: instances.min(keys.len()),
                 target,
                 obstacle: found.err(),
                 candidates,

@@ -16,7 +16,7 @@ use crate::output::counted;
 use beegate_operations::outline::Process;
 use beegate_operations::{ITEMS_MAX, Rest as _, plans};
 use beegate_rest_model::Key;
-use beegate_rest_model::items::{Definition, ElementCounts, Instance, Items, State};
+use beegate_rest_model::items::{Definition, ElementCounts, Instance, Item as _, Items, State};
 use beegate_rest_model::plans::MigrationOptions;
 
 pub(super) const MIGRATE: Verb = Verb { name: "migrate", doing: "migrating", done: "migrated" };
@@ -126,14 +126,46 @@ async fn plan<'a>(
     for ((version, definition), keys) in by_version {
         let old = model(selection, definition).await?;
         unused.retain(|id| old.element(id).is_none());
-        let path = format!("process-definitions/{definition}/statistics/element-instances");
-        let active = json!({"filter": {"state": "ACTIVE"}});
-        let counts: Items<ElementCounts> = selection.client.post(&path, active).await?;
+        let occupied = occupied(selection.client, definition, &old).await?;
         let models = [&old, &new];
-        plan.versions.push(VersionPlan::new(version, keys, &counts.items, models, renamed, target));
+        plan.versions.push(VersionPlan::new(version, keys, occupied, models, renamed, target));
     }
     refuse_unknown(selection, unused).await?;
     Ok(plan)
+}
+
+/// The active elements of a version, each with the number of its active process instances.
+async fn occupied(
+    client: &Client,
+    definition: Key,
+    model: &Process,
+) -> Result<BTreeMap<String, usize>, CallError> {
+    let path = format!("process-definitions/{definition}/statistics/element-instances");
+    let counts: Items<ElementCounts> =
+        client.post(&path, json!({"filter": {"state": "ACTIVE"}})).await?;
+    let mut occupied = BTreeMap::new();
+    for ElementCounts { element_id, active, incidents } in counts.items {
+        let mut instances = (active + incidents) as usize;
+        // The statistics also count the process itself, and the inner instances of ad-hoc ones.
+        if instances == 0 || model.element(&element_id).is_none() {
+            continue;
+        }
+        // An instance is in both numbers if only some of its tokens there have an incident.
+        if active > 0 && incidents > 0 {
+            let filter = json!({
+                "processDefinitionKey": definition,
+                "state": "ACTIVE",
+                "elementId": element_id,
+                "elementInstanceState": "ACTIVE",
+            });
+            let found = client.search::<Instance>(filter, Instance::ORDER, 1).await?;
+            if !found.is_capped {
+                instances = found.total_items;
+            }
+        }
+        occupied.insert(element_id, instances);
+    }
+    Ok(occupied)
 }
 
 async fn model(selection: &Selection<'_>, definition: Key) -> Result<Process, CallError> {
