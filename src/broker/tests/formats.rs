@@ -10,7 +10,7 @@
 //! `released/format-6`, with two instances whose last branch was moved past a parallel join: one in the
 //! snapshot, and one in the events.
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 use super::batches::found;
 use super::migration::unpack_folder;
