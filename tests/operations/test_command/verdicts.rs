@@ -2,11 +2,11 @@
 
 use harness::models::{
     boundary, call_activity, catch, choice, end, flows, io, mapped_task, message, on_message,
-    on_timer, process, process_with, start, task, triggered_start, when,
+    on_timer, process, process_with, start, task, triggered_start, user_task, when,
 };
 use serde_json::{Value, json};
 
-use super::{assertion, cases, create, report, test_in};
+use super::{assertion, cases, create, has_result, report, test_in};
 use crate::dev_process::{Dev, Folder, assert_has, one_step, service};
 use crate::process::run;
 
@@ -71,6 +71,37 @@ fn a_rejected_process_fails_only_the_cases_that_call_it() {
         ("skips", vec![skipping, is("IS_COMPLETED")]),
     ];
     assert_eq!(failing_cases(&folder, &all), ["calls"]);
+}
+
+#[test]
+fn a_case_handles_the_listeners_that_its_changes_of_a_task_wait_for() {
+    let folder = Folder::new();
+    let listeners = r#"<zeebe:taskListeners>
+        <zeebe:taskListener eventType="updating" type="vet"/>
+        <zeebe:taskListener eventType="completing" type="vet"/></zeebe:taskListeners>"#;
+    folder.write("p.bpmn", &one_step("p", &user_task("step", listeners)));
+    let selector = json!({"elementId": "step"});
+    let complete = json!({"type": "COMPLETE_USER_TASK", "userTaskSelector": selector});
+    let update = json!({
+        "type": "UPDATE_VARIABLES", "processInstanceSelector": {"processDefinitionId": "p"},
+        "elementSelector": selector, "variables": {"result": 1},
+    });
+    let mock = json!({"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": "vet"});
+    let vet = |denied: bool| {
+        let kind = "COMPLETE_JOB_USER_TASK_LISTENER";
+        json!({"type": kind, "jobSelector": selector, "denied": denied})
+    };
+    let is = |state: &str| assertion("PROCESS_INSTANCE", json!({"state": state}));
+    let behavior = json!({"type": "CONDITIONAL_BEHAVIOR", "conditions": [is("IS_ACTIVE")], "actions": [vet(false)]});
+    let all = [
+        ("nobody", vec![create("p"), complete.clone(), is("IS_ACTIVE")]),
+        ("mock", vec![mock.clone(), create("p"), complete.clone(), is("IS_COMPLETED")]),
+        ("behavior", vec![behavior, create("p"), complete.clone(), is("IS_COMPLETED")]),
+        ("step", vec![create("p"), complete.clone(), vet(false), is("IS_COMPLETED")]),
+        ("update", vec![mock, create("p"), update, has_result(1)]),
+        ("denied", vec![create("p"), complete, vet(true), is("IS_ACTIVE")]),
+    ];
+    assert_eq!(failing_cases(&folder, &all), ["nobody", "denied"]);
 }
 
 #[test]

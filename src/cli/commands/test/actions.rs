@@ -11,6 +11,7 @@ use super::failure::Failure;
 use super::instruction::{
     Action, AdHocCompletion, Creation, IncidentSelector, ListenerCompletion, Message, Variables,
 };
+use super::listeners::Delayed;
 use super::project::ModelFile;
 use super::{mocks, select};
 use crate::commands::deploy;
@@ -42,6 +43,7 @@ pub(super) struct Driver<'a> {
     now: i64,
     /// The mocked workers by job type.
     workers: BTreeMap<&'a str, Work<'a>>,
+    pub(super) delayed: Delayed<'a>,
 }
 
 impl<'a> Driver<'a> {
@@ -52,7 +54,7 @@ impl<'a> Driver<'a> {
     ) -> Result<Self, CallError> {
         let now = Timestamp::now().as_millisecond();
         broker.pin_clock(now).await?;
-        Ok(Self { broker, models, now, workers: BTreeMap::new() })
+        Ok(Self { broker, models, now, workers: BTreeMap::new(), delayed: Delayed::default() })
     }
 
     pub(super) const fn now(&self) -> i64 {
@@ -97,7 +99,9 @@ impl<'a> Driver<'a> {
                     variables.clone()
                 };
                 let path = format!("user-tasks/{}/completion", task.user_task_key);
-                self.post(&path, object! {"variables": variables}).await
+                let request = object! {"variables": variables};
+                let command = async move { broker.client.send(Method::POST, &path, request).await };
+                self.delayed.start(broker, task.element_instance_key, command).await
             }
             Action::CorrelateMessage(message) => {
                 self.post("messages/correlation", body(message)).await
@@ -164,7 +168,8 @@ impl<'a> Driver<'a> {
                     select::scope(broker, process_instance_selector, element, state).await?;
                 let path = format!("element-instances/{scope}/variables");
                 let request = object! {"variables": variables, "local": local};
-                Ok(broker.client.send(Method::PUT, &path, request).await?)
+                let command = async move { broker.client.send(Method::PUT, &path, request).await };
+                self.delayed.start(broker, scope, command).await
             }
         }
     }

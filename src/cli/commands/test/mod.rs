@@ -17,6 +17,7 @@ mod exclusions;
 mod failure;
 mod html;
 mod instruction;
+mod listeners;
 mod markup;
 mod mocks;
 mod observer;

@@ -22,10 +22,10 @@ const INCIDENT_WAIT: Duration = Duration::from_secs(1);
 const ROUNDS_MAX: usize = 1000;
 
 /// A case in progress.
-pub(super) struct Runner<'a> {
+pub(super) struct Runner<'a, 'w> {
     broker: &'a Broker,
     driver: Driver<'a>,
-    workers: Option<&'a mut Workers>,
+    workers: Option<&'w mut Workers>,
     behaviors: Vec<Registered<'a>>,
     /// When the engine's next timer is due, in milliseconds since the epoch.
     next_due: Option<i64>,
@@ -41,11 +41,11 @@ struct Registered<'a> {
     is_armed: bool,
 }
 
-impl<'a> Runner<'a> {
+impl<'a, 'w> Runner<'a, 'w> {
     pub(super) const fn new(
         broker: &'a Broker,
         driver: Driver<'a>,
-        workers: Option<&'a mut Workers>,
+        workers: Option<&'w mut Workers>,
     ) -> Self {
         Self { broker, driver, workers, behaviors: Vec::new(), next_due: None }
     }
@@ -57,10 +57,11 @@ impl<'a> Runner<'a> {
         for (index, step) in steps.iter().enumerate() {
             self.step(index, step).await.map_err(|failure| (index, failure))?;
         }
-        match self.workers.as_mut().and_then(|workers| workers.abandoned.take()) {
-            Some(reason) => Err((steps.len().saturating_sub(1), Failure::Error(reason))),
-            None => Ok(()),
-        }
+        let ending = match self.workers.as_mut().and_then(|workers| workers.abandoned.take()) {
+            Some(reason) => Err(Failure::Error(reason)),
+            None => self.driver.delayed.finish(self.broker).await,
+        };
+        ending.map_err(|failure| (steps.len().saturating_sub(1), failure))
     }
 
     /// The warning about a step, once all have run.
@@ -147,6 +148,7 @@ impl<'a> Runner<'a> {
                 return Err(Failure::Endless(reason.to_owned()));
             }
             self.next_due = engine.next_due_milli;
+            self.driver.delayed.receive(self.broker).await?;
             if self.driver.run_workers().await? == 0 && !self.run_behavior().await? {
                 return Ok(());
             }
