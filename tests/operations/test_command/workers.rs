@@ -161,6 +161,18 @@ fn a_job_that_is_kept_or_backs_off_fails_no_step() {
 }
 
 #[test]
+fn a_denial_waits_for_the_retries_that_have_no_backoff() {
+    let folder = project();
+    let healthy = assertion("PROCESS_INSTANCE", json!({"hasActiveIncidents": false}));
+    folder.write("a.json", &case("denial", &[create("p"), healthy]));
+    let worker = PRELUDE.to_owned()
+        + r#"poll; post "$key/failure" '{"retries": 1}'; sleep 1
+        poll; post "$key/failure" '{"retries": 0}'; sleep 600"#;
+    let (_, out, _) = run(&mut test_in(folder.path(), &["--worker", &worker]));
+    assert_has(&out, &["FAIL  denial", "it has one at `step`"]);
+}
+
+#[test]
 fn a_denial_waits_for_an_open_job_and_a_failure_says_why_no_worker_acts() {
     let folder = project();
     let end = json!({"elementSelectors": [{"elementId": "end"}], "state": "IS_NOT_ACTIVATED"});

@@ -18,6 +18,7 @@ use crate::output::warn;
 use beegate_operations::{Rest as _, waits};
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Instance, Job, Subscription};
+use beegate_rest_model::tree::{Tree, WaitKind};
 use beegate_rest_model::workers::Report;
 use beegate_runtime::clock::whole_millis;
 use beegate_runtime::os::Shell;
@@ -111,7 +112,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Waits until the engine is idle, and the workers have ended, failed or kept their jobs.
+    /// Waits until the engine is idle, and the workers have ended, put off or kept their jobs.
     /// Otherwise an assertion that denies something would pass before they have acted.
     pub(super) async fn idle(&mut self, broker: &Broker) -> Result<Idle, CallError> {
         let started = Instant::now();
@@ -126,9 +127,12 @@ impl Workers {
             let mut jobs: Vec<Job> = broker.client.all(json!({})).await?;
             let count = jobs.len();
             jobs.retain(|job| {
-                let is_open = select::OPEN.contains(&&*job.state) && job.state != "FAILED";
+                let has_attempts = job.state != "FAILED" || job.retries > 0;
+                let is_open = select::OPEN.contains(&&*job.state) && has_attempts;
                 is_open && types.contains(&job.r#type) && !self.kept.contains(&job.job_key)
             });
+            let backing_off = backing_off(broker, &jobs).await?;
+            jobs.retain(|job| !backing_off.contains(&job.job_key));
             if let Some((ending, job)) = ending.zip(jobs.first()) {
                 let job_type = &job.r#type;
                 self.abandoned = Some(format!("a job of type '{job_type}' is open, but {ending}"));
@@ -219,6 +223,21 @@ impl Workers {
         let url = format!("{admin}/{path}");
         broker.client.http().await?.json(method, &url, self.authorization.clone(), None).await
     }
+}
+
+/// Which of these jobs have failed, and return only when the clock moves. A search does not show that.
+async fn backing_off(broker: &Broker, jobs: &[Job]) -> Result<BTreeSet<Key>, CallError> {
+    let failed = jobs.iter().filter(|job| job.state == "FAILED");
+    let mut keys = BTreeSet::new();
+    for instance in BTreeSet::from_iter(failed.map(|job| job.process_instance_key)) {
+        let tree: Tree = broker.client.get(&format!("process-instances/{instance}/tree")).await?;
+        for wait in tree.items.into_iter().flat_map(|node| node.waits) {
+            if let WaitKind::Job { job_key, retry_at: Some(_), .. } = wait.kind {
+                keys.insert(job_key);
+            }
+        }
+    }
+    Ok(keys)
 }
 
 /// The types of the jobs that an action may handle.
