@@ -132,7 +132,7 @@ pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, ModelErr
 pub(crate) enum Ignored {
     /// Those in a `.gitignore`.
     ByProject,
-    /// Also the user's own, in `.git/info/exclude` and in Git's global file.
+    /// Also the user's own, in `.git/info/exclude` and in Git's global file, unless Git tracks it.
     ByAnybody,
 }
 
@@ -154,9 +154,23 @@ pub(crate) fn find_sources(
             // A rule from above must not hide all of a folder that was named.
             sources.build().flatten().any(|entry| is_file(&entry)).then_some(sources)
         };
-        let has_own_rules = is_in_git && ignored == Ignored::ByAnybody;
-        let with_own_rules = if has_own_rules { sources(true) } else { None };
-        with_own_rules.or_else(|| sources(false)).unwrap_or_else(|| walker(root))
+        let mut walk = sources(false).unwrap_or_else(|| walker(root));
+        // Only Git knows what it tracks. Without its answer, the user's own rules hide nothing.
+        if is_in_git
+            && ignored == Ignored::ByAnybody
+            && let Some(tracked) = super::tracked_files(root)
+            && let Some(with_own_rules) = sources(true)
+        {
+            let visible = with_own_rules.build().flatten().map(DirEntry::into_path);
+            let mut kept = BTreeSet::from_iter(visible);
+            for file in tracked.iter().filter(|file| is_of_kind(file)) {
+                kept.extend(file.ancestors().map(Path::to_owned));
+            }
+            walk.filter_entry(move |entry| {
+                kept.contains(entry.path()) && !is_skipped(entry.path(), entry.depth())
+            });
+        }
+        walk
     })
 }
 

@@ -218,9 +218,17 @@ fn a_path_outside_the_working_directory_can_be_excluded() {
 }
 
 #[test]
-fn a_users_own_rules_for_git_hide_models_but_no_cases() {
+fn a_users_own_rules_for_git_hide_untracked_models_but_no_cases() {
     for rules in [".git/info/exclude", ".home/.config/git/ignore"] {
         let folder = modules();
+        let git = |arguments: &[&str]| {
+            let mut git = std::process::Command::new("git");
+            git.env_clear().env("PATH", std::env::var_os("PATH").expect("a PATH"));
+            let (code, _, err) = run(git.current_dir(folder.path()).args(arguments));
+            assert_eq!(code, 0, "{err}");
+        };
+        std::fs::remove_file(format!("{}/.git/HEAD", folder.path())).expect("removed");
+        git(&["init"]);
         folder.write(rules, "bin/\nmine.json");
         folder.write("shop/bin/p.bpmn", &script("p", "99"));
         folder.write("shop/test/mine.json", &case("mine", &[create("p"), has_result(10)]));
@@ -230,6 +238,16 @@ fn a_users_own_rules_for_git_hide_models_but_no_cases() {
         };
         assert_has(&run_in_shop(&["--strict"]).1, &["2 passed, 0 failed"]);
         assert_eq!(run_in_shop(&[".", "bin"]).0, 2, "{rules}");
+
+        // A tracked model counts, but the untracked one beside it still does not.
+        folder.write("shop/bin/q.bpmn", &script("q", "1"));
+        let steps = case("tracked", &[create("p"), has_result(1)]);
+        folder.write("shop/test/q.json", &steps.replace(r#""p""#, r#""q""#));
+        git(&["add", "--force", "shop/bin/q.bpmn"]);
+        assert_has(&run_in_shop(&["--strict"]).1, &["3 passed, 0 failed"]);
+
+        git(&["add", "--force", "shop/bin/p.bpmn"]);
+        assert_has(&run_in_shop(&[]).2, &["bin/p.bpmn and src/p.bpmn differ"]);
     }
 }
 
@@ -252,7 +270,7 @@ fn a_folder_with_a_config_toml_is_a_project_of_its_own() {
     folder.write("test/config.toml", "");
     let (code, out, _) = run(&mut test_in(folder.path(), &["test"]));
     assert!(code == 1 && out.contains("no model for it is in"), "{out}");
-    assert_has(&out, &["put a config.toml at the project's root"]);
+    assert_has(&out, &["each folder with a config.toml is a separate project"]);
     folder.write("test/p.bpmn", &script("p", "10"));
     assert_eq!(report(folder.path(), &["--strict", "test"]).0, 0);
     let (code, all) = report(folder.path(), &["--strict"]);

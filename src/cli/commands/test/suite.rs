@@ -29,6 +29,8 @@ use beegate_rest_model::items::Incident;
 
 const PURGED: &str =
     "what a worker set up before this case, such as a cluster variable, was purged";
+const PROJECT_BOUNDS: &str = "each folder with a config.toml is a separate project, even if that \
+                              file is another program's; outside Git, put one at the project's root";
 
 /// A run of a project's cases.
 pub(super) struct Suite<'a> {
@@ -166,8 +168,9 @@ impl<'a> Suite<'a> {
             let places = self.project.places();
             cause.push(format!(
                 "no model for it is in {places}; name its file or folder if it is ignored or \
-                 elsewhere, or put a config.toml at the project's root"
+                 in another project"
             ));
+            cause.push(PROJECT_BOUNDS.to_owned());
         }
         cause.extend(plan.models.iter().copied().filter(is_rejected).map(rejection));
         cause.extend(plan.ties);
