@@ -66,7 +66,8 @@ async fn probe(arguments: &HealthArguments, config: &Config) -> Result<Option<u1
         TcpStream::connect_timeout(&address, timeout)?;
         return Ok(None);
     }
-    let url = format!("http://{address}{}{}", config.monitoring.base_path.as_ref(), arguments.path);
+    let path = arguments.path.trim_prefix('/');
+    let url = format!("http://{address}{}/{path}", config.monitoring.base_path.as_ref());
     let request = Request::get(url).header(ACCEPT, "application/json");
     Ok(Some(HttpClient::trusting(None, timeout)?.send(request, "").await?.status().as_u16()))
 }
@@ -87,8 +88,12 @@ mod tests {
     const READY: &str = "HTTP/1.1 200 OK\r\n\r\n{}";
     const NOT_READY: &str = "HTTP/1.1 503 Service Unavailable\r\n\r\n";
 
-    /// Runs the command against a server that gives these responses in turn, and then closes its port.
     fn exit_code(responses: &'static [&str], wait: Duration) -> ExitCode {
+        exit_code_of("/ready", responses, wait)
+    }
+
+    /// Runs the command against a server that gives these responses in turn, and then closes its port.
+    fn exit_code_of(path: &str, responses: &'static [&str], wait: Duration) -> ExitCode {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let mut config = Config::defaults();
         config.monitoring.port = listener.local_addr().expect("bound").port();
@@ -102,7 +107,12 @@ mod tests {
             }
         });
         let timeout = Duration::from_secs(10);
-        run(&HealthArguments { path: "/ready".to_owned(), timeout, wait }, &config)
+        run(&HealthArguments { path: path.to_owned(), timeout, wait }, &config)
+    }
+
+    #[test]
+    fn a_path_without_its_slash_stays_on_the_monitoring_port() {
+        assert_eq!(exit_code_of("ready", &[READY], Duration::ZERO), ExitCode::SUCCESS);
     }
 
     #[test]
