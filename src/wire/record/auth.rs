@@ -230,13 +230,14 @@ impl AuthInfo {
         Ok(if all { Tenants::All } else { Tenants::of(listed) })
     }
 
-    /// The client id or user name in MsgPack claims. It costs less than [`AuthInfo::caller`].
+    /// Only the client id and user name in MsgPack claims. It costs less than [`AuthInfo::caller`].
     ///
     /// # Errors
     /// The claims are malformed.
-    pub fn name(&self) -> Result<Option<String>, DecodeError> {
+    pub fn names(&self) -> Result<Subject, DecodeError> {
         let NameClaims { username, client_id } = NameClaims::from_bytes(self.claims.as_msgpack())?;
-        Ok([client_id, username].into_iter().find(|name| !name.is_empty()))
+        let given = |name: String| (!name.is_empty()).then_some(name);
+        Ok(Subject { username: given(username), client_id: given(client_id), ..Subject::default() })
     }
 
     /// The caller with its tenants.

@@ -157,7 +157,7 @@ static CASES: &[Case] = &[
     case("read /v2/user-tasks/*", "", "PROCESS_DEFINITION READ_USER_TASK order"),
     case("POST /v2/user-tasks/{userTaskKey}/completion", "", "PROCESS_DEFINITION COMPLETE_USER_TASK order"),
     case("POST /v1/user-tasks/{userTaskKey}/completion", "", TASK),
-    case("POST /v2/user-tasks/{userTaskKey}/assignment", r#"{"assignee": "ann", "allowOverride": false}"#, "PROCESS_DEFINITION CLAIM_USER_TASK order"),
+    case("POST /v2/user-tasks/{userTaskKey}/assignment", r#"{"assignee": "ann"}"#, TASK),
     case("POST /v1/user-tasks/{userTaskKey}/assignment", r#"{"assignee": "bob"}"#, TASK),
     case("DELETE /v2/user-tasks/*", "", TASK),
     case("DELETE /v1/user-tasks/*", "", "USER_TASK UPDATE {userTaskKey}"),

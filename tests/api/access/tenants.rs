@@ -122,6 +122,18 @@ async fn the_same_requests_work_for_the_owner() {
 }
 
 #[tokio::test]
+async fn a_user_claims_only_in_their_own_name_even_without_permissions() {
+    let system = System::start(&configured()).await;
+    let ann = system.user("ann");
+    let values = Values::create(&ann).await;
+    let route = values.fill("POST /v2/user-tasks/{userTaskKey}/assignment");
+    for (assignee, status) in [("bob", 403), ("ann", 204)] {
+        let claim = json!({"assignee": assignee, "allowOverride": false});
+        assert_eq!(ann.call(&route, claim).await.status, status, "{assignee}");
+    }
+}
+
+#[tokio::test]
 async fn streams_and_polls_for_assigned_tenants_get_only_their_jobs() {
     let system = System::start(&configured()).await;
     let ann = system.user("ann");

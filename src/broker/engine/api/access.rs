@@ -10,6 +10,8 @@ use beegate_model::{Subject, Tenants};
 pub struct Access {
     /// Its user name or client id, if it has one.
     pub name: Option<Arc<str>>,
+    /// Whether the name is that of a user.
+    pub is_user: bool,
     /// The tenants whose data it may use.
     pub tenants: Tenants,
     /// Its permissions; `None` if they are not checked.
@@ -96,12 +98,18 @@ impl Access {
 
     /// Every permission within these tenants.
     pub const fn of(tenants: Tenants) -> Self {
-        Self { name: None, tenants, grants: None }
+        Self { name: None, is_user: false, tenants, grants: None }
+    }
+
+    /// The same for a known caller.
+    pub fn named(subject: &Subject, tenants: Tenants) -> Self {
+        let name = subject.client_id.as_deref().or(subject.username.as_deref()).map(Arc::from);
+        Self { name, is_user: subject.client_id.is_none(), ..Self::of(tenants) }
     }
 
     /// No tenant and no permission.
     pub fn none() -> Self {
-        Self { name: None, tenants: Tenants::Listed(Vec::new()), grants: Some(Arc::default()) }
+        Self { grants: Some(Arc::default()), ..Self::of(Tenants::Listed(Vec::new())) }
     }
 
     /// Whether there is nothing to check.
@@ -109,9 +117,9 @@ impl Access {
         self.tenants == Tenants::All && self.grants.is_none()
     }
 
-    /// The name of the user whose permissions are checked; `None` for a client.
+    /// The name of the user; `None` for a client and for an anonymous caller.
     pub fn username(&self) -> Option<&str> {
-        self.grants.as_ref()?.subject.username.as_deref()
+        self.name.as_deref().filter(|_| self.is_user)
     }
 
     fn scopes(&self, permission: Permission) -> impl Iterator<Item = &GrantScope> {

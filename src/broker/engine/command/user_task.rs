@@ -70,7 +70,7 @@ pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     assigned(tx, command, task, action(&record, "assign"), record.assignee)
 }
 
-/// USER_TASK CLAIM: only if the task has no other assignee.
+/// USER_TASK CLAIM: only if the task has no other assignee. A user claims only for themselves.
 pub fn claim(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = UserTaskRecord::from_bytes(&command.value)?;
     let task = existing(tx, command, "claim")?;
@@ -80,6 +80,14 @@ pub fn claim(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             task.key
         );
         return reject(RejectionType::InvalidState, reason);
+    }
+    if let Some(user) = command.access.username().filter(|user| *user != record.assignee) {
+        let reason = format!(
+            "Expected to claim user task with key '{}', but the assignee '{}' does not match the \
+             calling user '{user}'",
+            task.key, record.assignee
+        );
+        return reject(RejectionType::Forbidden, reason);
     }
     if !task.assignee.is_empty() && task.assignee != record.assignee {
         let reason = format!(

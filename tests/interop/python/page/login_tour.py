@@ -88,6 +88,16 @@ def keeps_a_draft_for_its_user(page: Page) -> None:
     write(page, "#task-fields input", "private")
 
 
+def claims_and_assigns(page: Page) -> None:
+    press(page, "#task", "Claim")
+    has(page, "a user claims in their own name", "task-state", "assigned to bo")
+    press(page, "#task", "Release")
+    has(page, "and releases the task", "task-state", "unassigned")
+    write(page, "#assignee", "ann")
+    press(page, "#assign-form", "Assign")
+    has(page, "a free task can be assigned to another user", "task-state", "assigned to ann")
+
+
 def signs_out(page: Page) -> None:
     page.focus("#sign-out")
     page.browser.press("ENTER")
@@ -105,6 +115,7 @@ def main() -> None:
             deploys_to_tenants(page)
             starts_in_the_default_tenant(page, own)
             keeps_a_draft_for_its_user(page)
+            claims_and_assigns(page)
             signs_out(page)
 
 

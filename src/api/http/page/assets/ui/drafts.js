@@ -20,12 +20,21 @@ askBeforeLeaving(() => unsaved.size > 0);
 export const getIfAllowed = (path, signal) => ifSupported(get(path, signal).catch(noneIfRefused));
 
 /**
+ * The name of the user who is signed in, or null.
+ * @param {AbortSignal} [signal]
+ */
+export async function userName(signal) {
+  const name = (await getIfAllowed('authentication/me', signal))?.username ?? 'anonymous';
+  return name === 'anonymous' ? null : name;
+}
+
+/**
  * Removes the drafts of another user. A user who has no name is another one after each login.
  * @param {AbortSignal} [signal]
  */
 async function checkOwner(signal) {
-  const name = (await getIfAllowed('authentication/me', signal))?.username ?? 'anonymous';
-  const owner = name === 'anonymous' ? `login ${loginId()}` : `user ${name}`;
+  const name = await userName(signal);
+  const owner = name === null ? `login ${loginId()}` : `user ${name}`;
   if (sessionStorage.getItem(OWNER_KEY) === owner) return;
   clearStorage(PREFIX);
   unsaved.clear();
