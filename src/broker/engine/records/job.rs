@@ -1,7 +1,8 @@
 //! The records of jobs: which lifecycle steps an event stands for.
 
 use crate::records::change::{Change, JobStep};
-use crate::state::{Event, Job, JobState, State};
+use crate::state::{Event, Job, JobState, ListenerEvent, State};
+use beegate_bpmn::TaskEvent;
 use beegate_model::Key;
 
 /// A step after which the job is as given.
@@ -81,7 +82,12 @@ fn reactivation(job: &Job) -> Option<JobStep> {
 
 /// Why a job is removed.
 fn removal(state: &State, job: &Job) -> JobStep {
-    if state.is_ending(job.element_instance) {
+    // These run while their element terminates. Only `JobCanceled` cancels them.
+    let is_part_of_termination = matches!(
+        job.listener,
+        Some(ListenerEvent::Cancel | ListenerEvent::Task(TaskEvent::Canceling))
+    );
+    if state.is_ending(job.element_instance) && !is_part_of_termination {
         JobStep::Canceled
     } else if job.state == JobState::ErrorThrown {
         JobStep::Caught

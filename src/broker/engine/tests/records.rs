@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::harness::Cluster;
 use super::models::{
-    boundary, catch, end, flows, message, on_message, on_timer, process, process_with, start, task,
+    boundary, catch, element, end, flows, message, on_message, on_timer, process, process_with,
+    start, task,
 };
 use crate::{Change, Engine, JobStep, Restoration, TriggerStep};
 use beegate_model::{CommandKind, Millis};
@@ -126,4 +127,29 @@ fn a_subscription_ends_as_correlated_or_as_deleted() {
     });
     assert_eq!(steps.collect::<Vec<_>>(), ["CREATED", "CORRELATED", "CREATED", "DELETED"]);
     cluster.check_empty();
+}
+
+#[test]
+fn a_listener_of_a_cancellation_completes_its_job() {
+    let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
+    let of_process = r#"<bpmn:extensionElements><zeebe:executionListeners>
+        <zeebe:executionListener eventType="cancel" type="process"/>
+        </zeebe:executionListeners></bpmn:extensionElements>"#;
+    let of_task = r#"<zeebe:userTask/><zeebe:taskListeners>
+        <zeebe:taskListener eventType="canceling" type="task"/></zeebe:taskListeners>"#;
+    let user_task = element("userTask", "u", of_task);
+    let body = [of_process, &start("s"), &user_task, &task("t", "work"), &flows("s>u, s>t")];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    cluster.cancel(instance);
+    for job_type in ["task", "process"] {
+        let (job, _) = cluster.take(1, job_type);
+        cluster.complete(job, json!({}));
+    }
+    let ends = cluster.engines[0].take_records().into_iter().filter_map(|record| {
+        let Change::Job { job, step, .. } = record.change else { return None };
+        let is_end = matches!(step, JobStep::Completed | JobStep::Canceled);
+        is_end.then(|| format!("{} {step:?}", job.job_type))
+    });
+    assert_eq!(Vec::from_iter(ends), ["work Canceled", "task Completed", "process Completed"]);
 }
