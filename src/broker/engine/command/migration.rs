@@ -54,6 +54,11 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
                        listeners have completed.";
         return refuse(key, RejectionType::InvalidState, problem);
     }
+    if awaits_none_start(instance) && target.process.none_start(ElementIndex::PROCESS).is_none() {
+        let problem = "it has not reached its none start event yet, and the target has no such \
+                       event. Retry after its start listeners have completed.";
+        return refuse(key, RejectionType::InvalidState, problem);
+    }
     let plan = plan(instance, &target, &record)?;
     let instances = tx.state.elements.of_process_instance(key);
     let rules = Rules { state: tx.state, target: &target, plan: &plan, release: tx.config.release };
@@ -77,6 +82,11 @@ fn has_pending_start_instructions(instance: &ElementInstance) -> bool {
     let Entry::Elements(starts) = &instance.entry else { return false };
     let start_event = instance.definition.process.none_start(ElementIndex::PROCESS);
     starts.iter().any(|start| Some(*start) != start_event)
+}
+
+/// Whether a start listener holds back an instance that no event has started.
+fn awaits_none_start(instance: &ElementInstance) -> bool {
+    instance.phase == Phase::Activating && !matches!(instance.entry, Entry::Event(_))
 }
 
 fn refuse<T>(key: Key, rejection: RejectionType, problem: &str) -> Result<T, Refusal> {
