@@ -267,8 +267,12 @@ fn candidate(
     checksum: [u8; 16],
 ) -> Candidate {
     let latest = tx.state.definitions.latest(&record.tenant_id, &process.id);
+    let next_version = tx.state.definitions.next_version(&record.tenant_id, &process.id);
     let same = |latest: &&Arc<Definition>| {
-        latest.checksum == checksum && latest.resource_name == resource.resource_name
+        latest.checksum == checksum
+            && latest.resource_name == resource.resource_name
+            // Camunda compares only with the last deployed version, even if that was deleted.
+            && latest.version + 1 == next_version
     };
     let duplicate_of = latest.filter(same).cloned();
     Candidate {

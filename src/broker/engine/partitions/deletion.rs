@@ -1,8 +1,7 @@
 //! Deletion of process definitions.
 //!
 //! From 8.8 on, a definition drains: it starts nothing new, and its running instances keep it until
-//! they end. Earlier releases reject the deletion while any partition runs an instance, and so does
-//! a broker without a chosen release.
+//! they end. Earlier releases reject the deletion while any partition runs an instance.
 
 use std::collections::BTreeSet;
 
