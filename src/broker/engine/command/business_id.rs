@@ -1,7 +1,6 @@
 //! The business ids of new and of running process instances.
 
 use super::outcome::{Processed, Refusal, event, reject};
-use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
 use crate::execution::transaction::Transaction;
@@ -11,7 +10,7 @@ use beegate_model::intent::process_instance_business_id as intents;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{BusinessIdRecord, Record};
 
-/// PROCESS_INSTANCE_BUSINESS_ID ASSIGN.
+/// PROCESS_INSTANCE_BUSINESS_ID ASSIGN: also while the instance is suspended.
 pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = BusinessIdRecord::from_bytes(&command.value)?;
     let key = command.key;
@@ -20,7 +19,6 @@ pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let reason = format!("{}, but no such process instance was found", expected(key));
         return reject(RejectionType::NotFound, reason);
     }
-    suspension::check(tx, key)?;
     let assigned = assignment(tx, key, &record.business_id)?;
     tx.emit(assigned);
     record.process_instance_key = key.0;

@@ -72,7 +72,7 @@ fn ancestor(state: &State, source: &ElementInstance, instruction: &MoveInstructi
             found != Err(Unreachable::NoAncestor)
         })
     } else if instruction.use_source_parent {
-        source.scope
+        source.scope.map(|parent| state.flow_scope(parent))
     } else {
         Some(Key(instruction.ancestor_scope_key))
     }
