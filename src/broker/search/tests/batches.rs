@@ -257,3 +257,17 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
     let suspended = json!({"filter": {"state": "SUSPENDED"}});
     assert_eq!(selected(&fixture, cancel, suspended, "itemKey").await, [keys[1].clone()]);
 }
+
+#[tokio::test]
+async fn a_null_operator_is_ignored_unless_it_leaves_a_variable_without_a_value() {
+    let (fixture, keys) = one_of_each_state().await;
+    let cancel = "process-instances/cancellation";
+    for value in [json!({"$eq": null}), json!({})] {
+        let body = json!({"filter": {"variables": [{"name": "order", "value": value}]}});
+        let response = fixture.query(cancel, body).await;
+        let expected = "filter.variables: a variable requires a value";
+        assert_matches!(response, ApiResponse::Problem(400, _, detail) if detail == expected);
+    }
+    let body = json!({"filter": {"state": "ACTIVE", "processInstanceKey": {"$eq": null}}});
+    assert_eq!(selected(&fixture, cancel, body, "itemKey").await, [keys[0].clone()]);
+}

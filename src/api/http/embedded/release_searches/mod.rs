@@ -108,7 +108,15 @@ impl Search {
         };
         for (operator, operand) in operators {
             // Other members are the user's own names, as in `metadata`.
-            if !operator.starts_with('$') || self.ignores(operand) {
+            if !operator.starts_with('$') {
+                continue;
+            }
+            // Camunda ignores a null operator only for a property that takes operators. Elsewhere,
+            // that would make a batch operation select more.
+            if operand.is_null() {
+                self.require(&path, "an operator for it", property.and_then(|it| it.operators))?;
+            }
+            if self.ignores(operand) {
                 continue;
             }
             let since = property.and_then(|property| property.operator(operator));

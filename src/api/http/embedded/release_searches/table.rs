@@ -23,7 +23,7 @@ pub(super) struct Read {
 pub(super) struct Property {
     pub(super) filter: Option<Release>,
     pub(super) sort: Option<Release>,
-    operators: Option<Release>,
+    pub(super) operators: Option<Release>,
     /// The letters that the table has for the operators beyond [`BASIC`].
     letters: &'static str,
 }
