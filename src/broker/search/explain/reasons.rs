@@ -139,13 +139,25 @@ fn by_same_key(database: &Connection, it: &Missed) -> rusqlite::Result<Option<Re
         );
         return Ok(Some(("ALREADY_RUNNING", sentence)));
     }
-    let suspended = "messageSubscriptionKey < ?4 AND EXISTS (SELECT 1 FROM \"process-instances\" p \
-        WHERE p.processInstanceKey = s.processInstanceKey AND p.suspendedDate <= ?5)";
+    // A subscription that does not interrupt stays open after a correlation, until its element ends.
+    let suspended = "messageSubscriptionKey < ?4 AND messageSubscriptionState <> 'DELETED' \
+        AND NOT EXISTS (SELECT 1 FROM \"element-instances\" e \
+          WHERE e.elementInstanceKey = s.elementInstanceKey AND e.endDate IS NOT NULL) \
+        AND EXISTS (SELECT 1 FROM \"process-instances\" p \
+          WHERE p.processInstanceKey = s.processInstanceKey AND p.suspendedDate <= ?5)";
     if let Some(key) = subscription(suspended)? {
         return Ok(Some((
             "SUSPENDED",
             format!("The instance {key} waits for it, but is suspended."),
         )));
+    }
+    let open = "messageSubscriptionKey < ?4 AND messageSubscriptionState = 'CREATED'";
+    if let Some(key) = subscription(open)? {
+        let sentence = format!(
+            "The instance {key} waits for such a message, but was suspended at the time, or has \
+             another business id."
+        );
+        return Ok(Some(("NOT_ACCEPTED", sentence)));
     }
     if let Some(later) =
         subscription("messageSubscriptionKey > ?4 ORDER BY messageSubscriptionKey")?
