@@ -3,6 +3,7 @@
 mod batches;
 mod combinations;
 mod costs;
+mod explanations;
 mod fields;
 mod history;
 pub mod index;

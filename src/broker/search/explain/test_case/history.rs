@@ -75,7 +75,7 @@ impl<'a> History<'a> {
     pub fn read(database: &Connection, tree: &'a Tree) -> QueryResult<Result<Self, Unfit>> {
         let nodes = &tree.items;
         let instances = nodes.iter().filter(|node| node.r#type == "PROCESS");
-        let keys = items::list(instances.clone().map(|node| node.key.0));
+        let keys = items::list(instances.map(|node| node.key.0));
         let own =
             Condition::new(format!("t.processInstanceKey IN {}", items::LIST), [keys.clone()]);
         let all: Vec<Instance> = select(database, &PROCESS_INSTANCES, own.clone())?;
@@ -89,7 +89,8 @@ impl<'a> History<'a> {
             return unfit("it has too many elements");
         }
         let mut processes = HashMap::new();
-        let ids = instances.map(|node| (node.process_definition_key, &node.process_definition_id));
+        let ids =
+            nodes.iter().map(|node| (node.process_definition_key, &node.process_definition_id));
         for (definition, id) in ids.collect::<HashSet<_>>() {
             let model = beegate_bpmn::load(items::model(database, definition)?.as_bytes());
             let Some(process) = model.into_iter().flatten().find(|process| process.id == *id)
@@ -132,6 +133,12 @@ impl<'a> History<'a> {
 
     pub fn parent(&self, node: &Node) -> Option<&'a Node> {
         self.node(node.parent_key?)
+    }
+
+    /// The nodes in the scope of a node, including that one.
+    pub fn siblings(&self, node: &Node) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let parent = node.parent_key;
+        self.nodes.iter().filter(move |other| other.parent_key == parent)
     }
 
     pub fn process(&self, node: &Node) -> Option<&Process> {

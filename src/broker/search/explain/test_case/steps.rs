@@ -52,7 +52,9 @@ pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
     nodes.sort_by_key(|node| node.key);
     for node in nodes {
         let Some(element) = history.element(node) else { continue };
+        check_version(history, node)?;
         check_reached(history, node, element)?;
+        check_terminated(history, node)?;
         steps.extend(work(node)?);
         if node.state != State::Completed || node.r#type == "MULTI_INSTANCE_BODY" {
             continue;
@@ -122,17 +124,59 @@ pub fn instructions(mut steps: Vec<Step<'_>>) -> Vec<Object> {
     order.into_iter().map(instruction).collect()
 }
 
+/// A test runs one version. What an earlier one did after its start may not exist there.
+fn check_version(history: &History<'_>, node: &Node) -> Result<(), Unfit> {
+    let last = history.node(node.process_instance_key).map(|it| it.process_definition_key);
+    if last != Some(node.process_definition_key) && node.r#type != "START_EVENT" {
+        return Err(format!("it was migrated after '{}'; run it again", node.element_id));
+    }
+    Ok(())
+}
+
+/// The format cannot remove a token, so an event in its scope must have terminated an element.
+/// One that a modification has only restarted is replayed as its later run.
+fn check_terminated(history: &History<'_>, node: &Node) -> Result<(), Unfit> {
+    // The other scopes have completion conditions.
+    let is_plain = |scope: &Node| {
+        scope.state == State::Completed
+            && matches!(&*scope.r#type, "PROCESS" | "SUB_PROCESS" | "EVENT_SUB_PROCESS")
+    };
+    if node.state != State::Terminated || !history.parent(node).is_some_and(is_plain) {
+        return Ok(());
+    }
+    let is_explained = history.siblings(node).any(|other| {
+        let kind = history.element(other).map(|element| &element.kind);
+        matches!(kind, Some(ElementKind::EndEvent(Throw::Terminate)))
+            || matches!(&*other.r#type, "BOUNDARY_EVENT" | "EVENT_SUB_PROCESS")
+            || other.element_id == node.element_id && other.key > node.key
+    });
+    if !is_explained {
+        return Err(format!("a token was removed from '{}'", node.element_id));
+    }
+    Ok(())
+}
+
 /// The format cannot move tokens, or stand in for a called instance that is not there.
 fn check_reached(history: &History<'_>, node: &Node, element: &Element) -> Result<(), Unfit> {
     let Some(process) = history.process(node) else { return Ok(()) };
-    let mut incoming = element.incoming.iter().map(|flow| process.flow(*flow));
+    let incoming = element.incoming.iter().map(|flow| process.flow(*flow));
     // The engine takes no flow after an event-based gateway or a link.
-    let is_reached = incoming.any(|flow| {
+    let is_reached = incoming.clone().any(|flow| {
         history.flows.contains(&(node.process_instance_key, flow.id.clone()))
             || matches!(process.element(flow.source).kind, ElementKind::EventBasedGateway)
             || matches!(element.trigger(), Some(Trigger::Link))
     });
-    if !is_reached && !element.incoming.is_empty() {
+    // A token that is moved back finds its flow taken, but runs more often than its sources did.
+    let runs = |id: &str| {
+        history
+            .siblings(node)
+            .filter(|it| it.element_id == id && it.state == State::Completed)
+            .count()
+    };
+    let tokens: usize = incoming.map(|flow| runs(&process.element(flow.source).id)).sum();
+    let is_iteration = history.parent(node).is_some_and(|it| it.r#type == "MULTI_INSTANCE_BODY");
+    let is_repeated = !is_iteration && runs(&element.id) > tokens.max(1);
+    if (!is_reached || is_repeated) && !element.incoming.is_empty() {
         return Err(format!("a token was put on '{}' without a sequence flow", element.id));
     }
     let has_child = || history.nodes.iter().any(|other| other.parent_key == Some(node.key));
