@@ -44,11 +44,19 @@ pub(super) struct Scenarios<'a> {
 impl Scenarios<'_> {
     /// Finds out whether the caller may cancel instances, unless that is known or not needed.
     pub(super) async fn try_cancellation(&mut self, report: &mut Report) {
-        if !self.may_cancel && self.arguments.scenarios().any(Scenario::starts_instances) {
-            let (result, _) = self.run(&TABLE.cancellation, self.gateway, Api::Grpc, "a").await;
-            let outcome = result.map(|()| pass("the caller may cancel instances"));
-            self.may_cancel = report.record(&TABLE.cancellation.name, outcome);
+        // Only an access rule skips that check. It would also hide the end of a trial's instance.
+        let is_refused = report.has_skipped("leaders");
+        self.may_cancel &= !is_refused;
+        if self.may_cancel || !self.arguments.scenarios().any(Scenario::starts_instances) {
+            return;
         }
+        let outcome = if is_refused {
+            Ok(skip("an access rule denies it, so cleanup could not remove an instance"))
+        } else {
+            let (result, _) = self.run(&TABLE.cancellation, self.gateway, Api::Grpc, "a").await;
+            result.map(|()| pass("the caller may cancel instances"))
+        };
+        self.may_cancel = report.record(&TABLE.cancellation.name, outcome);
     }
 
     pub(super) async fn check(&self, report: &mut Report, interruption: &mut Interruption) {
