@@ -1,11 +1,13 @@
-//! SIGINT and SIGTERM, which end a command early, but not before its cleanup or its report.
+//! SIGINT, SIGTERM and a terminal's SIGHUP, which end a command early, but not before its cleanup or
+//! its report.
 
 use std::future::ready;
 use std::io;
 
+use crate::output::has_terminal;
 use beegate_runtime::os::{Signal, Signals};
 
-/// Once it exists, neither signal ends the process.
+/// Once it exists, none of these signals ends the process.
 pub(super) struct Interruption {
     signals: Signals,
     occurred: bool,
@@ -13,7 +15,10 @@ pub(super) struct Interruption {
 
 impl Interruption {
     pub(super) fn watch() -> io::Result<Self> {
-        Ok(Self { signals: Signals::watch(Signal::ENDING)?, occurred: false })
+        let mut signals = Signal::ENDING.to_vec();
+        // Watching it would undo `nohup`.
+        signals.extend(has_terminal().then_some(Signal::Hangup));
+        Ok(Self { signals: Signals::watch(&signals)?, occurred: false })
     }
 
     /// The result of `work`, or `None` once a signal has arrived.

@@ -1,4 +1,4 @@
-//! What a run leaves in the cluster when its caller lacks a permission.
+//! What a run leaves in the cluster when its caller lacks a permission, or its terminal closes.
 
 use serde_json::{Value, json};
 
@@ -90,4 +90,30 @@ async fn a_process_stays_while_a_listener_delays_the_end_of_its_instance() {
     let verified = verify(&target, "--only=user-tasks").await;
     verified.exits(1).has("cleanup", "fail", "has not ended", "first cancel all instances");
     assert_eq!(leftovers(&gateway).await, (1, 1));
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_cleans_up_after_its_terminal_has_closed() {
+    // No search finds the process, so the run waits.
+    let gateway = super::reading_from(|_| (200, r#"{"items":[]}"#.to_owned())).await;
+    let line = format!(
+        "echo $$; exec '{}' verify --run-process --timeout 60s --wait 600s {}",
+        beegate().get_program().display(),
+        super::target(&gateway)
+    );
+    let mut script = std::process::Command::new("script");
+    script.env_clear().env("PATH", std::env::var_os("PATH").expect("a PATH"));
+    let terminal = super::Running::start(script.args(["--quiet", "--command", &line, "/dev/null"]));
+    let pid: u32 = terminal.out.until("").trim().parse().expect("a process id");
+    let out = terminal.out.until("PASS  completion");
+    let id = out.split([' ', ',']).find(|word| word.starts_with("beegate-verify-")).expect("an id");
+    drop(terminal);
+    let has_ended = || crate::dev_cluster::state(pid.into()).is_none();
+    harness::eventually("verify has ended", has_ended).await;
+    let creation = json!({"processDefinitionId": id});
+    let (status, body) =
+        super::response(super::request(&gateway.rest, "POST /v2/process-instances", creation))
+            .await;
+    assert_eq!(status, 404, "{body}");
 }

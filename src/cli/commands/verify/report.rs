@@ -1,5 +1,7 @@
 //! The results of checks, and their output as lines or JSON.
 
+use std::io::{self, IsTerminal as _};
+
 use serde::Serialize;
 
 use super::compare::Difference;
@@ -73,18 +75,29 @@ pub(super) struct Report {
     pub(super) left_out: &'static [LeftOut],
     #[serde(skip)]
     json: bool,
+    #[serde(skip)]
+    began_on_terminal: bool,
 }
 
 impl Report {
     pub(super) fn new(json: bool) -> Self {
-        Self { ok: true, checks: Vec::new(), differences: Vec::new(), left_out: &[], json }
+        Self {
+            ok: true,
+            checks: Vec::new(),
+            differences: Vec::new(),
+            left_out: &[],
+            json,
+            began_on_terminal: io::stdout().is_terminal(),
+        }
     }
 
     /// Records a check. Returns whether checks that depend on it can run.
     pub(super) fn record(&mut self, name: &'static str, outcome: Outcome) -> bool {
         let (Ok(finding) | Err(finding)) = outcome;
         let status = finding.status;
-        if !self.json {
+        // Printing to a closed terminal would end the process before its cleanup.
+        let is_closed = self.began_on_terminal && !io::stdout().is_terminal();
+        if !self.json && !is_closed {
             let label = format!("{status:?}").to_uppercase();
             let cure = finding.cure.as_ref().map(|cure| format!(" -> {cure}")).unwrap_or_default();
             let line = format!("{label}  {name:<14}  {}{cure}", finding.detail);
