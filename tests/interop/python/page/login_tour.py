@@ -89,12 +89,12 @@ def keeps_a_draft_for_its_user(page: Page) -> None:
 
 
 def claims_and_assigns(page: Page) -> None:
-    press(page, "#task", "Claim")
+    press(page, "task", "Claim")
     has(page, "a user claims in their own name", "task-state", "assigned to bo")
-    press(page, "#task", "Release")
+    press(page, "task", "Release")
     has(page, "and releases the task", "task-state", "unassigned")
     write(page, "#assignee", "ann")
-    press(page, "#assign-form", "Assign")
+    press(page, "assign-form", "Assign")
     has(page, "a free task can be assigned to another user", "task-state", "assigned to ann")
 
 
