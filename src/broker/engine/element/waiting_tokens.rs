@@ -4,7 +4,7 @@ use super::gateway::is_join;
 use super::inclusive_join::{can_arrive, is_inclusive_join, upstream};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event};
-use beegate_bpmn::{ElementIndex, FlowIndex};
+use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
 /// Settles the waiting tokens beside an element instance that a modification has activated.
@@ -17,10 +17,23 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
     let waiting = container.tokens.keys().copied();
     let flows: Vec<_> =
         waiting.filter(|flow| is_stranded(container, *flow, instance.element)).collect();
+    // Camunda subtracts the tokens that the element would have needed, wherever in the scope they wait.
+    let element = instance.definition.process.element(instance.element);
+    let needed = match element.kind {
+        ElementKind::ParallelGateway => {
+            element.incoming.iter().filter(|flow| !flows.contains(flow)).count()
+        }
+        ElementKind::InclusiveGateway(_) => 0,
+        _ => 1,
+    };
     if !flows.is_empty() {
         tx.emit(Event::TokensConsumed { scope, flows });
-    } else if container.excused_tokens < container.tokens_at_parallel_joins() {
-        tx.emit(Event::TokenExcused { scope });
+    }
+    for _ in 0..needed {
+        let container = tx.state.elements.get(scope);
+        if container.is_some_and(|it| it.excused_tokens < it.tokens_at_parallel_joins()) {
+            tx.emit(Event::TokenExcused { scope });
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use beegate_bpmn::ElementKind;
+use beegate_bpmn::{ElementKind, FlowIndex};
 use beegate_engine::{Change, ElementRef, JobStep, Record, TriggerStep};
 use beegate_model::Key;
 
@@ -14,8 +14,10 @@ pub struct History {
     open: BTreeMap<Key, Key>,
     /// Every key that was introduced.
     keys: BTreeSet<Key>,
-    /// The tokens that Camunda counts on the flows of each scope, without those at inclusive gateways.
+    /// The number of tokens that Camunda counts on the flows of each scope.
     pub tokens: BTreeMap<Key, usize>,
+    /// The tokens on each flow of a scope that leads to an inclusive gateway.
+    at_inclusive: BTreeMap<(Key, FlowIndex), usize>,
     /// How often each element completed (true) or was terminated, without multi-instance bodies.
     pub ended: BTreeMap<(String, bool), usize>,
 }
@@ -31,8 +33,9 @@ impl History {
                 assert_eq!(self.elements[&scope.key].0, "ELEMENT_ACTIVATED", "the scope of a flow");
                 let process = &scope.definition.process;
                 let target = process.element(process.flow(*flow).target);
-                if !matches!(target.kind, ElementKind::InclusiveGateway(_)) {
-                    *self.tokens.entry(scope.key).or_default() += 1;
+                *self.tokens.entry(scope.key).or_default() += 1;
+                if matches!(target.kind, ElementKind::InclusiveGateway(_)) {
+                    *self.at_inclusive.entry((scope.key, *flow)).or_default() += 1;
                 }
             }
             Change::Job { job, step, .. } => {
@@ -66,10 +69,33 @@ impl History {
         assert!(self.keys.insert(element.key), "the key of {id} is used twice");
         if let Some(parent) = parent {
             assert_eq!(self.elements[&parent].0, "ELEMENT_ACTIVATED", "the parent of {id}");
+            let taken = self.take_tokens(parent, element);
             let tokens = self.tokens.entry(parent).or_default();
-            *tokens = tokens.saturating_sub(tokens_taken(element));
+            *tokens = tokens.saturating_sub(taken);
         }
         self.elements.insert(element.key, ("ELEMENT_ACTIVATING", parent));
+    }
+
+    /// How many tokens Camunda subtracts when an element is activated, by a flow or by a modification.
+    fn take_tokens(&mut self, scope: Key, instance: &ElementRef) -> usize {
+        let process = &instance.definition.process;
+        let element = instance.element();
+        let follows_event_gateway = element.incoming.iter().any(|flow| {
+            let source = process.element(process.flow(*flow).source);
+            matches!(source.kind, ElementKind::EventBasedGateway)
+        });
+        match element.kind {
+            ElementKind::ParallelGateway => element.incoming.len(),
+            ElementKind::InclusiveGateway(_) => {
+                let take = |flow: &&FlowIndex| {
+                    let waiting = self.at_inclusive.entry((scope, **flow)).or_default();
+                    std::mem::replace(waiting, waiting.saturating_sub(1)) > 0
+                };
+                element.incoming.iter().filter(take).count()
+            }
+            _ if follows_event_gateway => 0,
+            _ => element.incoming.len().min(1),
+        }
     }
 
     fn stepped(&mut self, element: &ElementRef, intent: &'static str) {
@@ -108,21 +134,6 @@ impl History {
         if ends {
             self.open.remove(&key);
         }
-    }
-}
-
-/// The tokens that Camunda subtracts when an element is activated, by a flow or by a modification.
-fn tokens_taken(instance: &ElementRef) -> usize {
-    let process = &instance.definition.process;
-    let element = instance.element();
-    let follows_event_gateway = element.incoming.iter().any(|flow| {
-        matches!(process.element(process.flow(*flow).source).kind, ElementKind::EventBasedGateway)
-    });
-    match element.kind {
-        ElementKind::ParallelGateway => element.incoming.len(),
-        ElementKind::InclusiveGateway(_) => 0,
-        _ if follows_event_gateway => 0,
-        _ => element.incoming.len().min(1),
     }
 }
 

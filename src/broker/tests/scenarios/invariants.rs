@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::history::{History, parent};
 use super::view::View;
 use crate::search::Index;
-use beegate_bpmn::{ElementKind, Throw};
+use beegate_bpmn::{ElementKind, Throw, Trigger};
 use beegate_engine::ElementRef;
 use beegate_model::Key;
 use beegate_wire::msgpack::json::msgpack_to_json;
@@ -32,9 +32,10 @@ pub fn nothing_is_left(view: &View) {
 
 /// Every element instance waits for something that can be named.
 ///
-/// A scope without children has nothing that could reach a join, so it must end. Camunda has one
-/// exception: it keeps the scope while it counts a token at a parallel join. That happens if another
-/// branch ended elsewhere or was terminated, or if a modification left more tokens than it activated.
+/// A scope without children has nothing that could reach a join, so it must end. Camunda makes an
+/// exception: it keeps the scope while it counts a token at a join. That happens if another branch of
+/// a parallel join ended elsewhere or was terminated, or if more tokens wait than a modification has
+/// activated elements. An inclusive join behind such a parallel join waits too.
 pub fn everything_waits(view: &View, history: &History) {
     let parents: BTreeSet<Key> = view.elements.values().filter_map(parent).collect();
     for element in view.elements.values().filter(|it| !parents.contains(&it.key)) {
@@ -57,10 +58,28 @@ pub fn everything_waits(view: &View, history: &History) {
                 && view.elements.values().any(is_handler);
         let waits = has_own
             || compensates
+            || escalates_in_vain(view, element)
             || view.suspended.contains(&element.process_instance)
             || history.tokens.get(&element.key).is_some_and(|tokens| *tokens > 0);
         assert!(waits, "{} ({}) waits for nothing", element.element_id(), element.element_type());
     }
+}
+
+/// Whether an escalation is thrown inside an event sub-process, and an interrupting one of the same
+/// scope would catch it. Camunda then neither triggers that one nor completes the throw event.
+fn escalates_in_vain(view: &View, thrower: &ElementRef) -> bool {
+    let (ElementKind::EndEvent(Throw::Escalation(_))
+    | ElementKind::IntermediateThrowEvent(Throw::Escalation(_))) = &thrower.element().kind
+    else {
+        return false;
+    };
+    let around = std::iter::successors(Some(thrower), |it| view.elements.get(&parent(it)?));
+    let handlers = around.filter(|it| matches!(it.element().kind, ElementKind::EventSubProcess));
+    handlers.filter_map(|handler| view.elements.get(&handler.scope?)).any(|scope| {
+        let starts = scope.element().event_sub_processes.iter();
+        let mut starts = starts.map(|start| scope.definition.process.element(*start));
+        starts.any(|it| it.interrupts() && matches!(it.trigger(), Some(Trigger::Escalation(_))))
+    })
 }
 
 /// The searches find exactly what the engine has.
