@@ -226,10 +226,6 @@ impl beegate_operations::Failure for CallError {
     fn response(&self) -> Option<(StatusCode, &str)> {
         if let Self::Status { status, detail, .. } = self { Some((*status, detail)) } else { None }
     }
-
-    fn reason(&self) -> Option<&str> {
-        self.rejection()
-    }
 }
 
 /// The result of a lookup that a command can do without. A failure becomes a warning that starts

@@ -63,16 +63,6 @@ fn a_pending_incident_is_open_and_a_failed_check_is_not_counted() {
 }
 
 #[test]
-fn without_searches_the_error_says_to_name_the_job() {
-    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
-    dev.instance("a", "{}");
-    dev.ok("jobs a --fail no");
-    let rest = mock::serve(|_| Response::new(501));
-    let resolve = format!("resolve {}", dev.first("incidents", "incidentKey"));
-    assert_has(&with_searches(&dev, &rest, &resolve).2, "pass the job's key with --job");
-}
-
-#[test]
 fn a_recurrence_is_awaited_and_seen_while_it_is_pending() {
     let (dev, _folder) = Dev::with(&[("a.bpmn", failing("a"))]);
     dev.instance("a", "{}");
@@ -228,13 +218,13 @@ fn a_repair_repeats_reads_in_an_outage_unless_it_names_the_job() {
     dev.instance("a", "{}");
     dev.ok("jobs a --fail no");
     let incident = dev.json("incidents")[0].take();
-    // The lookup and the check each fail.
+    // The lookup, the search for the job and the check each fail.
     let rest = mock::serve(move |request| match READS.fetch_add(1, Relaxed) {
         0 => Response::new(500).set_body_json(json!({"detail": "all shards failed"})),
         1 => Response::new(502),
         2 => Response::new(200).set_body_json(&incident),
         3 => Response::new(504),
-        4 => search(request, &[]),
+        4 | 6 => search(request, &[]),
         _ => Response::new(503),
     });
     let resolve = || format!("resolve {} --json", dev.first("incidents", "incidentKey"));
@@ -244,10 +234,10 @@ fn a_repair_repeats_reads_in_an_outage_unless_it_names_the_job() {
 
     dev.ok("jobs a --fail no");
     let with_job = format!("{} --job {}", resolve(), dev.first("incidents", "jobKey"));
-    assert_eq!((with_searches(&dev, &rest, &with_job).0, READS.load(Relaxed)), (0, 6));
+    assert_eq!((with_searches(&dev, &rest, &with_job).0, READS.load(Relaxed)), (0, 8));
 
     // A list leaves nothing half done, so it reports the error at once.
-    assert_eq!((with_searches(&dev, &rest, "incidents").0, READS.load(Relaxed)), (2, 7));
+    assert_eq!((with_searches(&dev, &rest, "incidents").0, READS.load(Relaxed)), (2, 9));
 
     // A command for an unknown partition gets UNAVAILABLE, which leaves its outcome open.
     let errors = dev.fails(&format!("resolve {}", 99_i64 << 51), 2);
@@ -265,8 +255,7 @@ fn counted_searches(incidents: Value, has_operators: bool) -> (String, Arc<Atomi
         match request.url.path() {
             "/v2/jobs/search" | "/v2/published-messages/search" => search(request, &[]),
             "/v2/searches/status" => {
-                let status = json!({"isCurrent": true, "isPaused": false, "lagMillis": 0});
-                Response::new(200).set_body_json(status)
+                Response::new(200).set_body_json(json!({"isCurrent": true, "lagMillis": 0}))
             }
             _ if !has_operators && body.contains("$in") => Response::new(400),
             _ if body.contains("elementInstanceKey") => search(request, &[]),
@@ -290,7 +279,7 @@ fn many_incidents_share_their_searches_where_a_release_allows_that() {
     for (selection, has_operators, expected) in [
         ("--process a --yes", true, 6),
         ("--process a --yes", false, 12),
-        ("KEYS", true, 2),
+        ("KEYS", true, 3),
         ("KEYS --group", true, 7),
     ] {
         dev.ok("jobs a --max 6 --fail no");

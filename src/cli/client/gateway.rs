@@ -378,7 +378,10 @@ impl Rest for Client {
         let sent =
             self.call_until_admitted(async |mut gateway| gateway.resolve_incident(request).await);
         let Err(error) = sent.await else { return Ok(()) };
-        Err(self.unknown_key(error, "open incident", incident).await)
+        Err(match error.rejection().filter(|reason| reason.contains("has no retries")) {
+            Some(reason) => CallError::Failed(format!("{reason}\npass the job's key with --job")),
+            None => self.unknown_key(error, "open incident", incident).await,
+        })
     }
 }
 

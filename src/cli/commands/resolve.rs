@@ -124,8 +124,7 @@ pub(crate) async fn run(
     } else {
         outcome.look_up(arguments, client).await
     };
-    let has_awaited_export = arguments.keys.is_empty() || arguments.group;
-    outcome.resolve(&incidents, retries, has_awaited_export, client).await;
+    outcome.resolve(&incidents, retries, client).await;
     Ok(outcome.report(arguments, client.json))
 }
 
@@ -199,11 +198,6 @@ impl Outcome {
                 Some(incident) => incidents.push(incident),
                 None => match client.resolve_incident(key).await {
                     Ok(()) => self.add_unchecked(key, "no search has found it".to_owned()),
-                    Err(error) if incidents::lacks_retries(&error) => {
-                        let advice =
-                            format!("{}\npass the job's key with --job", error.explained());
-                        self.add_failure(key, &CallError::Failed(advice));
-                    }
                     Err(error) => self.add_failure(key, &error),
                 },
             }
@@ -275,15 +269,9 @@ impl Outcome {
     }
 
     /// Resolves all before it checks any, so that it waits for a cluster's searches only once.
-    async fn resolve(
-        &mut self,
-        incidents: &[Incident],
-        retries: Option<i32>,
-        has_awaited_export: bool,
-        client: &Client,
-    ) {
+    async fn resolve(&mut self, incidents: &[Incident], retries: Option<i32>, client: &Client) {
         let mut resolved = Vec::new();
-        let results = incidents::resolve_all(client, incidents, retries, has_awaited_export);
+        let results = incidents::resolve_all(client, incidents, retries);
         let mut results = pin!(with_progress(RESOLVE.doing, incidents.len(), results));
         while let Some((incident, result)) = results.next().await {
             match result {

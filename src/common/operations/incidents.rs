@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::{Stream, StreamExt as _, stream};
 use serde_json::{Value, json};
 
-use crate::{Failure, Rest};
+use crate::Rest;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Found, Incident, Item, Job};
 
@@ -37,25 +37,32 @@ pub async fn open<T: Item + Borrow<Incident>, R: Rest>(
 }
 
 /// Resolves each incident once, and yields the results in order. A failure does not stop the rest.
-/// If the caller `has_awaited_export`, a search finds the jobs without retries. That spares each a
-/// rejected resolution, which counts against a quota and appears in a cluster's audit log.
 pub fn resolve_all<'a, R: Rest>(
     rest: &'a R,
     incidents: &'a [Incident],
     retries: Option<i32>,
-    has_awaited_export: bool,
 ) -> impl Stream<Item = (&'a Incident, Result<(), R::Error>)> {
     let batch = move |incidents: &'a [Incident]| async move {
-        let mut exhausted = BTreeSet::new();
-        if retries.is_none() && has_awaited_export {
-            let keys = incidents.iter().filter_map(open_job).collect();
-            let jobs = search_together::<Job, R>(rest, "jobKey", keys).await.unwrap_or_default();
-            exhausted.extend(jobs.iter().filter(|job| job.retries <= 0).map(|job| job.job_key));
+        let mut with_retries = None;
+        if retries.is_none() {
+            let jobs = incidents.iter().filter_map(open_job).collect();
+            with_retries = search_together::<Job, R>(rest, "jobKey", jobs).await.map(|jobs| {
+                BTreeSet::from_iter(
+                    jobs.iter().filter(|job| job.retries > 0).map(|job| job.job_key),
+                )
+            });
         }
         let one = move |incident: &'a Incident| {
-            let is_exhausted = open_job(incident).is_some_and(|job| exhausted.contains(&job));
-            let retries = retries.or(is_exhausted.then_some(1));
-            async move { (incident, resolve(rest, incident, retries).await) }
+            let needs_retry = with_retries
+                .as_ref()
+                .map(|jobs| open_job(incident).is_some_and(|job| !jobs.contains(&job)));
+            async move {
+                let result = match needs_retry {
+                    Some(needs) => send_commands(rest, incident, needs.then_some(1)).await,
+                    None => resolve(rest, incident, retries).await,
+                };
+                (incident, result)
+            }
         };
         stream::iter(incidents).map(one).buffered(CONCURRENCY)
     };
@@ -87,23 +94,33 @@ pub async fn resolve<R: Rest>(
     incident: &Incident,
     retries: Option<i32>,
 ) -> Result<(), R::Error> {
-    let key = incident.incident_key;
-    let Some(job) = open_job(incident) else { return rest.resolve_incident(key).await };
-    if retries.is_none() {
-        // The broker decides, because a search may not show yet that the retries were raised.
-        match rest.resolve_incident(key).await {
-            Err(error) if lacks_retries(&error) => {}
-            result => return result,
-        }
-    }
-    rest.update_retries(job, retries.unwrap_or(1)).await?;
-    rest.resolve_incident(key).await
+    send_commands(rest, incident, new_retries(rest, incident, retries).await?).await
 }
 
-/// Whether a broker has rejected a resolution because the job has no retries. Other rejections have
-/// the same code.
-pub fn lacks_retries(error: &impl Failure) -> bool {
-    error.reason().is_some_and(|reason| reason.contains("has no retries left"))
+/// The part of [`resolve`] that only reads, and so can be repeated.
+pub async fn new_retries<R: Rest>(
+    rest: &R,
+    incident: &Incident,
+    wanted: Option<i32>,
+) -> Result<Option<i32>, R::Error> {
+    let Some(key) = open_job(incident) else { return Ok(None) };
+    if wanted.is_some() {
+        return Ok(wanted);
+    }
+    let job = rest.first::<Job>(json!({"jobKey": key})).await?;
+    Ok(job.is_none_or(|job| job.retries <= 0).then_some(1))
+}
+
+/// Gives an incident's job its [`new_retries`], and resolves the incident.
+pub async fn send_commands<R: Rest>(
+    rest: &R,
+    incident: &Incident,
+    retries: Option<i32>,
+) -> Result<(), R::Error> {
+    if let Some((job, retries)) = incident.job_key.zip(retries) {
+        rest.update_retries(job, retries).await?;
+    }
+    rest.resolve_incident(incident.incident_key).await
 }
 
 /// What the searches show of an incident that has been resolved.

@@ -35,11 +35,6 @@ pub trait Failure: Sized {
         Self::refused(reason)
     }
 
-    /// A text that includes the broker's reason, if that has rejected a command.
-    fn reason(&self) -> Option<&str> {
-        self.response().map(|(_, text)| text)
-    }
-
     /// Whether the response had this status.
     fn has_status(&self, status: StatusCode) -> bool {
         self.response().is_some_and(|(own, _)| own == status)

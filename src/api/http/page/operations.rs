@@ -77,7 +77,9 @@ async fn run(
             let incident = api.get(&format!("incidents/{key}")).await.map_err(before_commands)?;
             // The first call has used up quota, which starting again would waste.
             let api = &Retrying::new(api);
-            incidents::resolve(api, &incident, None).await?;
+            let retries =
+                incidents::new_retries(api, &incident, None).await.map_err(before_commands)?;
+            incidents::send_commands(api, &incident, retries).await?;
             let mut check = incidents::check(api, &incident).await;
             while waits && matches!(check, Ok(Check::NotYetKnown)) && Instant::now() < deadline {
                 sleep(CHECK_PAUSE).await;

@@ -208,7 +208,7 @@ def repairs(cluster: Cluster) -> None:
     described = cluster.run(f"instances describe {key}", "closed")
     check(incident not in described, "a resolved incident is not shown", described)
     cluster.run("incidents --group", "closed")
-    relay.unavailable = {"incidents/search": [500, 503]}
+    relay.unavailable = {"incidents/search": [500, 503], "jobs/search": [500, 503]}
     cluster.run("resolve --process loan --yes", "1 resolved", "an outage")
     cluster.run("resolve --process price --yes", "0 resolved, 1 recurred", code=1)
 

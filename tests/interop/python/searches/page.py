@@ -214,7 +214,7 @@ def repairs(visitor: Visitor) -> None:
     visitor.presses("instance-list", "Select all matches")
     visitor.sees("selection-count", "1 instance selected")
     visitor.presses("instance-list", "Retry")
-    reads = ["process-instances/*/incidents/search", "incidents/*"]
+    reads = ["process-instances/*/incidents/search", "incidents/*", "jobs/search"]
     cluster.relay.unavailable = {path: [500, 503] for path in reads}
     visitor.confirms("Retry 1 instance")
     visitor.waits("its job can run", lambda: not cluster.find("incidents", processInstanceKey=key, state="ACTIVE"))
