@@ -129,7 +129,7 @@ pub struct ElementInstance {
     pub ends_after: Box<[ElementIndex]>,
     /// For a process instance: its tags and business id, if any.
     pub names: Option<Box<Labels>>,
-    /// How many of the tokens at its parallel joins do not keep it from ending. Camunda counts one
+    /// How many of the tokens at its joins do not keep it from ending. Camunda counts one
     /// token less for each element that a modification activates, but the join can still use it.
     #[serde(default)]
     pub excused_tokens: usize,
@@ -213,12 +213,13 @@ impl ElementInstance {
         self.tokens.values().sum::<usize>() > self.excused_tokens
     }
 
-    /// The number of tokens that wait at its joining parallel gateways.
-    pub fn tokens_at_parallel_joins(&self) -> usize {
+    /// The number of tokens that wait at its joining gateways.
+    pub fn tokens_at_joins(&self) -> usize {
         let process = &self.definition.process;
         let at_join = self.tokens.iter().filter(|(flow, _)| {
             let target = process.element(process.flow(**flow).target);
-            matches!(target.kind, ElementKind::ParallelGateway) && target.incoming.len() > 1
+            matches!(target.kind, ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_))
+                && target.incoming.len() > 1
         });
         at_join.map(|(_, count)| count).sum()
     }

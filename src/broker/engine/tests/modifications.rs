@@ -5,7 +5,7 @@ use serde_json::json;
 use super::harness::{Cluster, creation, document, done, json as to_json, rejected, with_property};
 use super::models::{
     ad_hoc, boundary, element, end, event_sub_process, flows, for_each, gateway, message,
-    on_message, on_timer, process, process_with, repeated, start, sub_process, task,
+    on_message, on_timer, process, process_with, repeated, start, sub_process, task, when,
 };
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
@@ -422,5 +422,30 @@ fn a_token_waits_at_its_parallel_join_after_the_other_branch_is_terminated() {
     assert!(cluster.engines[0].state.elements.get(instance).is_some());
     modify(&mut cluster, instance, vec![begin("bill")], &[]);
     complete_jobs(&mut cluster, &["bill", "ship"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn an_inclusive_join_in_a_loop_does_not_fire_for_a_branch_that_was_moved_past_it() {
+    let mut cluster = Cluster::new(1);
+    let body = [
+        start("s"),
+        gateway("parallel", "fork"),
+        gateway("exclusive", "begin"),
+        task("pack", "pack"),
+        task("bill", "bill"),
+        gateway("inclusive", "join"),
+        task("ship", "ship"),
+        gateway("exclusive", "again"),
+        end("e"),
+        flows("s>begin>fork>pack>join>ship>again, fork>bill>join"),
+        when("again", "begin", "=false"),
+        when("again", "e", "=true"),
+    ];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    complete_jobs(&mut cluster, &["pack"]);
+    move_tokens(&mut cluster, instance, by_id("bill", "ship"));
+    complete_jobs(&mut cluster, &["ship"]);
     cluster.check_empty();
 }
