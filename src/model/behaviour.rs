@@ -39,8 +39,6 @@ behaviours! {
     IsBlankAndPartition: V8_7;
     /// a gateway's condition that is no boolean raises an incident, instead of being false
     BooleanConditions: V8_7;
-    /// a job needs retries before its incident can be resolved
-    ResolutionNeedsRetries: V8_7;
 
     /// task listeners
     TaskListeners: V8_8;

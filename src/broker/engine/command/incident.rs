@@ -8,7 +8,7 @@ use crate::execution::{incident, overload};
 use crate::state::{Event, IncidentKind, Phase, Step};
 use crate::{element, jobs};
 use beegate_model::intent::incident as intents;
-use beegate_model::{Behaviour, Key, RejectionType, ValueType};
+use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{IncidentRecord, Record};
 
 /// INCIDENT RESOLVE.
@@ -23,9 +23,7 @@ pub fn resolve(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     };
     suspension::check(tx, found.element_instance)?;
     let job = found.job.and_then(|job| tx.state.jobs.get(job));
-    if let Some(job) =
-        job.filter(|job| job.retries <= 0 && tx.config.has(Behaviour::ResolutionNeedsRetries))
-    {
+    if let Some(job) = job.filter(|job| job.retries <= 0) {
         let reason = format!(
             "Expected to resolve incident with key '{key}', but job with key '{}' has no retries \
              left. Please update the job retries and retry resolving the incident",

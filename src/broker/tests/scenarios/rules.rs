@@ -5,11 +5,11 @@ use serde_json::{Value as Json, json};
 use super::elements::compensated;
 use super::models::{
     ad_hoc, boundary, element, escalation, event_sub_process, flows, for_each, io, mapped_task,
-    message, on_condition, on_escalation, on_message, process_with, repeated, start, start_message,
-    sub_process, task, throw, triggered_start,
+    message, on_condition, on_escalation, on_message, process, process_with, repeated, start,
+    start_message, sub_process, task, throw, triggered_start,
 };
 use super::world::{TENANT, World};
-use beegate_model::{CommandKind, Key};
+use beegate_model::{CommandKind, Key, Release};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 
@@ -160,12 +160,17 @@ fn execution_listeners_start_over_after_an_expression_failed() {
 
 #[test]
 fn the_incident_of_a_job_without_retries_cannot_be_resolved() {
-    let (mut world, _) = started(&task("a", "work"), &[]);
-    let job = world.view().jobs[0].key;
-    world.call(CommandKind::FailJob, job, json!({"retries": 0})).unwrap();
-    assert!(resolve(&mut world).unwrap_err().contains("has no retries left"));
-    world.call(CommandKind::UpdateJobRetries, job, json!({"retries": 1})).unwrap();
-    resolve(&mut world).unwrap();
+    let model = process("main", &[start("s"), task("a", "work"), flows("s>a")].concat());
+    for release in [Release::V8_6, Release::SUPPORTED] {
+        let mut world = World::of_release(release);
+        world.deploy(&[("main.bpmn", &model)]);
+        world.start("main");
+        let job = world.view().jobs[0].key;
+        world.call(CommandKind::FailJob, job, json!({"retries": 0})).unwrap();
+        assert!(resolve(&mut world).unwrap_err().contains("has no retries left"));
+        world.call(CommandKind::UpdateJobRetries, job, json!({"retries": 1})).unwrap();
+        resolve(&mut world).unwrap();
+    }
 }
 
 #[test]
