@@ -5,7 +5,7 @@ use beegate_wire::record::{
     ActivateInstruction, MappingInstruction, MessageRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, TerminateInstruction,
 };
-use harness::models::{end, message, process_with, receive_task, throwing_end};
+use harness::models::{end, gateway, message, process_with, receive_task, throwing_end};
 
 impl Fixture {
     /// A key of the newest item that matches a filter.
@@ -152,6 +152,21 @@ async fn a_migration_prevents_a_test_case_unless_only_the_start_came_before() {
     fixture.complete("a").await;
     fixture.complete("b").await;
     assert_eq!(fixture.test_case().await, "a b");
+}
+
+#[tokio::test]
+async fn a_gateway_before_a_migration_prevents_a_test_case_only_if_it_is_gone() {
+    let with_gateway = |id: &str, more: &str| {
+        two_tasks(&format!("s>{id}>a>b"), &(gateway("exclusive", id) + more))
+    };
+    for (id, expected) in [("g", "a b"), ("other", "it was migrated after 'g'; run it again")] {
+        let mut fixture = started(&with_gateway("g", ""));
+        fixture.deploy(&with_gateway(id, &(end("e") + &flows("b>e"))));
+        fixture.migrate_at("a").await;
+        fixture.complete("a").await;
+        fixture.complete("b").await;
+        assert_eq!(fixture.test_case().await, expected);
+    }
 }
 
 #[tokio::test]

@@ -124,10 +124,25 @@ pub fn instructions(mut steps: Vec<Step<'_>>) -> Vec<Object> {
     order.into_iter().map(instruction).collect()
 }
 
-/// A test runs one version. What an earlier one did after its start may not exist there.
+/// A test runs one version. Of an earlier one, it can repeat only what needs no step and still exists.
 fn check_version(history: &History<'_>, node: &Node) -> Result<(), Unfit> {
-    let last = history.node(node.process_instance_key).map(|it| it.process_definition_key);
-    if last != Some(node.process_definition_key) && node.r#type != "START_EVENT" {
+    let instance = history.node(node.process_instance_key);
+    let is_last =
+        instance.is_some_and(|it| it.process_definition_key == node.process_definition_key);
+    let needs_no_step = node.jobs.is_empty()
+        && matches!(
+            &*node.r#type,
+            "EXCLUSIVE_GATEWAY"
+                | "INCLUSIVE_GATEWAY"
+                | "PARALLEL_GATEWAY"
+                | "SCRIPT_TASK"
+                | "BUSINESS_RULE_TASK"
+                | "MANUAL_TASK"
+                | "TASK"
+        );
+    let last = instance.and_then(|it| history.process(it));
+    let still_exists = last.is_some_and(|process| process.find(&node.element_id).is_some());
+    if !(is_last || node.r#type == "START_EVENT" || needs_no_step && still_exists) {
         return Err(format!("it was migrated after '{}'; run it again", node.element_id));
     }
     Ok(())
