@@ -2,7 +2,7 @@
 //! deploys watched models, prints incidents, and exits with its terminal or, with `--ephemeral`,
 //! with its parent.
 
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
@@ -15,7 +15,7 @@ use beegate_broker::BrokerHandle;
 use beegate_cli::dev::{Addresses, DevArguments};
 use beegate_cli::events::describe_incident;
 use beegate_cli::models::{Deployed, Model, ModelError};
-use beegate_cli::output::{has_terminal, print, warn};
+use beegate_cli::output::{print, warn};
 use beegate_cli::watch::{DeployError, Watcher};
 use beegate_config::Config;
 use beegate_error::GatewayError;
@@ -131,6 +131,13 @@ impl Dev {
             }
         }
     }
+}
+
+/// Whether a standard stream is a terminal that is still open. Under `nohup` none is, except on
+/// macOS, where it leaves the input alone.
+fn has_terminal() -> bool {
+    let has_input = io::stdin().is_terminal() && !cfg!(target_os = "macos");
+    has_input || io::stdout().is_terminal() || io::stderr().is_terminal()
 }
 
 /// While the terminal is open, SIGHUP only reloads the configuration.

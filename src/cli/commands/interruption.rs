@@ -2,9 +2,8 @@
 //! its report.
 
 use std::future::ready;
-use std::io;
+use std::io::{self, IsTerminal as _};
 
-use crate::output::has_terminal;
 use beegate_runtime::os::{Signal, Signals};
 
 /// Once it exists, none of these signals ends the process.
@@ -16,8 +15,8 @@ pub(super) struct Interruption {
 impl Interruption {
     pub(super) fn watch() -> io::Result<Self> {
         let mut signals = Signal::ENDING.to_vec();
-        // Watching it would undo `nohup`.
-        signals.extend(has_terminal().then_some(Signal::Hangup));
+        // A command whose output goes elsewhere may be meant to outlive its terminal, as under `nohup`.
+        signals.extend(io::stdout().is_terminal().then_some(Signal::Hangup));
         Ok(Self { signals: Signals::watch(&signals)?, occurred: false })
     }
 

@@ -63,13 +63,6 @@ pub(crate) fn clear_status() {
     }
 }
 
-/// Whether a standard stream is a terminal that is still open. Under `nohup` none is, except on
-/// macOS, where it leaves the input alone.
-pub fn has_terminal() -> bool {
-    let has_input = io::stdin().is_terminal() && !cfg!(target_os = "macos");
-    has_input || io::stdout().is_terminal() || io::stderr().is_terminal()
-}
-
 /// Asks for confirmation. Without a terminal, the answer is no.
 pub(crate) fn confirm(prompt: &str) -> io::Result<bool> {
     if !io::stdin().is_terminal() {
