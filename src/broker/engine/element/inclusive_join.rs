@@ -29,11 +29,9 @@ pub fn recheck(tx: &mut Transaction<'_>, scope: Key) {
     }
 }
 
-/// Activates the gateway if no further token can reach it. Excused tokens alone do not activate it.
+/// Activates the gateway if no further token can reach it.
 pub fn join(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) {
-    let Some(container) = tx.state.elements.get(scope).filter(|it| it.awaits_tokens()) else {
-        return;
-    };
+    let Some(container) = tx.state.elements.get(scope) else { return };
     let incoming = &container.definition.process.element(element).incoming;
     let taken = |flow: &FlowIndex| container.tokens.contains_key(flow);
     let (consumed, missing): (Vec<_>, Vec<_>) = incoming.iter().copied().partition(taken);

@@ -20,10 +20,12 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
     // Camunda subtracts the tokens that the element would have needed, wherever in the scope they wait.
     let element = instance.definition.process.element(instance.element);
     let needed = match element.kind {
-        ElementKind::ParallelGateway => {
+        ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_) => {
             element.incoming.iter().filter(|flow| !flows.contains(flow)).count()
         }
-        ElementKind::InclusiveGateway(_) => 0,
+        ElementKind::EventSubProcess => 0,
+        // A link's catch event has no incoming flow.
+        ElementKind::IntermediateCatchEvent(_) => element.incoming.len().min(1),
         _ => 1,
     };
     if !flows.is_empty() {

@@ -334,6 +334,11 @@ fn a_terminated_user_task_calls_no_canceling_listener() {
 
 /// An instance whose branch `pack` waits at the gateway `join` for the branch `bill`.
 fn waiting_at_join(kind: &str) -> (Cluster, Key) {
+    waiting_at_join_with(kind, "")
+}
+
+/// Like [`waiting_at_join`], with more elements in the process.
+fn waiting_at_join_with(kind: &str, more: &str) -> (Cluster, Key) {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
@@ -343,6 +348,7 @@ fn waiting_at_join(kind: &str) -> (Cluster, Key) {
         gateway(kind, "join"),
         task("ship", "ship"),
         flows("s>fork>pack>join>ship, fork>bill>join"),
+        more.to_owned(),
     ];
     cluster.deploy(&process("p", &body.concat()));
     let instance = cluster.create(1, "p", json!({}));
@@ -448,4 +454,39 @@ fn an_inclusive_join_in_a_loop_does_not_fire_for_a_branch_that_was_moved_past_it
     move_tokens(&mut cluster, instance, by_id("bill", "ship"));
     complete_jobs(&mut cluster, &["ship"]);
     cluster.check_empty();
+}
+
+#[test]
+fn a_token_that_arrives_after_a_move_passes_an_inclusive_merge() {
+    let more = [
+        gateway("inclusive", "merge"),
+        task("notify", "notify"),
+        task("other", "other"),
+        flows("bill>merge>notify, other>merge"),
+    ];
+    let (mut cluster, instance) = waiting_at_join_with("parallel", &more.concat());
+    move_tokens(&mut cluster, instance, by_id("bill", "bill"));
+    complete_jobs(&mut cluster, &["bill", "ship", "notify"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn an_instance_ends_after_its_last_branch_was_moved_to_an_inclusive_split() {
+    let more = [gateway("inclusive", "split"), task("y", "y"), flows("ship>split>y")];
+    let (mut cluster, instance) = waiting_at_join_with("parallel", &more.concat());
+    move_tokens(&mut cluster, instance, by_id("bill", "split"));
+    complete_jobs(&mut cluster, &["y"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn a_token_that_is_added_in_an_event_sub_process_leaves_the_waiting_one_counted() {
+    let body = task("remind", "remind") + &flows("reminder-start>remind");
+    let more = event_sub_process("reminder", false, &on_timer("timeDuration", "P1D"), &body);
+    let (mut cluster, instance) = waiting_at_join_with("parallel", &more);
+    modify(&mut cluster, instance, vec![begin("remind")], &[]);
+    complete_jobs(&mut cluster, &["remind"]);
+    let (_, job) = cluster.take(1, "bill");
+    modify(&mut cluster, instance, Vec::new(), &[job.element_instance_key]);
+    assert!(cluster.engines[0].state.elements.get(instance).is_some());
 }
