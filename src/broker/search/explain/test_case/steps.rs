@@ -135,6 +135,7 @@ fn check_version(history: &History<'_>, node: &Node) -> Result<(), Unfit> {
             "EXCLUSIVE_GATEWAY"
                 | "INCLUSIVE_GATEWAY"
                 | "PARALLEL_GATEWAY"
+                | "INTERMEDIATE_THROW_EVENT"
                 | "SCRIPT_TASK"
                 | "BUSINESS_RULE_TASK"
                 | "MANUAL_TASK"
