@@ -35,19 +35,6 @@ fn is_repository(folder: &Path) -> bool {
     git.exists() && !std::fs::read_to_string(&git).is_ok_and(is_submodule)
 }
 
-/// The files below a folder that Git tracks. `None` if Git is not installed or refuses the folder.
-#[cfg(feature = "broker")]
-fn tracked_files(folder: &Path) -> Option<Vec<PathBuf>> {
-    let mut git = std::process::Command::new("git");
-    // A repository's settings can name a monitor, which Git would run.
-    git.args(["-c", "core.fsmonitor=", "ls-files", "-z", "--recurse-submodules"]);
-    // Git sets these for a hook, and they fit only the root of that hook's repository.
-    git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
-    let output = git.current_dir(folder).output().ok().filter(|it| it.status.success())?;
-    let names = String::from_utf8_lossy(&output.stdout);
-    Some(names.split_terminator('\0').map(|name| folder.join(name)).collect())
-}
-
 /// The path without `..`. Its links stay, so that a file belongs to the project that links to it.
 fn absolute(path: &Path) -> PathBuf {
     let mut absolute = std::env::current_dir().unwrap_or_default();

@@ -158,7 +158,7 @@ pub(crate) fn find_sources(
         // Only Git knows what it tracks. Without its answer, the user's own rules hide nothing.
         if is_in_git
             && ignored == Ignored::ByAnybody
-            && let Some(tracked) = super::tracked_files(root)
+            && let Some(tracked) = tracked_files(root)
             && let Some(with_own_rules) = sources(true)
         {
             let visible = with_own_rules.build().flatten().map(DirEntry::into_path);
@@ -172,6 +172,19 @@ pub(crate) fn find_sources(
         }
         walk
     })
+}
+
+/// The files below a folder that Git tracks. `None` if Git is not installed or refuses the folder.
+#[cfg(feature = "broker")]
+fn tracked_files(folder: &Path) -> Option<Vec<PathBuf>> {
+    let mut git = std::process::Command::new("git");
+    // A repository's settings can name a monitor, which Git would run.
+    git.args(["-c", "core.fsmonitor=", "ls-files", "-z", "--recurse-submodules"]);
+    // Git sets these for a hook, and they fit only the root of that hook's repository.
+    git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
+    let output = git.current_dir(folder).output().ok().filter(|it| it.status.success())?;
+    let names = String::from_utf8_lossy(&output.stdout);
+    Some(names.split_terminator('\0').map(|name| folder.join(name)).collect())
 }
 
 /// Like [`find`], for the files of a kind that `walk` yields.
