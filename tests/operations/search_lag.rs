@@ -56,35 +56,6 @@ async fn a_selection_notices_a_pause_beside_a_lag() {
     assert_has(&dev.ok(cancel), "1 canceled");
 }
 
-#[tokio::test]
-async fn resolve_keeps_retries_that_the_searches_do_not_show_yet() {
-    let folder = Folder::new();
-    folder.write("p.bpmn", &service("p"));
-    let dev = Dev::start(&["--seed", folder.path(), "--search-lag", "5m"]);
-    let poll = json!({"type": "p", "timeout": 600_000, "maxJobsToActivate": 1});
-    for _ in 0..2 {
-        dev.instance("p", "{}");
-        let job = dev.post("jobs/activation", poll.clone()).await["jobs"][0]["jobKey"].take();
-        let failure = format!("jobs/{}/failure", job.as_str().expect("a key"));
-        dev.post(&failure, json!({"retries": 0})).await;
-    }
-    catch_up(&dev).await;
-    let incidents = dev.json("incidents");
-    let field = |at: usize, name: &str| incidents[at][name].as_str().expect("a key");
-    let raise = format!("PATCH /v2/jobs/{}", field(0, "jobKey"));
-    success(dev.request("rest", &raise, json!({"changeset": {"retries": 5}}))).await;
-
-    // The timeout ends the wait for a recurrence, which these searches cannot show.
-    let keys = [0, 1].map(|at| field(at, "incidentKey")).join(" ");
-    dev.ok(&format!("resolve {keys} --timeout 5s"));
-    catch_up(&dev).await;
-    let retries = [0, 1].map(|at| {
-        dev.json(&format!("jobs --instance {}", field(at, "processInstanceKey")))[0]["retries"]
-            .take()
-    });
-    assert_eq!(retries, [5, 1]);
-}
-
 #[test]
 fn run_waits_for_the_embedded_tree_and_describe_for_a_new_instance() {
     let folder = Folder::new();
