@@ -33,7 +33,7 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
     }
     for _ in 0..needed {
         let container = tx.state.elements.get(scope);
-        if container.is_some_and(|it| it.excused_tokens < it.tokens_at_joins()) {
+        if container.is_some_and(|it| usize::from(it.excused_tokens) < it.tokens_at_joins()) {
             tx.emit(Event::TokenExcused { scope });
         }
     }

@@ -131,8 +131,9 @@ pub struct ElementInstance {
     pub names: Option<Box<Labels>>,
     /// How many of the tokens at its joins do not keep it from ending. Camunda counts one
     /// token less for each element that a modification activates, but the join can still use it.
+    /// A byte fits into the padding of this type, of which there are millions.
     #[serde(default)]
-    pub excused_tokens: usize,
+    pub excused_tokens: u8,
 }
 
 /// The tags and business id of a process instance.
@@ -210,7 +211,7 @@ impl ElementInstance {
 
     /// Whether tokens on its flows keep it from ending.
     pub fn awaits_tokens(&self) -> bool {
-        self.tokens.values().sum::<usize>() > self.excused_tokens
+        self.tokens.values().sum::<usize>() > usize::from(self.excused_tokens)
     }
 
     /// The number of tokens that wait at its joining gateways.
