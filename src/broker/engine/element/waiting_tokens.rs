@@ -23,6 +23,9 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
         ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_) => {
             element.incoming.iter().filter(|flow| !flows.contains(flow)).count()
         }
+        ElementKind::EventSubProcess if interrupts(container, instance.element) => {
+            container.tokens_at_joins()
+        }
         ElementKind::EventSubProcess => 0,
         // A link's catch event has no incoming flow.
         ElementKind::IntermediateCatchEvent(_) => element.incoming.len().min(1),
@@ -32,11 +35,18 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
         tx.emit(Event::TokensConsumed { scope, flows });
     }
     for _ in 0..needed {
-        let container = tx.state.elements.get(scope);
-        if container.is_some_and(|it| usize::from(it.excused_tokens) < it.tokens_at_joins()) {
+        if tx.state.elements.get(scope).is_some_and(ElementInstance::awaits_joins) {
             tx.emit(Event::TokenExcused { scope });
         }
     }
+}
+
+/// Whether an event sub-process of this scope has an interrupting start event.
+fn interrupts(container: &ElementInstance, sub_process: ElementIndex) -> bool {
+    let process = &container.definition.process;
+    let starts = process.element(container.element).event_sub_processes.iter();
+    let mut starts = starts.map(|start| process.element(*start));
+    starts.any(|start| start.flow_scope == Some(sub_process) && start.interrupts())
 }
 
 /// Whether the activated element stands for the branches that a token waits for: none of them can

@@ -214,6 +214,11 @@ impl ElementInstance {
         self.tokens.values().sum::<usize>() > usize::from(self.excused_tokens)
     }
 
+    /// Whether tokens at its joins keep it from ending.
+    pub fn awaits_joins(&self) -> bool {
+        self.tokens_at_joins() > usize::from(self.excused_tokens)
+    }
+
     /// The number of tokens that wait at its joining gateways.
     pub fn tokens_at_joins(&self) -> usize {
         let process = &self.definition.process;

@@ -490,3 +490,13 @@ fn a_token_that_is_added_in_an_event_sub_process_leaves_the_waiting_one_counted(
     modify(&mut cluster, instance, Vec::new(), &[job.element_instance_key]);
     assert!(cluster.engines[0].state.elements.get(instance).is_some());
 }
+
+#[test]
+fn an_instance_ends_after_its_last_branch_was_moved_into_an_interrupting_event_sub_process() {
+    let body = task("abort", "abort") + &flows("timeout-start>abort");
+    let more = event_sub_process("timeout", true, &on_timer("timeDuration", "P1D"), &body);
+    let (mut cluster, instance) = waiting_at_join_with("parallel", &more);
+    move_tokens(&mut cluster, instance, by_id("bill", "abort"));
+    complete_jobs(&mut cluster, &["abort"]);
+    cluster.check_empty();
+}

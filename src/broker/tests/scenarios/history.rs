@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use beegate_bpmn::{ElementKind, FlowIndex};
+use beegate_bpmn::{Element, ElementKind, FlowIndex};
 use beegate_engine::{Change, ElementRef, JobStep, Record, TriggerStep};
 use beegate_model::Key;
 
@@ -92,6 +92,12 @@ impl History {
                     std::mem::replace(waiting, waiting.saturating_sub(1)) > 0
                 };
                 element.incoming.iter().filter(take).count()
+            }
+            ElementKind::EventSubProcess => {
+                let is_own = |it: &&Element| it.flow_scope == Some(instance.element);
+                let mut starts = process.elements.iter().filter(is_own);
+                let start = starts.find(|it| matches!(it.kind, ElementKind::StartEvent(_)));
+                if start.is_some_and(Element::interrupts) { usize::MAX } else { 0 }
             }
             _ if follows_event_gateway => 0,
             _ => element.incoming.len().min(1),
