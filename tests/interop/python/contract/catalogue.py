@@ -114,14 +114,21 @@ def samples(hint: Any, name: str = "") -> Iterator[Any]:
             yield {datetime.datetime: NOW, bool: True, int: 1, float: 1.5}[member]
 
 
+def field_samples(hint: Any, name: str) -> Iterator[Any]:
+    """Camunda refuses a filter for a variable whose value has no operator."""
+    is_empty = lambda sample: attrs.has(type(sample)) and not sample.to_dict()
+    return (sample for sample in samples(hint, name) if name != "value" or not is_empty(sample))
+
+
 def model_samples(model: type) -> Iterator[Any]:
     hints = fields(model)
     declared = [field for field in attrs.fields(model) if field.init]
-    required = {it.name: next(samples(hints[it.name], it.name)) for it in declared if it.default is attrs.NOTHING}
+    needed = [field.name for field in declared if field.default is attrs.NOTHING]
+    required = {name: next(field_samples(hints[name], name)) for name in needed}
     yield model(**required)
     for field in declared:
         # The alternatives of `$or` repeat the whole filter.
-        values = samples(hints[field.name], field.name)
+        values = field_samples(hints[field.name], field.name)
         for value in [next(values)] if field.name == "or_" else values:
             yield model(**required | {field.name: value})
     if not declared:
