@@ -129,9 +129,9 @@ pub struct ElementInstance {
     pub ends_after: Box<[ElementIndex]>,
     /// For a process instance: its tags and business id, if any.
     pub names: Option<Box<Labels>>,
-    /// How many of the tokens at its joins do not keep it from ending. Camunda counts one
-    /// token less for each element that a modification activates, but the join can still use it.
-    /// A byte fits into the padding of this type, of which there are millions.
+    /// How many of the tokens at its joins do not keep it from ending. Camunda counts one token
+    /// less for each element that a modification activates, but the join can still use it.
+    /// It is a byte, so that it adds nothing to the size of this type.
     #[serde(default)]
     pub excused_tokens: u8,
 }
