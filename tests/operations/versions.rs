@@ -440,6 +440,63 @@ fn a_named_instance_is_done_once_the_searches_show_its_target_but_not_if_it_has_
     }
 }
 
+/// A cluster with one instance in each of two partitions. Its searches show the end of the first,
+/// and of the second only if it `exports`. `jobs` are the listeners that a cancellation has started.
+fn canceling_cluster(exports: bool, jobs: Value) -> String {
+    let canceled = Mutex::new(BTreeSet::<i64>::new());
+    mock::serve(move |request| {
+        let mut canceled = canceled.lock().expect("no panic");
+        let item = |key: i64| {
+            let has_ended = canceled.contains(&key) && (exports || key == FIRST);
+            json!({
+                "processInstanceKey": key.to_string(), "tenantId": "<default>",
+                "processDefinitionId": "p", "processDefinitionKey": "1",
+                "state": if has_ended { "TERMINATED" } else { "ACTIVE" },
+                "endDate": has_ended.then_some("2030-01-01T00:00:00Z"),
+            })
+        };
+        let body = request.body_json::<Value>().unwrap_or_default();
+        let asks_for_called = body["filter"]["parentProcessInstanceKey"].is_object();
+        let items = match Vec::from_iter(request.url.path().split('/').skip(2))[..] {
+            ["process-instances", key, "cancellation"] => {
+                canceled.insert(key.parse().expect("a key"));
+                return Response::new(204);
+            }
+            ["process-instances", "search"] if asks_for_called => json!([]),
+            ["process-instances", "search"] => json!([item(FIRST), item(2 * FIRST)]),
+            ["process-definitions", "search"] => json!([]),
+            ["jobs", "search"] => jobs.clone(),
+            _ => return Response::new(404),
+        };
+        Response::new(200).set_body_json(json!({"items": items}))
+    })
+}
+
+#[test]
+fn a_selection_is_in_doubt_if_a_partition_does_not_show_its_changes() {
+    let cancel = "instances cancel --process p --yes";
+    let (code, out, errors) = against(&canceling_cluster(false, json!([])), cancel);
+    assert_eq!(code, 2, "{out}{errors}");
+    assert_has(&out, "\n2 canceled, 0 failed\n");
+    assert_has(&errors, "recent instances may have been missed");
+    assert_has(&errors, "the searches do not show the changes of partition 2 yet");
+
+    let (code, out, errors) = against(&canceling_cluster(true, json!([])), cancel);
+    assert_eq!(code, 0, "{out}{errors}");
+}
+
+#[test]
+fn an_instance_that_waits_for_its_canceling_listener_is_no_sign_of_lag() {
+    let listener = json!({
+        "jobKey": "3", "type": "notify", "state": "CREATED", "retries": 3, "tenantId": "<default>",
+        "processDefinitionKey": "1", "processDefinitionId": "p", "elementInstanceKey": "4",
+        "processInstanceKey": (2 * FIRST).to_string(),
+    });
+    let rest = canceling_cluster(false, json!([listener]));
+    let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+    assert_eq!(code, 0, "{out}{errors}");
+}
+
 #[test]
 fn without_searches_the_error_says_to_name_keys() {
     let problem = json!({"detail": "This endpoint requires a secondary storage"});

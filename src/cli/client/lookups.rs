@@ -53,6 +53,15 @@ enum Lag {
     AtLeast(Duration),
 }
 
+/// Why the searches are taken to show what happened before the command began.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Export {
+    /// An embedded broker has stated how far they are behind.
+    Stated,
+    /// They have had the time that a healthy cluster needs.
+    Presumed,
+}
+
 impl Client {
     /// Tries a search, to learn whether the gateway states that it has none.
     pub(crate) async fn lacks_searches(&self) -> Result<Option<NoSearches>, CallError> {
@@ -130,25 +139,25 @@ impl Client {
 
     /// Gives a cluster's searches time to show what happened before the command began. That is for
     /// a search whose result does not reveal that it lacks something.
-    pub(crate) async fn await_export(&self) -> Result<(), CallError> {
+    pub(crate) async fn await_export(&self) -> Result<Export, CallError> {
         let stated = match self.lag().await {
-            None => return Ok(()),
+            None => return Ok(Export::Stated),
             Some(Lag::Unknown) => None,
             Some(Lag::AtLeast(stated)) => Some(stated),
         };
         let delay = EXPORT_DELAY.max(stated.unwrap_or_default() + 2 * RETRY_DELAY);
         warn(format!("waiting {delay:?} for the searches to show the latest changes"));
         tokio::time::sleep(delay.saturating_sub(self.began.elapsed())).await;
-        if stated.is_some() {
-            let status: SearchStatus = self.get("searches/status").await?;
-            // Without a lag, only the backlog of a pause keeps the searches behind.
-            if status.is_paused || (status.lag_millis == 0 && !status.is_current) {
-                let cause =
-                    "the searches are still behind; if exporting is paused, resume it first";
-                return Err(CallError::Failed(cause.to_owned()));
-            }
+        if stated.is_none() {
+            return Ok(Export::Presumed);
         }
-        Ok(())
+        let status: SearchStatus = self.get("searches/status").await?;
+        // Without a lag, only the backlog of a pause keeps the searches behind.
+        if status.is_paused || (status.lag_millis == 0 && !status.is_current) {
+            let cause = "the searches are still behind; if exporting is paused, resume it first";
+            return Err(CallError::Failed(cause.to_owned()));
+        }
+        Ok(Export::Stated)
     }
 
     /// Looks up an instance that may just have been started.

@@ -1,6 +1,7 @@
 //! `beegate instances`: its actions, of which this file has `test-case`.
 
 mod changes;
+mod late_searches;
 mod list;
 mod migrate;
 mod modify;

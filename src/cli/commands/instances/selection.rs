@@ -8,8 +8,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::changes::{Fate, change_all};
-use crate::client::{Client, NoSearches, not_ended};
+use super::late_searches;
+use crate::client::{Client, Export, NoSearches, not_ended};
 use crate::commands::instance_choice::SomeInstances;
+use crate::commands::interruption::Interruption;
 use crate::commands::many::Verb;
 use crate::error::{CALL_FAILED, CallError};
 use crate::output::{counted, print, print_json, warn};
@@ -26,6 +28,8 @@ pub(super) struct Selection<'a> {
     pub(super) tenant: String,
     pub(super) client: &'a Client,
     asks: bool,
+    /// Whether the searches have stated no lag, so that they may have lacked instances.
+    is_unsure: bool,
     /// Of each instance that [`Self::running`] has found. They may change while the prompt is open.
     definitions: RefCell<BTreeMap<Key, Key>>,
 }
@@ -38,6 +42,9 @@ pub(super) struct Results {
     /// By cause.
     failed: BTreeMap<String, Vec<Key>>,
     untried: Vec<Key>,
+    /// Why instances may be missing from the selection.
+    #[serde(skip)]
+    doubt: Option<CallError>,
 }
 
 impl<'a> Selection<'a> {
@@ -54,13 +61,14 @@ impl<'a> Selection<'a> {
         }
         client.outage_backoff.enable();
         client.error_backoff.enable();
-        client.await_export().await?;
+        let is_unsure = client.await_export().await? == Export::Presumed;
         let tenant = arguments.tenant.or_default();
         Ok(Some(Self {
             process,
             tenant,
             client,
             asks: !arguments.yes,
+            is_unsure,
             definitions: RefCell::default(),
         }))
     }
@@ -125,7 +133,7 @@ impl<'a> Selection<'a> {
                 )));
             }
         }
-        let fates = change_all(verb, keys, send, is_done, self.client).await?;
+        let fates = change_all(verb, keys, send, &is_done, self.client).await?;
         let mut results = Results::default();
         for (&key, fate) in keys.iter().zip(fates) {
             match fate {
@@ -137,6 +145,13 @@ impl<'a> Selection<'a> {
                 }
                 Fate::Untried => results.untried.push(key),
             }
+        }
+        if self.is_unsure && results.failed.is_empty() && results.untried.is_empty() {
+            let check = late_searches::check(&results.done, is_done, self.client);
+            results.doubt = match Interruption::watch()?.or(check).await {
+                Some(outcome) => outcome.err(),
+                None => Some(CallError::Failed("interrupted while checking the lag".to_owned())),
+            };
         }
         Ok(results)
     }
@@ -151,7 +166,7 @@ impl<'a> Selection<'a> {
         if self.client.json {
             print_json(&object! {"plan": plan, "results": results.as_ref().ok()});
         }
-        let Results { done, ended, failed, untried } = results?;
+        let Results { done, ended, failed, untried, doubt } = results?;
         for (cause, keys) in &failed {
             let shown = Vec::from_iter(keys.iter().take(KEYS_SHOWN).map(Key::to_string)).join(", ");
             let more = if keys.len() > KEYS_SHOWN { ", …" } else { "" };
@@ -165,6 +180,12 @@ impl<'a> Selection<'a> {
             }
         }
         self.show(&counts);
+        if let Some(cause) = doubt {
+            return Err(CallError::Failed(format!(
+                "recent instances may have been missed; run this again once the searches are \
+                 current\n{cause}"
+            )));
+        }
         Ok(if failed.is_empty() && untried.is_empty() {
             ExitCode::SUCCESS
         } else {

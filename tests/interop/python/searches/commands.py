@@ -1,6 +1,7 @@
 """Runs every command that calls a gateway. Unless a step lets the relay catch up, its searches lag."""
 
 import json
+import math
 import os
 import subprocess
 import urllib.error
@@ -153,6 +154,27 @@ def releases_a_version(cluster: Cluster) -> None:
     cluster.relay.cap = 10_000
 
 
+def doubts_a_selection(cluster: Cluster) -> None:
+    """An instance that waits for its canceling listener also stays active, but that is no lag."""
+    listener = '<zeebe:taskListeners><zeebe:taskListener eventType="canceling" type="notify"/></zeebe:taskListeners>'
+    task = f'<userTask id="step"><extensionElements><zeebe:userTask/>{listener}</extensionElements></userTask>'
+    cluster.run(f"deploy {cluster.write('review.bpmn', one_step('review', task))}")
+    cancel = "instances cancel --process review --yes"
+    cluster.start("review")
+    cluster.run(cancel, "1 canceled, 0 failed")
+    cluster.run("jobs notify --complete {}", "is completed")
+
+    cluster.start("review")
+    cluster.relay.catch_up()
+    cluster.relay.due = math.inf
+    cluster.start("review")
+    cluster.run(cancel, "1 canceled, 0 failed", "recent instances may have been missed", code=2)
+    cluster.run("jobs notify --complete {}", "is completed")
+    cluster.relay.catch_up()
+    cluster.run(cancel, "1 canceled, 0 failed")
+    cluster.run("jobs notify --complete {}", "is completed")
+
+
 def ends_waits(cluster: Cluster) -> None:
     loan = cluster.start("loan", loanId="a-1", amount=200)
     cluster.run(f"jobs --instance {loan} --complete {{}}", "of type send-offer", "is completed")
@@ -298,6 +320,7 @@ STEPS = [
     describes_attempts,
     changes_and_migrates,
     releases_a_version,
+    doubts_a_selection,
     ends_waits,
     repairs,
     counts_jobs,
