@@ -8,7 +8,7 @@
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>25</maven.compiler.release>
-    <bpmn.version>8.10.0</bpmn.version>
+    <bpmn.version>8.10.7</bpmn.version>
     <feel.version>1.22.1</feel.version>
     <dmn.version>1.12.2</dmn.version>
     <!-- The build directory, outside the repository. -->
@@ -20,7 +20,7 @@
       <dependency>
         <groupId>com.fasterxml.jackson</groupId>
         <artifactId>jackson-bom</artifactId>
-        <version>2.22.1</version>
+        <version>2.23.1</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
