@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::gateway::is_join;
 use super::lifecycle;
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Phase, Step};
@@ -35,16 +36,17 @@ pub fn join(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) {
     let incoming = &container.definition.process.element(element).incoming;
     let taken = |flow: &FlowIndex| container.tokens.contains_key(flow);
     let (consumed, missing): (Vec<_>, Vec<_>) = incoming.iter().copied().partition(taken);
-    if !consumed.is_empty() && !can_arrive(container, element, &missing) {
+    if !consumed.is_empty() && !can_arrive(container, element, &missing, &[]) {
         lifecycle::activate(tx, element, scope, consumed, None);
     }
 }
 
-/// Whether a token can still arrive on one of these flows.
+/// Whether a token can still arrive on one of these flows, other than from `ignored`.
 pub(super) fn can_arrive(
     container: &ElementInstance,
     join: ElementIndex,
     flows: &[FlowIndex],
+    ignored: &[ElementIndex],
 ) -> bool {
     if flows.is_empty() {
         return false;
@@ -52,11 +54,14 @@ pub(super) fn can_arrive(
     let process = &container.definition.process;
     let sources = upstream(process, join, flows);
     let targets = container.tokens.keys().map(|flow| process.flow(*flow).target);
+    // An excused token continues only with another branch, which is counted by itself.
+    let are_excused = container.excused_tokens > 0 && !container.awaits_parallel_joins();
     let (waiting, moving): (Vec<_>, Vec<_>) = targets
         .filter(|element| *element != join)
+        .filter(|element| !(are_excused && is_join(process.element(*element))))
         .partition(|element| is_inclusive_join(process.element(*element)));
-    let moving: Vec<_> =
-        container.running.iter().map(|(element, _)| element).chain(moving).collect();
+    let running = container.running.iter().map(|(element, _)| element);
+    let moving: Vec<_> = running.filter(|it| !ignored.contains(it)).chain(moving).collect();
     let comes = |elements: &[ElementIndex]| elements.iter().any(|e| sources.contains(e));
     // Joins that wait only for each other would deadlock.
     comes(&moving) || (!moving.is_empty() && comes(&waiting))

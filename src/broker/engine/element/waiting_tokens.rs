@@ -7,24 +7,36 @@ use crate::state::{ElementInstance, Event};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
-/// Settles the waiting tokens beside an element instance that a modification has activated.
-pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
-    let Some(instance) = tx.state.elements.get(activated) else { return };
+/// Settles the waiting tokens beside the element instances that a modification has activated.
+pub fn settle_tokens(tx: &mut Transaction<'_>, activated: &[Key]) {
+    for key in activated {
+        settle_beside(tx, *key, activated);
+    }
+}
+
+fn settle_beside(tx: &mut Transaction<'_>, key: Key, all: &[Key]) {
+    let Some(instance) = tx.state.elements.get(key) else { return };
     let Some(container) = instance.scope.and_then(|scope| tx.state.elements.get(scope)) else {
         return;
     };
+    if container.tokens.is_empty() {
+        return;
+    }
     let scope = container.key;
+    let all = all.iter().filter_map(|key| tx.state.elements.get(*key));
+    let beside = Vec::from_iter(all.filter(|it| it.scope == Some(scope)).map(|it| it.element));
     let waiting = container.tokens.keys().copied();
     let flows: Vec<_> =
-        waiting.filter(|flow| is_stranded(container, *flow, instance.element)).collect();
+        waiting.filter(|flow| is_stranded(container, *flow, instance.element, &beside)).collect();
     // Camunda subtracts the tokens that the element would have needed, wherever in the scope they wait.
+    // Those at inclusive joins need no excuse, because they continue once no branch can come.
     let element = instance.definition.process.element(instance.element);
     let needed = match element.kind {
         ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_) => {
             element.incoming.iter().filter(|flow| !flows.contains(flow)).count()
         }
         ElementKind::EventSubProcess if interrupts(container, instance.element) => {
-            container.tokens_at_joins()
+            container.tokens_at_parallel_joins()
         }
         ElementKind::EventSubProcess => 0,
         // A link's catch event has no incoming flow.
@@ -35,7 +47,7 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: Key) {
         tx.emit(Event::TokensConsumed { scope, flows });
     }
     for _ in 0..needed {
-        if tx.state.elements.get(scope).is_some_and(ElementInstance::awaits_joins) {
+        if tx.state.elements.get(scope).is_some_and(ElementInstance::awaits_parallel_joins) {
             tx.emit(Event::TokenExcused { scope });
         }
     }
@@ -49,19 +61,32 @@ fn interrupts(container: &ElementInstance, sub_process: ElementIndex) -> bool {
     starts.any(|start| start.flow_scope == Some(sub_process) && start.interrupts())
 }
 
-/// Whether the activated element stands for the branches that a token waits for: none of them can
-/// still come, and it is their join or follows their inclusive join, which would otherwise fire too.
-fn is_stranded(container: &ElementInstance, flow: FlowIndex, activated: ElementIndex) -> bool {
+/// Whether the activated element takes the place of a waiting token, whose other branches can no
+/// longer come. An inclusive join would otherwise fire for that token too. `beside` has all
+/// elements that the modification has activated in this scope.
+fn is_stranded(
+    container: &ElementInstance,
+    flow: FlowIndex,
+    activated: ElementIndex,
+    beside: &[ElementIndex],
+) -> bool {
     let process = &container.definition.process;
     let join = process.flow(flow).target;
     let gateway = process.element(join);
-    let stands_for_join = if join == activated {
-        is_join(gateway) || is_inclusive_join(gateway)
-    } else {
-        let before = || upstream(process, activated, &process.element(activated).incoming);
-        is_inclusive_join(gateway) && before().contains(&join)
-    };
     let incoming = gateway.incoming.iter().copied();
     let missing: Vec<_> = incoming.filter(|flow| !container.tokens.contains_key(flow)).collect();
-    stands_for_join && !can_arrive(container, join, &missing)
+    if !is_inclusive_join(gateway) {
+        return join == activated
+            && is_join(gateway)
+            && !can_arrive(container, join, &missing, &[]);
+    }
+    // An element that leads to the token's own flow begins a new round, so it is no missing branch.
+    let own_branch = upstream(process, join, &[flow]);
+    let new_round = Vec::from_iter(beside.iter().copied().filter(|it| own_branch.contains(it)));
+    let before = upstream(process, activated, &process.element(activated).incoming);
+    let takes_its_place = join == activated
+        || before.contains(&join)
+        || own_branch.contains(&activated)
+        || interrupts(container, activated);
+    takes_its_place && !can_arrive(container, join, &missing, &new_round)
 }

@@ -129,8 +129,8 @@ pub struct ElementInstance {
     pub ends_after: Box<[ElementIndex]>,
     /// For a process instance: its tags and business id, if any.
     pub names: Option<Box<Labels>>,
-    /// How many of the tokens at its joins do not keep it from ending. Camunda counts one token
-    /// less for each element that a modification activates, but the join can still use it.
+    /// How many of the tokens at its parallel joins do not keep it from ending. Camunda counts one
+    /// token less for each element that a modification activates, but the join can still use it.
     /// It is a byte, so that it adds nothing to the size of this type.
     #[serde(default)]
     pub excused_tokens: u8,
@@ -214,18 +214,17 @@ impl ElementInstance {
         self.tokens.values().sum::<usize>() > usize::from(self.excused_tokens)
     }
 
-    /// Whether tokens at its joins keep it from ending.
-    pub fn awaits_joins(&self) -> bool {
-        self.tokens_at_joins() > usize::from(self.excused_tokens)
+    /// Whether tokens at its parallel joins keep it from ending.
+    pub fn awaits_parallel_joins(&self) -> bool {
+        self.tokens_at_parallel_joins() > usize::from(self.excused_tokens)
     }
 
-    /// The number of tokens that wait at its joining gateways.
-    pub fn tokens_at_joins(&self) -> usize {
+    /// The number of tokens that wait at its joining parallel gateways.
+    pub fn tokens_at_parallel_joins(&self) -> usize {
         let process = &self.definition.process;
         let at_join = self.tokens.iter().filter(|(flow, _)| {
             let target = process.element(process.flow(**flow).target);
-            matches!(target.kind, ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_))
-                && target.incoming.len() > 1
+            matches!(target.kind, ElementKind::ParallelGateway) && target.incoming.len() > 1
         });
         at_join.map(|(_, count)| count).sum()
     }

@@ -443,16 +443,61 @@ fn an_inclusive_join_in_a_loop_does_not_fire_for_a_branch_that_was_moved_past_it
         gateway("inclusive", "join"),
         task("ship", "ship"),
         gateway("exclusive", "again"),
-        end("e"),
-        flows("s>begin>fork>pack>join>ship>again, fork>bill>join"),
+        // A token at this second join makes the scope check the first one again.
+        gateway("parallel", "split"),
+        task("mail", "mail"),
+        gateway("parallel", "last"),
+        flows("s>begin>fork>pack>join>ship>again, fork>bill>join, split>mail>last, split>last"),
         when("again", "begin", "=false"),
-        when("again", "e", "=true"),
+        when("again", "split", "=true"),
     ];
     cluster.deploy(&process("p", &body.concat()));
     let instance = cluster.create(1, "p", json!({}));
     complete_jobs(&mut cluster, &["pack"]);
     move_tokens(&mut cluster, instance, by_id("bill", "ship"));
-    complete_jobs(&mut cluster, &["ship"]);
+    complete_jobs(&mut cluster, &["ship", "mail"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn an_inclusive_join_continues_without_its_last_branch_despite_an_unrelated_modification() {
+    let more = task("audit", "audit") + &flows("bill>audit");
+    let (mut cluster, instance) = waiting_at_join_with("inclusive", &more);
+    modify(&mut cluster, instance, vec![begin("audit")], &[]);
+    let (_, job) = cluster.take(1, "bill");
+    modify(&mut cluster, instance, Vec::new(), &[job.element_instance_key]);
+    complete_jobs(&mut cluster, &["ship", "audit"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn an_inclusive_join_fires_once_after_its_last_branch_was_moved_back() {
+    for (target, jobs) in [("fork", &["bill", "pack", "ship"][..]), ("pack", &["pack", "ship"])] {
+        let (mut cluster, instance) = waiting_at_join("inclusive");
+        move_tokens(&mut cluster, instance, by_id("bill", target));
+        complete_jobs(&mut cluster, jobs);
+        cluster.check_empty();
+    }
+}
+
+#[test]
+fn an_inclusive_join_does_not_wait_for_a_parallel_join_that_was_skipped() {
+    let mut cluster = Cluster::new(1);
+    let body = [
+        start("s"),
+        gateway("parallel", "fork"),
+        task("bill", "bill"),
+        gateway("parallel", "inner"),
+        task("check", "check"),
+        gateway("inclusive", "join"),
+        task("ship", "ship"),
+        task("audit", "audit"),
+        flows("s>fork>bill>inner>check>join>ship, fork>inner, fork>join, bill>audit"),
+    ];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    move_tokens(&mut cluster, instance, by_id("bill", "audit"));
+    complete_jobs(&mut cluster, &["ship", "audit"]);
     cluster.check_empty();
 }
 
@@ -495,8 +540,10 @@ fn a_token_that_is_added_in_an_event_sub_process_leaves_the_waiting_one_counted(
 fn an_instance_ends_after_its_last_branch_was_moved_into_an_interrupting_event_sub_process() {
     let body = task("abort", "abort") + &flows("timeout-start>abort");
     let more = event_sub_process("timeout", true, &on_timer("timeDuration", "P1D"), &body);
-    let (mut cluster, instance) = waiting_at_join_with("parallel", &more);
-    move_tokens(&mut cluster, instance, by_id("bill", "abort"));
-    complete_jobs(&mut cluster, &["abort"]);
-    cluster.check_empty();
+    for kind in ["parallel", "inclusive"] {
+        let (mut cluster, instance) = waiting_at_join_with(kind, &more);
+        move_tokens(&mut cluster, instance, by_id("bill", "abort"));
+        complete_jobs(&mut cluster, &["abort"]);
+        cluster.check_empty();
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use beegate_bpmn::{Element, ElementKind, FlowIndex};
+use beegate_bpmn::{Element, ElementKind};
 use beegate_engine::{Change, ElementRef, JobStep, Record, TriggerStep};
 use beegate_model::Key;
 
@@ -14,10 +14,8 @@ pub struct History {
     open: BTreeMap<Key, Key>,
     /// Every key that was introduced.
     keys: BTreeSet<Key>,
-    /// The number of tokens that Camunda counts on the flows of each scope.
+    /// The number of tokens that Camunda counts on the flows of each scope, except at inclusive joins.
     pub tokens: BTreeMap<Key, usize>,
-    /// The tokens on each flow of a scope that leads to an inclusive gateway.
-    at_inclusive: BTreeMap<(Key, FlowIndex), usize>,
     /// How often each element completed (true) or was terminated, without multi-instance bodies.
     pub ended: BTreeMap<(String, bool), usize>,
 }
@@ -33,9 +31,8 @@ impl History {
                 assert_eq!(self.elements[&scope.key].0, "ELEMENT_ACTIVATED", "the scope of a flow");
                 let process = &scope.definition.process;
                 let target = process.element(process.flow(*flow).target);
-                *self.tokens.entry(scope.key).or_default() += 1;
-                if matches!(target.kind, ElementKind::InclusiveGateway(_)) {
-                    *self.at_inclusive.entry((scope.key, *flow)).or_default() += 1;
+                if !is_inclusive_join(target) {
+                    *self.tokens.entry(scope.key).or_default() += 1;
                 }
             }
             Change::Job { job, step, .. } => {
@@ -69,7 +66,7 @@ impl History {
         assert!(self.keys.insert(element.key), "the key of {id} is used twice");
         if let Some(parent) = parent {
             assert_eq!(self.elements[&parent].0, "ELEMENT_ACTIVATED", "the parent of {id}");
-            let taken = self.take_tokens(parent, element);
+            let taken = Self::tokens_taken_by(element);
             let tokens = self.tokens.entry(parent).or_default();
             *tokens = tokens.saturating_sub(taken);
         }
@@ -77,7 +74,7 @@ impl History {
     }
 
     /// How many tokens Camunda subtracts when an element is activated, by a flow or by a modification.
-    fn take_tokens(&mut self, scope: Key, instance: &ElementRef) -> usize {
+    fn tokens_taken_by(instance: &ElementRef) -> usize {
         let process = &instance.definition.process;
         let element = instance.element();
         let follows_event_gateway = element.incoming.iter().any(|flow| {
@@ -86,13 +83,7 @@ impl History {
         });
         match element.kind {
             ElementKind::ParallelGateway => element.incoming.len(),
-            ElementKind::InclusiveGateway(_) => {
-                let take = |flow: &&FlowIndex| {
-                    let waiting = self.at_inclusive.entry((scope, **flow)).or_default();
-                    std::mem::replace(waiting, waiting.saturating_sub(1)) > 0
-                };
-                element.incoming.iter().filter(take).count()
-            }
+            _ if is_inclusive_join(element) => 0,
             ElementKind::EventSubProcess => {
                 let is_own = |it: &&Element| it.flow_scope == Some(instance.element);
                 let mut starts = process.elements.iter().filter(is_own);
@@ -146,4 +137,9 @@ impl History {
 /// The scope of an element instance, or the call activity of a process instance.
 pub fn parent(element: &ElementRef) -> Option<Key> {
     element.scope.or(element.caller.map(|(call, _)| call))
+}
+
+/// A token that waits there never keeps a scope active by itself.
+fn is_inclusive_join(element: &Element) -> bool {
+    matches!(element.kind, ElementKind::InclusiveGateway(_)) && element.incoming.len() > 1
 }
