@@ -5,7 +5,9 @@ use beegate_wire::record::{
     ActivateInstruction, MappingInstruction, MessageRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, TerminateInstruction,
 };
-use harness::models::{end, gateway, message, process_with, receive_task, throwing_end};
+use harness::models::{
+    end, gateway, message, process_with, receive_task, sub_process, throwing_end,
+};
 
 impl Fixture {
     /// A key of the newest item that matches a filter.
@@ -148,6 +150,17 @@ async fn a_migration_prevents_a_test_case_unless_only_the_start_came_before() {
 
     fixture.create("o-2");
     fixture.deploy(&two_tasks("s>a>b>done", &end("done")));
+    fixture.migrate_at("a").await;
+    fixture.complete("a").await;
+    fixture.complete("b").await;
+    assert_eq!(fixture.test_case().await, "a b");
+}
+
+#[tokio::test]
+async fn a_sub_process_without_a_step_before_a_migration_allows_a_test_case() {
+    let inner = sub_process("sub", &[start("in"), end("out"), flows("in>out")].concat());
+    let mut fixture = started(&two_tasks("s>sub>a>b", &inner));
+    fixture.deploy(&two_tasks("s>sub>a>b>e", &(inner + &end("e"))));
     fixture.migrate_at("a").await;
     fixture.complete("a").await;
     fixture.complete("b").await;

@@ -136,6 +136,8 @@ fn check_version(history: &History<'_>, node: &Node) -> Result<(), Unfit> {
                 | "INCLUSIVE_GATEWAY"
                 | "PARALLEL_GATEWAY"
                 | "INTERMEDIATE_THROW_EVENT"
+                | "END_EVENT"
+                | "SUB_PROCESS"
                 | "SCRIPT_TASK"
                 | "BUSINESS_RULE_TASK"
                 | "MANUAL_TASK"
