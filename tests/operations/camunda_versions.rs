@@ -307,8 +307,8 @@ async fn searches_have_only_what_the_release_has() {
         ("jobs/search", sorted("creationTime"), [400, 400, 200]),
         ("jobs/search", filter(json!({"type": {"$gt": "a"}})), [400; 3]),
         ("variables/search", filter(json!({"revision": 1})), [400; 3]),
-        ("process-instances/cancellation", filter(null_beside("processInstanceKey")), [200; 3]),
-        ("process-instances/cancellation", filter(null_beside("hasIncident")), [400; 3]),
+        ("process-instances/search", filter(null_beside("processInstanceKey")), [200; 3]),
+        ("process-instances/search", filter(null_beside("hasIncident")), [400; 3]),
         (
             "cluster-variables/search",
             filter(json!({"metadata": {"a": {"$eq": 1}}})),

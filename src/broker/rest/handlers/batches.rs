@@ -172,6 +172,9 @@ fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Inval
     if is_blank_filter(filter) {
         return Err("At least one of filter criteria is required.".to_owned());
     }
+    if let Some(name) = with_only_null_operators(filter) {
+        return Err(format!("filter.{name}: each operator is null, which would select everything"));
+    }
     // Camunda refuses an impossible state only for these. The others then select nothing.
     if !matches!(change, Change::Cancel | Change::Suspend | Change::Resume) {
         return Ok(());
@@ -188,6 +191,19 @@ fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Inval
         }
     }
     Ok(())
+}
+
+/// A property that a search ignores. Here, that would change more than was meant.
+fn with_only_null_operators(filter: &Map<String, Json>) -> Option<&str> {
+    filter.iter().find_map(|(name, requested)| match requested {
+        Json::Object(operators) if !operators.is_empty() => {
+            operators.values().all(Json::is_null).then_some(name.as_str())
+        }
+        Json::Array(groups) => {
+            groups.iter().filter_map(Json::as_object).find_map(with_only_null_operators)
+        }
+        _ => None,
+    })
 }
 
 /// Whether a filter lets every item through. One blank alternative of `$or` makes all of it blank.

@@ -259,7 +259,7 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
 }
 
 #[tokio::test]
-async fn a_null_operator_is_ignored_unless_it_leaves_a_variable_or_a_tag_without_a_value() {
+async fn a_null_operator_is_ignored_unless_it_leaves_a_property_without_a_condition() {
     let (fixture, keys) = one_of_each_state().await;
     let cancel = "process-instances/cancellation";
     for value in [json!({"$eq": null}), json!({})] {
@@ -271,6 +271,12 @@ async fn a_null_operator_is_ignored_unless_it_leaves_a_variable_or_a_tag_without
     let response = fixture.query(cancel, json!({"filter": {"tags": [{"$eq": null}]}})).await;
     let expected = "filter.tags: a tag requires a value";
     assert_matches!(response, ApiResponse::Problem(400, _, detail) if detail == expected);
-    let body = json!({"filter": {"state": "ACTIVE", "processInstanceKey": {"$eq": null}}});
+    let unset = json!({"processDefinitionVersion": 1, "hasIncident": {"$eq": null}});
+    for filter in [json!({"$or": [unset]}), unset] {
+        let response = fixture.query(cancel, json!({"filter": filter})).await;
+        let expected = "filter.hasIncident: each operator is null, which would select everything";
+        assert_matches!(response, ApiResponse::Problem(400, _, detail) if detail == expected);
+    }
+    let body = json!({"filter": {"state": {"$eq": "ACTIVE", "$neq": null}}});
     assert_eq!(selected(&fixture, cancel, body, "itemKey").await, [keys[0].clone()]);
 }

@@ -111,8 +111,7 @@ impl Search {
             if !operator.starts_with('$') {
                 continue;
             }
-            // Camunda ignores a null operator only for a property that takes operators. Elsewhere,
-            // that would make a batch operation select more.
+            // Camunda ignores a null operator only for a property that takes operators.
             if operand.is_null() {
                 self.require(&path, "an operator for it", property.and_then(|it| it.operators))?;
             }
