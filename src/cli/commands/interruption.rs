@@ -15,8 +15,9 @@ pub(super) struct Interruption {
 impl Interruption {
     pub(super) fn watch() -> io::Result<Self> {
         let mut signals = Signal::ENDING.to_vec();
-        // A command whose output goes elsewhere may be meant to outlive its terminal, as under `nohup`.
-        signals.extend(io::stdout().is_terminal().then_some(Signal::Hangup));
+        // Under `nohup`, which redirects both streams, a command must outlive its terminal.
+        let is_on_terminal = io::stdout().is_terminal() || io::stderr().is_terminal();
+        signals.extend(is_on_terminal.then_some(Signal::Hangup));
         Ok(Self { signals: Signals::watch(&signals)?, occurred: false })
     }
 

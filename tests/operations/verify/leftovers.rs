@@ -95,15 +95,22 @@ async fn a_process_stays_while_a_listener_delays_the_end_of_its_instance() {
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_cleans_up_after_its_terminal_has_closed() {
+    cleans_up_after_a_hangup("").await;
+    cleans_up_after_a_hangup("> >(cat)").await;
+}
+
+#[cfg(target_os = "linux")]
+async fn cleans_up_after_a_hangup(redirection: &str) {
     // No search finds the process, so the run waits.
     let gateway = super::reading_from(|_| (200, r#"{"items":[]}"#.to_owned())).await;
     let line = format!(
-        "echo $$; exec '{}' verify --run-process --timeout 60s --wait 600s {}",
+        "echo $$; exec '{}' verify --run-process --timeout 60s --wait 600s {} {redirection}",
         beegate().get_program().display(),
         super::target(&gateway)
     );
     let mut script = std::process::Command::new("script");
     script.env_clear().env("PATH", std::env::var_os("PATH").expect("a PATH"));
+    script.env("SHELL", "/bin/bash");
     let terminal = super::Running::start(script.args(["--quiet", "--command", &line, "/dev/null"]));
     let pid: u32 = terminal.out.until("").trim().parse().expect("a process id");
     let out = terminal.out.until("PASS  completion");
