@@ -440,6 +440,32 @@ fn a_named_instance_is_done_once_the_searches_show_its_target_but_not_if_it_has_
     }
 }
 
+#[test]
+fn having_nothing_to_migrate_is_a_success_in_a_cluster_only_for_a_named_version() {
+    let instance = json!({
+        "processInstanceKey": FIRST.to_string(), "state": "ACTIVE", "tenantId": "<default>",
+        "processDefinitionId": "p", "processDefinitionKey": "1", "processDefinitionVersion": 1,
+    });
+    let rest = mock::serve(move |request| {
+        let item = match request.url.path() {
+            "/v2/process-instances/search" => instance.clone(),
+            "/v2/process-definitions/search" => {
+                json!({"processDefinitionKey": "1", "processDefinitionId": "p", "version": 1})
+            }
+            _ => return Response::new(404),
+        };
+        Response::new(200).set_body_json(json!({"items": [item]}))
+    });
+    for instances in [FIRST.to_string(), "--process p --yes".to_owned()] {
+        let migrate = format!("instances migrate {instances}");
+        let (code, out, errors) = against(&rest, &migrate);
+        assert_eq!(code, 2, "{out}{errors}");
+        assert_has(&errors, "already on version 1, the newest that the searches show");
+        let (code, out, errors) = against(&rest, &format!("{migrate} --process-version 1"));
+        assert_eq!(code, 0, "{out}{errors}");
+    }
+}
+
 /// A cluster with one instance in each of two partitions. Its searches show the end of the first,
 /// and of the second only if it `exports`. `jobs` are the listeners that a cancellation has started.
 fn canceling_cluster(exports: bool, jobs: Value) -> String {

@@ -10,8 +10,8 @@ use tokio::sync::Mutex;
 
 use super::changes::{Fate, change_all};
 use super::selection::Selection;
-use super::versions::{self, MIGRATE};
-use crate::client::{Client, GatewayOptions};
+use super::versions::{self, MIGRATE, perhaps_not_newest};
+use crate::client::{Client, Export, GatewayOptions};
 use crate::commands::instance_choice::SomeInstances;
 use crate::error::{CALL_FAILED, CallError, optional};
 use crate::output::{print, print_json};
@@ -81,8 +81,10 @@ async fn migrate_named(
     keys.retain(|key| seen.insert(*key));
     // Under lag, the previous version passes for the newest. And an instance that has just been
     // migrated would be mapped again, which moves its token twice if two ids have been swapped.
+    let mut is_target_unsure = false;
     if options.version.is_none() || !options.renamed.is_empty() {
-        client.await_export().await?;
+        let export = client.await_export().await?;
+        is_target_unsure = options.version.is_none() && export == Export::Presumed;
     }
     let is_outdated = |candidate: &Candidate| match candidate {
         Ok((instance, target)) => instance.process_definition_key == target.key,
@@ -108,7 +110,11 @@ async fn migrate_named(
     for (&key, candidate) in keys.iter().zip(found) {
         match candidate {
             Ok((instance, target)) if instance.process_definition_key == target.key => {
-                report(key, "already runs", &target);
+                if is_target_unsure {
+                    code = perhaps_not_newest(&target).report_about("instance", key);
+                } else {
+                    report(key, "already runs", &target);
+                }
             }
             Ok(candidate) => drop(pending.insert(key, candidate)),
             Err(error) => code = error.report_about("instance", key),

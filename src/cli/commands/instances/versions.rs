@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::selection::Selection;
 use super::version_plan::VersionPlan;
-use crate::client::Client;
+use crate::client::{Client, not_ended};
 use crate::commands::many::Verb;
 use crate::error::CallError;
 use crate::output::counted;
@@ -53,6 +53,12 @@ pub(super) async fn migrate(
         let error = CallError::Failed(format!("nothing was migrated\n{}", obstacles.join("\n")));
         return selection.report(&MIGRATE, &plan, Err(error));
     }
+    if plan.versions.is_empty() && options.version.is_none() && selection.is_unsure {
+        let of_target = json!({"processDefinitionKey": target.key, "endDate": not_ended()});
+        if client.first::<Instance>(of_target).await?.is_some() {
+            return selection.report(&MIGRATE, &plan, Err(perhaps_not_newest(&target)));
+        }
+    }
     let mut requests = BTreeMap::new();
     for version in &plan.versions {
         requests.extend(version.keys.iter().map(|key| (*key, &version.request)));
@@ -65,6 +71,15 @@ pub(super) async fn migrate(
     let is_done = |instance: &Instance| instance.process_definition_key == target.key;
     let results = selection.change(&MIGRATE, &keys, send, is_done).await;
     selection.report(&MIGRATE, &plan, results)
+}
+
+/// The error if there is nothing to do, unless a cluster's searches lack a version just deployed.
+pub(super) fn perhaps_not_newest(target: &Definition) -> CallError {
+    CallError::Failed(format!(
+        "already on version {}, the newest that the searches show; they may lag, so name the \
+         target with --process-version",
+        target.version
+    ))
 }
 
 /// Searches that lag can select an instance that has been migrated, and a broker would apply the

@@ -145,6 +145,8 @@ def releases_a_version(cluster: Cluster) -> None:
     cluster.run(f"{migrate} --map step=count", "3 migrated, 0 failed")
     moved = cluster.find("process-instances", processDefinitionId="stock", processDefinitionVersion=2)
     check(len(moved) == 3, "all of them run the new version", moved)
+    cluster.run(migrate, "0 migrated, 0 failed")
+    cluster.run("instances migrate --process stock --yes", "already on version 2", code=2)
     if cluster.release.has("8.10"):
         cluster.run("instances suspend --process stock --yes", "3 suspended, 0 failed")
         cluster.run("instances resume --process stock --yes", "3 resumed, 0 failed")
