@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use super::gateway::is_join;
 use super::lifecycle;
+use super::paths::upstream;
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Phase, Step};
-use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Process};
+use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
 /// Whether an element is an inclusive gateway with several incoming flows.
@@ -52,7 +53,7 @@ pub(super) fn can_arrive(
         return false;
     }
     let process = &container.definition.process;
-    let sources = upstream(process, join, flows);
+    let sources = upstream(process, flows, join, &BTreeSet::new());
     let targets = container.tokens.keys().map(|flow| process.flow(*flow).target);
     // An excused token continues only with another branch, which is counted by itself.
     let are_excused = container.excused_tokens > 0 && !container.awaits_parallel_joins();
@@ -65,25 +66,4 @@ pub(super) fn can_arrive(
     let comes = |elements: &[ElementIndex]| elements.iter().any(|e| sources.contains(e));
     // Joins that wait only for each other would deadlock.
     comes(&moving) || (!moving.is_empty() && comes(&waiting))
-}
-
-/// The elements with a path to one of the flows that does not pass through the join.
-pub(super) fn upstream(
-    process: &Process,
-    join: ElementIndex,
-    flows: &[FlowIndex],
-) -> BTreeSet<ElementIndex> {
-    let mut found = BTreeSet::new();
-    let mut next: Vec<_> = flows.iter().map(|flow| process.flow(*flow).source).collect();
-    while let Some(element) = next.pop() {
-        if element == join || !found.insert(element) {
-            continue;
-        }
-        let element = process.element(element);
-        next.extend(element.incoming.iter().map(|flow| process.flow(*flow).source));
-        if let ElementKind::BoundaryEvent(boundary) = &element.kind {
-            next.push(boundary.attached_to);
-        }
-    }
-    found
 }

@@ -1,55 +1,114 @@
 //! What a modification does to the tokens that wait at joins.
 
+use std::collections::BTreeSet;
+
 use super::gateway::is_join;
-use super::inclusive_join::{can_arrive, is_inclusive_join, upstream};
+use super::inclusive_join::{can_arrive, is_inclusive_join};
+use super::paths::{back_flows, upstream};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
+/// An element that a modification has activated in a scope with waiting tokens.
+struct Activation {
+    element: ElementIndex,
+    scope: Key,
+    /// All elements that the modification has activated in that scope.
+    all: Vec<ElementIndex>,
+    /// In a loop, each element would otherwise come both before and after a join.
+    back_flows: BTreeSet<FlowIndex>,
+    /// The flows from which it has taken a token.
+    consumed: Vec<FlowIndex>,
+}
+
 /// Settles the waiting tokens beside the element instances that a modification has activated.
 pub fn settle_tokens(tx: &mut Transaction<'_>, activated: &[Key]) {
     for key in activated {
-        settle_beside(tx, *key, activated);
+        let Some(mut activation) = Activation::of(tx, *key, activated) else { continue };
+        activation.consume_stranded(tx);
+        activation.excuse(tx);
+        // An outer join may have waited for the tokens that are now settled.
+        while activation.consume_stranded(tx) {}
     }
 }
 
-fn settle_beside(tx: &mut Transaction<'_>, key: Key, all: &[Key]) {
-    let Some(instance) = tx.state.elements.get(key) else { return };
-    let Some(container) = instance.scope.and_then(|scope| tx.state.elements.get(scope)) else {
-        return;
-    };
-    if container.tokens.is_empty() {
-        return;
+impl Activation {
+    fn of(tx: &Transaction<'_>, key: Key, activated: &[Key]) -> Option<Self> {
+        let elements = &tx.state.elements;
+        let instance = elements.get(key)?;
+        let container = elements.get(instance.scope?).filter(|it| !it.tokens.is_empty())?;
+        let all = activated.iter().filter_map(|key| elements.get(*key));
+        Some(Self {
+            element: instance.element,
+            scope: container.key,
+            all: all.filter(|it| it.scope == instance.scope).map(|it| it.element).collect(),
+            back_flows: back_flows(&container.definition.process),
+            consumed: Vec::new(),
+        })
     }
-    let scope = container.key;
-    let all = all.iter().filter_map(|key| tx.state.elements.get(*key));
-    let beside = Vec::from_iter(all.filter(|it| it.scope == Some(scope)).map(|it| it.element));
-    let waiting = container.tokens.keys().copied();
-    let flows: Vec<_> =
-        waiting.filter(|flow| is_stranded(container, *flow, instance.element, &beside)).collect();
-    // Camunda subtracts the tokens that the element would have needed, wherever in the scope they wait.
-    // Those at inclusive joins need no excuse, because they continue once no branch can come.
-    let element = instance.definition.process.element(instance.element);
-    let needed = match element.kind {
-        ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_) => {
-            element.incoming.iter().filter(|flow| !flows.contains(flow)).count()
+
+    /// Returns whether there were any.
+    fn consume_stranded(&mut self, tx: &mut Transaction<'_>) -> bool {
+        let Some(container) = tx.state.elements.get(self.scope) else { return false };
+        let waiting = container.tokens.keys().copied().filter(|flow| !self.consumed.contains(flow));
+        let flows: Vec<_> = waiting.filter(|flow| self.strands(container, *flow)).collect();
+        if flows.is_empty() {
+            return false;
         }
-        ElementKind::EventSubProcess if interrupts(container, instance.element) => {
-            container.tokens_at_parallel_joins()
-        }
-        ElementKind::EventSubProcess => 0,
-        // A link's catch event has no incoming flow.
-        ElementKind::IntermediateCatchEvent(_) => element.incoming.len().min(1),
-        _ => 1,
-    };
-    if !flows.is_empty() {
-        tx.emit(Event::TokensConsumed { scope, flows });
+        self.consumed.extend(&flows);
+        tx.emit(Event::TokensConsumed { scope: self.scope, flows });
+        true
     }
-    for _ in 0..needed {
-        if tx.state.elements.get(scope).is_some_and(ElementInstance::awaits_parallel_joins) {
-            tx.emit(Event::TokenExcused { scope });
+
+    /// Camunda subtracts the tokens that the element would have needed, wherever in the scope they
+    /// wait. Those at inclusive joins need no excuse, because they continue once no branch can come.
+    fn excuse(&self, tx: &mut Transaction<'_>) {
+        let scope = self.scope;
+        let Some(container) = tx.state.elements.get(scope) else { return };
+        let element = container.definition.process.element(self.element);
+        let needed = match element.kind {
+            ElementKind::ParallelGateway | ElementKind::InclusiveGateway(_) => {
+                element.incoming.iter().filter(|flow| !self.consumed.contains(flow)).count()
+            }
+            ElementKind::EventSubProcess if interrupts(container, self.element) => {
+                container.tokens_at_parallel_joins()
+            }
+            ElementKind::EventSubProcess => 0,
+            // A link's catch event has no incoming flow.
+            ElementKind::IntermediateCatchEvent(_) => element.incoming.len().min(1),
+            _ => 1,
+        };
+        for _ in 0..needed {
+            if tx.state.elements.get(scope).is_some_and(ElementInstance::awaits_parallel_joins) {
+                tx.emit(Event::TokenExcused { scope });
+            }
         }
+    }
+
+    /// Whether the element takes the place of a waiting token whose other branches can no longer
+    /// come. An inclusive join would otherwise fire for that token too.
+    fn strands(&self, container: &ElementInstance, flow: FlowIndex) -> bool {
+        let process = &container.definition.process;
+        let join = process.flow(flow).target;
+        let gateway = process.element(join);
+        let incoming = gateway.incoming.iter().copied();
+        let missing = Vec::from_iter(incoming.filter(|flow| !container.tokens.contains_key(flow)));
+        if !is_inclusive_join(gateway) {
+            let is_its_join = join == self.element && is_join(gateway);
+            return is_its_join && !can_arrive(container, join, &missing, &[]);
+        }
+        let own_branch = upstream(process, &[flow], join, &self.back_flows);
+        let takes_its_place = |element: &ElementIndex| {
+            let incoming = &process.element(*element).incoming;
+            *element == join
+                || own_branch.contains(element)
+                || interrupts(container, *element)
+                || upstream(process, incoming, *element, &self.back_flows).contains(&join)
+        };
+        // They may also lead to a missing branch, but only in a new round.
+        let ignored = || Vec::from_iter(self.all.iter().copied().filter(takes_its_place));
+        takes_its_place(&self.element) && !can_arrive(container, join, &missing, &ignored())
     }
 }
 
@@ -59,34 +118,4 @@ fn interrupts(container: &ElementInstance, sub_process: ElementIndex) -> bool {
     let starts = process.element(container.element).event_sub_processes.iter();
     let mut starts = starts.map(|start| process.element(*start));
     starts.any(|start| start.flow_scope == Some(sub_process) && start.interrupts())
-}
-
-/// Whether the activated element takes the place of a waiting token, whose other branches can no
-/// longer come. An inclusive join would otherwise fire for that token too. `beside` has all
-/// elements that the modification has activated in this scope.
-fn is_stranded(
-    container: &ElementInstance,
-    flow: FlowIndex,
-    activated: ElementIndex,
-    beside: &[ElementIndex],
-) -> bool {
-    let process = &container.definition.process;
-    let join = process.flow(flow).target;
-    let gateway = process.element(join);
-    let incoming = gateway.incoming.iter().copied();
-    let missing: Vec<_> = incoming.filter(|flow| !container.tokens.contains_key(flow)).collect();
-    if !is_inclusive_join(gateway) {
-        return join == activated
-            && is_join(gateway)
-            && !can_arrive(container, join, &missing, &[]);
-    }
-    // An element that leads to the token's own flow begins a new round, so it is no missing branch.
-    let own_branch = upstream(process, join, &[flow]);
-    let new_round = Vec::from_iter(beside.iter().copied().filter(|it| own_branch.contains(it)));
-    let before = upstream(process, activated, &process.element(activated).incoming);
-    let takes_its_place = join == activated
-        || before.contains(&join)
-        || own_branch.contains(&activated)
-        || interrupts(container, activated);
-    takes_its_place && !can_arrive(container, join, &missing, &new_round)
 }

@@ -471,6 +471,35 @@ fn an_inclusive_join_continues_without_its_last_branch_despite_an_unrelated_modi
 }
 
 #[test]
+fn a_loop_does_not_make_a_branch_take_the_place_of_a_waiting_token() {
+    for (back_from, target) in [("bill", "bill"), ("ship", "audit")] {
+        let mut cluster = Cluster::new(1);
+        let body = [
+            start("s"),
+            gateway("exclusive", "begin"),
+            gateway("parallel", "fork"),
+            task("bill", "bill"),
+            task("audit", "audit"),
+            gateway("inclusive", "join"),
+            task("ship", "ship"),
+            gateway("exclusive", "again"),
+            end("e"),
+            flows("s>begin>fork>bill>join>ship, fork>join, bill>audit"),
+            flows(&format!("{back_from}>again")),
+            when("again", "begin", "=false"),
+            when("again", "e", "=true"),
+        ];
+        cluster.deploy(&process("p", &body.concat()));
+        let instance = cluster.create(1, "p", json!({}));
+        move_tokens(&mut cluster, instance, by_id("bill", target));
+        let (_, job) = cluster.take(1, target);
+        modify(&mut cluster, instance, Vec::new(), &[job.element_instance_key]);
+        complete_jobs(&mut cluster, &["ship"]);
+        cluster.check_empty();
+    }
+}
+
+#[test]
 fn an_inclusive_join_fires_once_after_its_last_branch_was_moved_back() {
     for (target, jobs) in [("fork", &["bill", "pack", "ship"][..]), ("pack", &["pack", "ship"])] {
         let (mut cluster, instance) = waiting_at_join("inclusive");
@@ -480,14 +509,14 @@ fn an_inclusive_join_fires_once_after_its_last_branch_was_moved_back() {
     }
 }
 
-#[test]
-fn an_inclusive_join_does_not_wait_for_a_parallel_join_that_was_skipped() {
+/// An instance with a token at the gateway `inner`, and one at the inclusive join behind it.
+fn waiting_at_nested_joins(inner_kind: &str) -> (Cluster, Key) {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
         gateway("parallel", "fork"),
         task("bill", "bill"),
-        gateway("parallel", "inner"),
+        gateway(inner_kind, "inner"),
         task("check", "check"),
         gateway("inclusive", "join"),
         task("ship", "ship"),
@@ -496,9 +525,27 @@ fn an_inclusive_join_does_not_wait_for_a_parallel_join_that_was_skipped() {
     ];
     cluster.deploy(&process("p", &body.concat()));
     let instance = cluster.create(1, "p", json!({}));
+    (cluster, instance)
+}
+
+#[test]
+fn an_inclusive_join_does_not_wait_for_a_parallel_join_that_was_skipped() {
+    let (mut cluster, instance) = waiting_at_nested_joins("parallel");
     move_tokens(&mut cluster, instance, by_id("bill", "audit"));
     complete_jobs(&mut cluster, &["ship", "audit"]);
     cluster.check_empty();
+}
+
+#[test]
+fn an_instance_continues_once_after_its_last_branch_was_moved_past_two_joins() {
+    for inner_kind in ["parallel", "inclusive"] {
+        for target in ["join", "ship"] {
+            let (mut cluster, instance) = waiting_at_nested_joins(inner_kind);
+            move_tokens(&mut cluster, instance, by_id("bill", target));
+            complete_jobs(&mut cluster, &["ship"]);
+            cluster.check_empty();
+        }
+    }
 }
 
 #[test]
