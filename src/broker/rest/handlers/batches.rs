@@ -196,8 +196,8 @@ fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Inval
 /// A property that a search ignores. Here, that would change more than was meant.
 fn with_only_null_operators(filter: &Map<String, Json>) -> Option<&str> {
     filter.iter().find_map(|(name, requested)| match requested {
-        Json::Object(operators) if !operators.is_empty() => {
-            operators.values().all(Json::is_null).then_some(name.as_str())
+        Json::Object(operators) if operators.values().any(Json::is_null) => {
+            filter::asks_nothing(requested).then_some(name.as_str())
         }
         Json::Array(groups) => {
             groups.iter().filter_map(Json::as_object).find_map(with_only_null_operators)

@@ -271,7 +271,7 @@ async fn a_null_operator_is_ignored_unless_it_leaves_a_property_without_a_condit
     let response = fixture.query(cancel, json!({"filter": {"tags": [{"$eq": null}]}})).await;
     let expected = "filter.tags: a tag requires a value";
     assert_matches!(response, ApiResponse::Problem(400, _, detail) if detail == expected);
-    let unset = json!({"processDefinitionVersion": 1, "hasIncident": {"$eq": null}});
+    let unset = json!({"processDefinitionVersion": 1, "hasIncident": {"$eq": null, "$in": []}});
     for filter in [json!({"$or": [unset]}), unset] {
         let response = fixture.query(cancel, json!({"filter": filter})).await;
         let expected = "filter.hasIncident: each operator is null, which would select everything";
