@@ -33,6 +33,7 @@ COMMANDS = {
     "instances move {claim} --from step --to step": (3, 0),
     "tasks complete {task}": (2, 0),
     "resolve --element step --yes": (8, 1),
+    "instances cancel --process claim --yes": (4, 0),
 }
 VIEWS = {
     "processes": (13, 2),
