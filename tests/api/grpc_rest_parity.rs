@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use beegate::config::Config;
 use beegate_api::grpc::proto as pb;
 use beegate_model::Frontend;
-use harness::eventually;
+use harness::{eventually, soon};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -196,7 +196,8 @@ async fn awaited_creations_leave_half_of_the_memory_to_others() {
         }
         assert_eq!(start_waiting(&stage, &awaited, &mut waiting).await, Some(503), "{frontend:?}");
         let ordinary = creation("a", 50_000, false);
-        assert_eq!(stage.send(&ordinary, &[("authorization", DEMO.to_owned())]).await, 200);
+        let sent = stage.send(&ordinary, &[("authorization", DEMO.to_owned())]);
+        assert_eq!(soon(sent).await, 200);
     }
 }
 

@@ -64,6 +64,11 @@ impl Request {
     pub async fn send(&self, to: SocketAddr) -> Response {
         exchange(to, &self.bytes()).await
     }
+
+    /// Like [`Self::send`], for a call that may stay open until the test ends.
+    pub async fn send_without_deadline(&self, to: SocketAddr) -> Response {
+        exchange_without_deadline(to, &self.bytes()).await
+    }
 }
 
 /// Sends a GET request.
@@ -103,18 +108,19 @@ pub async fn deploy(to: SocketAddr, model: &str) {
 
 /// Sends these bytes and reads until the server closes the connection.
 pub async fn exchange(to: SocketAddr, request: &[u8]) -> Response {
-    let exchange = async {
-        let mut stream = TcpStream::connect(to).await.expect("connects");
-        let (mut read, mut write) = stream.split();
-        let mut response = Vec::new();
-        // The server may respond and close before it has read all of an oversized body.
-        let (_, received) = tokio::join!(write.write_all(request), read.read_to_end(&mut response));
-        if response.is_empty() {
-            received.expect("a response");
-        }
-        response
-    };
-    let response = tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("responds in time");
+    let exchange = exchange_without_deadline(to, request);
+    tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("responds in time")
+}
+
+async fn exchange_without_deadline(to: SocketAddr, request: &[u8]) -> Response {
+    let mut stream = TcpStream::connect(to).await.expect("connects");
+    let (mut read, mut write) = stream.split();
+    let mut response = Vec::new();
+    // The server may respond and close before it has read all of an oversized body.
+    let (_, received) = tokio::join!(write.write_all(request), read.read_to_end(&mut response));
+    if response.is_empty() {
+        received.expect("a response");
+    }
     parse(&response)
 }
 

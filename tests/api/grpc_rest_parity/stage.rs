@@ -86,7 +86,8 @@ impl Stage {
         Self { channel: cluster.fixture.channel().await, cluster, frontend, entries }
     }
 
-    /// Sends its half of the pair, and returns the [status](Effects::status).
+    /// Sends its half of the pair, and returns the [status](Effects::status). It has no
+    /// deadline, because one call stays open throughout a comparison.
     pub fn send(&self, pair: &Pair, headers: &Headers) -> impl Future<Output = u16> + use<> {
         let method = service().methods().find(|it| it.name() == pair.rpc).expect("an rpc");
         let message = DynamicMessage::deserialize(method.input(), &pair.message).expect(pair.rpc);
@@ -103,19 +104,17 @@ impl Stage {
         let rpc = pair.rpc;
         async move {
             if frontend == Frontend::Rest {
-                let status = request.send(rest).await.status;
+                let status = request.send_without_deadline(rest).await.status;
                 return if status == 204 { 200 } else { status };
             }
             client.ready().await.expect("connected");
-            soon(client.unary(call, path, Raw))
-                .await
-                .map_or_else(|it| http_status(&it, rpc), |_| 200)
+            client.unary(call, path, Raw).await.map_or_else(|it| http_status(&it, rpc), |_| 200)
         }
     }
 
     pub async fn effects(&mut self, pair: &Pair, headers: &Headers) -> Effects {
         let before = self.counters();
-        let status = self.send(pair, headers).await;
+        let status = soon(self.send(pair, headers)).await;
         let entry = soon(self.entries.recv()).await.expect("an entry");
         let mut logged: Value = serde_json::from_str(&entry.line("audit", true)).expect("JSON");
         for field in OF_TRANSPORT.split(' ') {
