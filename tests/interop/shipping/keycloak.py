@@ -107,12 +107,14 @@ def check_addresses(servers):
         gateway = Gateway(servers, mode=mode, issuer_backend_url=hidden, **more)
         status, body = gateway.call(token("RS256", hidden))
         report(status == 200, f"mode {mode} gets its keys from issuer_backend_url", body + gateway.log.read_text())
-    for issuer, cause in [(BACKEND + "/", "names the issuer"), (BACKEND.replace("/auth", ""), "status 404")]:
+    status, body = Gateway(servers, mode="oidc", issuer=BACKEND + "/").call(token("RS256"))
+    report(status == 200, "the issuer may have a final slash", body)
+    for issuer, cause in [(hidden, "names the issuer"), (BACKEND.replace("/auth", ""), "status 404")]:
         gateway = Gateway(servers, mode="oidc", issuer=issuer)
         refused = gateway.call(token("RS256"))[0]
         status, body = gateway.probe("joined")
         report((refused, status) == (503, 503) and cause in body, f"it does not join with the issuer {issuer}", body)
-        url = issuer.rstrip("/") + "/.well-known/openid-configuration"
+        url = issuer + "/.well-known/openid-configuration"
         servers.until("the log has the URL", lambda: url in gateway.log.read_text())
 
 
