@@ -193,7 +193,7 @@ fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Inval
     Ok(())
 }
 
-/// A property that a search ignores. Here, that would change more than was meant.
+/// Finds a property whose operators are null. Ignoring it, as a search does, would widen the batch.
 fn with_only_null_operators(filter: &Map<String, Json>) -> Option<&str> {
     filter.iter().find_map(|(name, requested)| match requested {
         Json::Object(operators) if operators.values().any(Json::is_null) => {

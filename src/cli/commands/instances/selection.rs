@@ -28,7 +28,7 @@ pub(super) struct Selection<'a> {
     pub(super) tenant: String,
     pub(super) client: &'a Client,
     asks: bool,
-    /// Whether the searches have stated no lag, so that they may have lacked something.
+    /// Whether the searches' lag is unknown, so that they may lack an instance or a version.
     pub(super) is_unsure: bool,
     /// Of each instance that [`Self::running`] has found. They may change while the prompt is open.
     definitions: RefCell<BTreeMap<Key, Key>>,
