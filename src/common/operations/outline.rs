@@ -308,7 +308,7 @@ fn element(node: Node<'_, '_>, named: &Named<'_, '_>) -> Element {
         host: if is_handler { scope.parent().map(id) } else { attribute(node, "attachedToRef") },
         event: definition.map(|definition| name(definition).replace("EventDefinition", "")),
         trigger: definition.and_then(|definition| trigger(definition, named)).unwrap_or_default(),
-        interrupts: matches!(interrupts, None | Some("true")),
+        interrupts: interrupts.is_none_or(|value| value.trim() == "true"),
         is_multi_instance: repeat.is_some(),
         is_sequential: repeat.is_some_and(|repeat| is_true(repeat, "isSequential")),
         is_native_task: below(node, "extensionElements/userTask").next().is_some(),

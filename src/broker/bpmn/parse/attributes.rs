@@ -35,11 +35,6 @@ pub(super) fn required<'a>(
     value
 }
 
-/// Returns a boolean attribute that defaults to true.
-pub(super) fn flag(holder: Node<'_, '_>, name: &str) -> bool {
-    holder.attribute(name).is_none_or(|value| value.trim() != "false")
-}
-
 /// Parses an attribute that earlier releases ignored. Its syntax is checked only at deployment, so
 /// that stored definitions keep loading.
 pub(super) fn unchecked(text: &str) -> Expression {

@@ -86,10 +86,7 @@ fn combination(element: Node<'_, '_>, tag: &str) -> Option<&'static str> {
             "Must have either one 'zeebe:publishMessage' or one 'zeebe:taskDefinition' extension \
              element"
         }
-        "adHocSubProcess"
-            if has("taskDefinition")
-                && element.attribute("cancelRemainingInstances") == Some("false") =>
-        {
+        "adHocSubProcess" if has("taskDefinition") && !element.flag("cancelRemainingInstances") => {
             "Must not define cancelRemainingInstances in combination with zeebe:taskDefinition."
         }
         _ if has_task_listeners && !has("userTask") => {

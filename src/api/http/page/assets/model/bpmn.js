@@ -32,7 +32,7 @@ function describe(element) {
     kind: element.localName,
     name: is('name') ?? child(element, 'text')?.textContent ?? '',
     event: events.length > 1 ? several : events[0]?.localName.replace('EventDefinition', ''),
-    interrupts: is('cancelActivity') !== 'false' && is('isInterrupting') !== 'false',
+    interrupts: (is('cancelActivity') ?? is('isInterrupting') ?? 'true').trim() === 'true',
     repeats: loop?.localName === 'standardLoopCharacteristics' ? 'loop' : repeats,
     compensates: is('isForCompensation') === 'true',
     ofEvent: is('triggeredByEvent') === 'true',
