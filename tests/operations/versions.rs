@@ -7,7 +7,9 @@ use harness::mock::{self, Request, Response};
 use harness::models::{
     call_activity, element, flows, for_each, process, repeated, start, sub_process, task, user_task,
 };
-use harness::process::{Running, beegate, run, signal};
+#[cfg(target_os = "linux")]
+use harness::process::{Running, signal};
+use harness::process::{beegate, run};
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, one_step, service};
@@ -258,6 +260,7 @@ fn states_change_in_one_tenant_and_called_instances_are_not_canceled() {
 }
 
 /// 60 instances, behind a quota that makes a command for all of them take seconds.
+#[cfg(target_os = "linux")]
 async fn slow_broker() -> Dev {
     let dev = broker(&["--set=quotas.client.rate=10", "--set=quotas.client.burst=1"]);
     deploy(&dev, &service("p"));
