@@ -73,7 +73,7 @@ pub struct IncidentsArguments {
     #[arg(long)]
     all: bool,
 
-    /// Counts those with the same process, element and message, apart from ids in the message (with --json: the exact message).
+    /// Counts those with the same tenant, process, element and error, apart from ids in the message (with --json: the exact message).
     #[arg(long)]
     group: bool,
 

@@ -45,7 +45,7 @@ pub struct ResolveArguments {
     #[arg(value_name = "INCIDENT")]
     keys: Vec<Key>,
 
-    /// Resolves all open incidents with the same process, element and message, and asks about those with other ids in it.
+    /// Resolves all open incidents with the same tenant, process, element and error, and asks about those with other ids in the message.
     #[arg(long, conflicts_with = "job")]
     group: bool,
 
