@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::gateway::is_join;
 use super::lifecycle;
-use super::paths::upstream;
+use super::paths::{back_flows, upstream};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Phase, Step};
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
@@ -64,6 +64,12 @@ pub(super) fn can_arrive(
     let running = container.running.iter().map(|(element, _)| element);
     let moving: Vec<_> = running.filter(|it| !ignored.contains(it)).chain(moving).collect();
     let comes = |elements: &[ElementIndex]| elements.iter().any(|e| sources.contains(e));
-    // Joins that wait only for each other would deadlock.
-    comes(&moving) || (!moving.is_empty() && comes(&waiting))
+    if !moving.is_empty() {
+        return comes(&moving) || comes(&waiting);
+    }
+    // Joins in a loop that wait only for each other would deadlock, so the earlier one goes first.
+    comes(&waiting) && {
+        let earlier = upstream(process, flows, join, &back_flows(process));
+        waiting.iter().any(|element| earlier.contains(element))
+    }
 }

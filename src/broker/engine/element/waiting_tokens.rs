@@ -1,12 +1,10 @@
 //! What a modification does to the tokens that wait at joins.
 
-use std::collections::BTreeSet;
-
 use super::gateway::is_join;
 use super::inclusive_join::{can_arrive, is_inclusive_join};
-use super::paths::{back_flows, upstream};
+use super::paths::{back_flows, back_flows_to, leads_to, upstream};
 use crate::execution::transaction::Transaction;
-use crate::state::{ElementInstance, Event};
+use crate::state::{ElementInstance, Event, State};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
@@ -16,8 +14,6 @@ struct Activation {
     scope: Key,
     /// All elements that the modification has activated in that scope.
     all: Vec<ElementIndex>,
-    /// In a loop, each element would otherwise come both before and after a join.
-    back_flows: BTreeSet<FlowIndex>,
     /// The flows from which it has taken a token.
     consumed: Vec<FlowIndex>,
 }
@@ -33,6 +29,30 @@ pub fn settle_tokens(tx: &mut Transaction<'_>, activated: &[Key]) {
     }
 }
 
+/// The sub-process around `scope` that a modification has left for an element before or after it, if
+/// only tokens at inclusive joins remain inside. They would otherwise continue the instance too.
+pub fn left_sub_process(state: &State, scope: Key, activated: &[Key]) -> Option<Key> {
+    let instance = |key: Key| state.elements.get(key);
+    for (depth, around) in state.elements.enclosing(scope).filter_map(instance).enumerate() {
+        // Each outer scope has the inner one as a child.
+        if around.children > depth.min(1) || around.awaits_parallel_joins() {
+            return None;
+        }
+        let process = &around.definition.process;
+        let is_on_its_path = |element: ElementIndex| {
+            let back = back_flows(process);
+            element == around.element
+                || leads_to(process, element, around.element, &back)
+                || leads_to(process, around.element, element, &back)
+        };
+        let mut new = activated.iter().copied().filter_map(instance);
+        if new.any(|it| it.scope == around.scope && is_on_its_path(it.element)) {
+            return Some(around.key);
+        }
+    }
+    None
+}
+
 impl Activation {
     fn of(tx: &Transaction<'_>, key: Key, activated: &[Key]) -> Option<Self> {
         let elements = &tx.state.elements;
@@ -43,7 +63,6 @@ impl Activation {
             element: instance.element,
             scope: container.key,
             all: all.filter(|it| it.scope == instance.scope).map(|it| it.element).collect(),
-            back_flows: back_flows(&container.definition.process),
             consumed: Vec::new(),
         })
     }
@@ -98,13 +117,14 @@ impl Activation {
             let is_its_join = join == self.element && is_join(gateway);
             return is_its_join && !can_arrive(container, join, &missing, &[]);
         }
-        let own_branch = upstream(process, &[flow], join, &self.back_flows);
+        // In a loop, each element would otherwise come both before and after the join.
+        let back = back_flows_to(process, join);
+        let own_branch = upstream(process, &[flow], join, &back);
         let takes_its_place = |element: &ElementIndex| {
-            let incoming = &process.element(*element).incoming;
             *element == join
                 || own_branch.contains(element)
                 || interrupts(container, *element)
-                || upstream(process, incoming, *element, &self.back_flows).contains(&join)
+                || leads_to(process, join, *element, &back)
         };
         // They may also lead to a missing branch, but only in a new round.
         let ignored = || Vec::from_iter(self.all.iter().copied().filter(takes_its_place));

@@ -248,6 +248,37 @@ fn inclusive_joins_that_wait_for_each_other_do_not_deadlock() {
 }
 
 #[test]
+fn nested_inclusive_joins_in_a_loop_continue_once() {
+    for joins in [["inner", "outer"], ["outer", "inner"]] {
+        for order in [["a", "c"], ["c", "a"]] {
+            let mut cluster = Cluster::new(1);
+            let body = [
+                start("s"),
+                gateway("exclusive", "begin"),
+                gateway("parallel", "fork"),
+                gateway("inclusive", "split"),
+                joins.map(|id| gateway("inclusive", id)).concat(),
+                ["a", "b", "c", "after"].map(|id| task(id, id)).concat(),
+                gateway("exclusive", "again"),
+                end("e"),
+                flows("s>begin>fork>split, a>inner, b>inner>outer>after>again, fork>c>outer"),
+                when("split", "a", "=true"),
+                when("split", "b", "=false"),
+                when("again", "begin", "=false"),
+                when("again", "e", "=true"),
+            ];
+            cluster.deploy(&process("p", &body.concat()));
+            cluster.create(1, "p", json!({}));
+            for job_type in order.into_iter().chain(["after"]) {
+                let (job, _) = cluster.take(1, job_type);
+                cluster.complete(job, json!({}));
+            }
+            cluster.check_empty();
+        }
+    }
+}
+
+#[test]
 fn a_gateway_without_outgoing_flows_ends_its_path() {
     for kind in ["exclusive", "inclusive", "parallel"] {
         let mut cluster = Cluster::new(1);

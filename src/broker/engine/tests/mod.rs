@@ -48,5 +48,6 @@ mod timers;
 mod user_tasks;
 mod validation;
 mod variables;
+mod waiting_tokens;
 
 use ::harness::models;
