@@ -1,7 +1,9 @@
 //! Commands that select the instances of a process: their plans, their questions and their results.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use harness::mock::{self, Request, Response};
 use harness::models::{
@@ -269,7 +271,7 @@ async fn slow_broker() -> Dev {
         let creation = json!({"processDefinitionId": "p"});
         let sent = dev.request("rest", "POST /v2/process-instances", creation).send().await;
         started += usize::from(sent.expect("responds").status().is_success());
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
     dev
 }
@@ -334,6 +336,8 @@ struct Cluster {
     migrated: BTreeSet<i64>,
     has_refused: bool,
     checks: usize,
+    /// The checks that name one of the first three instances.
+    checks_of_rejected: usize,
     reads: usize,
 }
 
@@ -391,9 +395,12 @@ impl Cluster {
     fn search(&mut self, request: &Value) -> Value {
         let named = request["filter"]["processInstanceKey"]["$in"].as_array();
         self.checks += usize::from(named.is_some());
+        let is_named = |key: i64| named.is_some_and(|it| it.contains(&json!(key.to_string())));
+        self.checks_of_rejected += usize::from((FIRST..FIRST + 3).any(is_named));
         let item = |key: i64| {
-            let is_shown = self.checks > 2;
-            let version = if is_shown && key == FIRST + 1 { 2 } else { 1 };
+            let is_shown = self.checks_of_rejected > 2;
+            let is_migrated = self.migrated.contains(&key) || (is_shown && key == FIRST + 1);
+            let version = if is_migrated { 2 } else { 1 };
             json!({
                 "processInstanceKey": key.to_string(), "state": "ACTIVE", "tenantId": "<default>",
                 "processDefinitionId": "p", "processDefinitionKey": version,
@@ -403,7 +410,7 @@ impl Cluster {
         };
         let from = request["page"]["after"].as_str().map_or(0, |at| at.parse().expect("a cursor"));
         let keys = (FIRST..FIRST + 1200).filter(|key| match named {
-            Some(named) => named.contains(&json!(key.to_string())),
+            Some(_) => is_named(*key),
             None => !self.migrated.contains(key),
         });
         let items = Vec::from_iter(keys.skip(from).take(1000).map(item));
@@ -494,7 +501,9 @@ fn canceling_cluster(exports: bool, jobs: Value) -> String {
             ["process-instances", "search"] if asks_for_called => json!([]),
             ["process-instances", "search"] => json!([item(FIRST), item(2 * FIRST)]),
             ["process-definitions", "search"] => json!([]),
-            ["jobs", "search"] => jobs.clone(),
+            ["jobs", "search"] if body["filter"]["endTime"] == json!({"$exists": false}) => {
+                jobs.clone()
+            }
             _ => return Response::new(404),
         };
         Response::new(200).set_body_json(json!({"items": items}))
@@ -524,6 +533,67 @@ fn an_instance_that_waits_for_its_canceling_listener_is_no_sign_of_lag() {
     let rest = canceling_cluster(false, json!([listener]));
     let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
     assert_eq!(code, 0, "{out}{errors}");
+}
+
+/// A cluster whose searches show 40 running instances in each of two partitions, and their ends
+/// only if it `exports`. Each cancellation gets the response of `cancel`. Also returns the numbers of
+/// cancellations at which the searches were asked for named instances.
+fn lagging_cluster(
+    exports: bool,
+    cancel: impl Fn(i64) -> Response + Send + Sync + 'static,
+) -> (String, Arc<Mutex<Vec<usize>>>) {
+    let checks = Arc::new(Mutex::new(Vec::new()));
+    let (noted, cancellations) = (Arc::clone(&checks), AtomicUsize::new(0));
+    let rest = mock::serve(move |request| {
+        let filter = request.body_json::<Value>().unwrap_or_default()["filter"].take();
+        let items = match Vec::from_iter(request.url.path().split('/').skip(2))[..] {
+            ["process-instances", key, "cancellation"] => {
+                cancellations.fetch_add(1, Ordering::SeqCst);
+                return cancel(key.parse().expect("a key"));
+            }
+            ["process-instances", "search"] if filter["parentProcessInstanceKey"].is_null() => {
+                let is_check = filter["processInstanceKey"].is_object();
+                if is_check {
+                    noted.lock().expect("no panic").push(cancellations.load(Ordering::SeqCst));
+                }
+                let keys = (FIRST..FIRST + 40).chain(2 * FIRST..2 * FIRST + 40);
+                Vec::from_iter(keys.map(|key| {
+                    json!({
+                        "processInstanceKey": key.to_string(), "tenantId": "<default>",
+                        "processDefinitionId": "p", "processDefinitionKey": "1", "state": "ACTIVE",
+                        "endDate": (is_check && exports).then_some("2030-01-01T00:00:00Z"),
+                    })
+                }))
+            }
+            ["process-instances" | "process-definitions" | "jobs", "search"] => Vec::new(),
+            _ => return Response::new(404),
+        };
+        Response::new(200).set_body_json(json!({"items": items}))
+    });
+    (rest, checks)
+}
+
+#[test]
+fn the_lag_is_checked_from_the_first_changes_on() {
+    let (rest, checks) =
+        lagging_cluster(true, |_| Response::new(204).set_delay(Duration::from_millis(200)));
+    let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+    assert_eq!(code, 0, "{out}{errors}");
+    let checks = checks.lock().expect("no panic");
+    assert!(matches!(checks[..], [20..80]), "{checks:?}");
+}
+
+#[test]
+fn a_selection_is_in_doubt_if_the_searches_do_not_show_that_its_instances_had_ended() {
+    for (exports, expected) in [(false, 2), (true, 0)] {
+        let (rest, _) = lagging_cluster(exports, |key| {
+            let detail = format!("Command 'CANCEL' rejected with code 'NOT_FOUND': no '{key}'");
+            Response::new(404).set_body_json(json!({"detail": detail}))
+        });
+        let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+        assert_eq!(code, expected, "{out}{errors}");
+        assert_has(&out, "\n0 canceled, 0 failed, 80 had ended\n");
+    }
 }
 
 #[test]

@@ -2,13 +2,16 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::future::ready;
+use std::pin::pin;
 use std::process::ExitCode;
 
+use futures::future::{Either, select};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::changes::{Fate, change_all};
-use super::late_searches;
+use super::late_searches::{self, Samples};
 use crate::client::{Client, Export, NoSearches, not_ended};
 use crate::commands::instance_choice::SomeInstances;
 use crate::commands::interruption::Interruption;
@@ -133,7 +136,23 @@ impl<'a> Selection<'a> {
                 )));
             }
         }
-        let fates = change_all(verb, keys, send, &is_done, self.client).await?;
+        let (samples, keys) = Samples::of(keys);
+        let send = async |key| {
+            let result = send(key).await;
+            samples.note_response(key, result.is_ok());
+            result
+        };
+        let changes = pin!(change_all(verb, &keys, send, &is_done, self.client));
+        let check = pin!(async {
+            if !self.is_unsure {
+                return Ok(());
+            }
+            late_searches::check(samples.taken().await, &is_done, self.client).await
+        });
+        let (fates, check) = match select(changes, check).await {
+            Either::Left((fates, check)) => (fates?, Either::Left(check)),
+            Either::Right((outcome, changes)) => (changes.await?, Either::Right(ready(outcome))),
+        };
         let mut results = Results::default();
         for (&key, fate) in keys.iter().zip(fates) {
             match fate {
@@ -147,7 +166,6 @@ impl<'a> Selection<'a> {
             }
         }
         if self.is_unsure && results.failed.is_empty() && results.untried.is_empty() {
-            let check = late_searches::check(&results.done, is_done, self.client);
             results.doubt = match Interruption::watch()?.or(check).await {
                 Some(outcome) => outcome.err(),
                 None => Some(CallError::Failed("interrupted while checking the lag".to_owned())),
