@@ -336,8 +336,8 @@ struct Cluster {
     migrated: BTreeSet<i64>,
     has_refused: bool,
     checks: usize,
-    /// The checks that name one of the first three instances.
-    checks_of_rejected: usize,
+    /// The checks of the instances that have failed, which the first is not among.
+    checks_of_failed: usize,
     reads: usize,
 }
 
@@ -396,9 +396,10 @@ impl Cluster {
         let named = request["filter"]["processInstanceKey"]["$in"].as_array();
         self.checks += usize::from(named.is_some());
         let is_named = |key: i64| named.is_some_and(|it| it.contains(&json!(key.to_string())));
-        self.checks_of_rejected += usize::from((FIRST..FIRST + 3).any(is_named));
+        let is_of_failed = !is_named(FIRST) && (FIRST + 1..FIRST + 3).any(is_named);
+        self.checks_of_failed += usize::from(is_of_failed);
         let item = |key: i64| {
-            let is_shown = self.checks_of_rejected > 2;
+            let is_shown = self.checks_of_failed > 2;
             let is_migrated = self.migrated.contains(&key) || (is_shown && key == FIRST + 1);
             let version = if is_migrated { 2 } else { 1 };
             json!({
@@ -517,7 +518,7 @@ fn a_selection_is_in_doubt_if_a_partition_does_not_show_its_changes() {
     assert_eq!(code, 2, "{out}{errors}");
     assert_has(&out, "\n2 canceled, 0 failed\n");
     assert_has(&errors, "recent instances may have been missed");
-    assert_has(&errors, "the searches do not show the changes of partition 2 yet");
+    assert_has(&errors, &format!("partition 2 still show the instance {} as it was", 2 * FIRST));
 
     let (code, out, errors) = against(&canceling_cluster(true, json!([])), cancel);
     assert_eq!(code, 0, "{out}{errors}");
@@ -573,27 +574,31 @@ fn lagging_cluster(
     (rest, checks)
 }
 
+fn has_ended(key: i64) -> Response {
+    let detail = format!("Command 'CANCEL' rejected with code 'NOT_FOUND': no instance '{key}'");
+    Response::new(404).set_body_json(json!({"detail": detail}))
+}
+
 #[test]
-fn the_lag_is_checked_from_the_first_changes_on() {
-    let (rest, checks) =
-        lagging_cluster(true, |_| Response::new(204).set_delay(Duration::from_millis(200)));
-    let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
-    assert_eq!(code, 0, "{out}{errors}");
-    let checks = checks.lock().expect("no panic");
-    assert!(matches!(checks[..], [20..80]), "{checks:?}");
+fn the_lag_is_checked_from_the_first_responses_on() {
+    for respond in [|_| Response::new(204), has_ended] {
+        let (rest, checks) =
+            lagging_cluster(true, move |key| respond(key).set_delay(Duration::from_millis(300)));
+        let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+        assert_eq!(code, 0, "{out}{errors}");
+        // One search for each partition, before the last instance is canceled.
+        let checks = checks.lock().expect("no panic");
+        assert!(matches!(checks[..], [0..80, 0..80]), "{checks:?}");
+    }
 }
 
 #[test]
 fn a_selection_is_in_doubt_if_the_searches_do_not_show_that_its_instances_had_ended() {
-    for (exports, expected) in [(false, 2), (true, 0)] {
-        let (rest, _) = lagging_cluster(exports, |key| {
-            let detail = format!("Command 'CANCEL' rejected with code 'NOT_FOUND': no '{key}'");
-            Response::new(404).set_body_json(json!({"detail": detail}))
-        });
-        let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
-        assert_eq!(code, expected, "{out}{errors}");
-        assert_has(&out, "\n0 canceled, 0 failed, 80 had ended\n");
-    }
+    let (rest, _) = lagging_cluster(false, has_ended);
+    let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+    assert_eq!(code, 2, "{out}{errors}");
+    assert_has(&out, "\n0 canceled, 0 failed, 80 had ended\n");
+    assert_has(&errors, "recent instances may have been missed");
 }
 
 #[test]

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use futures::future::try_join_all;
 use serde_json::json;
 use tokio::sync::watch;
 
@@ -20,7 +21,7 @@ const SAMPLES: usize = 10;
 
 /// The first responses of each partition. The searches are checked for those while the other
 /// instances are changed, so that a long run neither hides a lag nor causes one.
-pub(super) struct Samples(watch::Sender<BTreeMap<i64, Responses>>);
+pub(super) struct Samples(BTreeMap<i64, watch::Sender<Responses>>);
 
 #[derive(Default)]
 struct Responses {
@@ -40,12 +41,12 @@ impl Samples {
             responses.outstanding += 1;
         }
         turns.sort_unstable();
-        (Self(watch::Sender::new(partitions)), turns.into_iter().map(|(_, key)| key).collect())
+        let watched = partitions.into_iter().map(|(number, it)| (number, watch::Sender::new(it)));
+        (Self(watched.collect()), turns.into_iter().map(|(_, key)| key).collect())
     }
 
     pub(super) fn note_response(&self, key: Key, is_changed: bool) {
-        self.0.send_modify(|partitions| {
-            let responses = partitions.entry(partition_of(key)).or_default();
+        self.0[&partition_of(key)].send_modify(|responses| {
             responses.outstanding -= 1;
             let keys = if is_changed { &mut responses.changed } else { &mut responses.rejected };
             if keys.len() < SAMPLES {
@@ -54,17 +55,15 @@ impl Samples {
         });
     }
 
-    /// Waits for the samples of each partition. Rejected instances serve only if none was changed:
-    /// the searches must show their end too, but that may have been long ago.
-    pub(super) async fn taken(&self) -> BTreeMap<i64, Vec<Key>> {
-        let has_enough = |it: &Responses| it.outstanding == 0 || it.changed.len() == SAMPLES;
-        let mut receiver = self.0.subscribe();
-        let partitions = receiver.wait_for(|all| all.values().all(has_enough)).await;
-        let partitions = partitions.expect("`self` is the sender");
-        let samples = partitions.iter().map(|(partition, Responses { changed, rejected, .. })| {
-            (*partition, if changed.is_empty() { rejected } else { changed }.clone())
-        });
-        samples.collect()
+    /// Fails unless each partition soon shows a change. `is_done` says whether an instance shows it.
+    pub(super) async fn check(
+        &self,
+        is_done: impl Fn(&Instance) -> bool,
+        client: &Client,
+    ) -> Result<(), CallError> {
+        let checks = self.0.values().map(|partition| check_partition(partition, &is_done, client));
+        try_join_all(checks).await?;
+        Ok(())
     }
 }
 
@@ -72,34 +71,55 @@ fn partition_of(key: Key) -> i64 {
     beegate_model::Key(key.0).partition_number()
 }
 
-/// Fails unless each partition soon shows a change. `is_done` says whether an instance shows it.
-pub(super) async fn check(
-    samples: BTreeMap<i64, Vec<Key>>,
-    is_done: impl Fn(&Instance) -> bool,
+/// Rejected instances serve only if none was changed: the searches must show their ends too, but
+/// those may have been long ago.
+async fn check_partition(
+    partition: &watch::Sender<Responses>,
+    is_done: &impl Fn(&Instance) -> bool,
     client: &Client,
 ) -> Result<(), CallError> {
-    if samples.is_empty() {
-        return Ok(());
+    let until = async |holds: fn(&Responses) -> bool| {
+        partition.subscribe().wait_for(holds).await.expect("the sender is borrowed");
+    };
+    let check_rejected = async {
+        until(|it| !it.rejected.is_empty()).await;
+        let outcome = await_change(|| partition.borrow().rejected.clone(), is_done, client).await;
+        until(|it| it.outstanding == 0).await;
+        outcome
+    };
+    tokio::select! {
+        biased;
+        () = until(|it| !it.changed.is_empty()) => {}
+        outcome = check_rejected => return outcome,
     }
-    let all = Vec::from_iter(samples.values().flatten());
-    let unchanged_partitions = async || {
-        let mut found = client.all::<Instance>(json!({"processInstanceKey": {"$in": all}})).await?;
+    await_change(|| partition.borrow().changed.clone(), is_done, client).await
+}
+
+/// Gives the searches their time to show a change of one of the samples so far.
+async fn await_change(
+    samples: impl Fn() -> Vec<Key>,
+    is_done: &impl Fn(&Instance) -> bool,
+    client: &Client,
+) -> Result<(), CallError> {
+    let are_unchanged = async || {
+        let keys = samples();
+        let mut found =
+            client.all::<Instance>(json!({"processInstanceKey": {"$in": keys}})).await?;
         found.retain(|it| it.end_date.is_none() && !is_done(it));
         let is_unchanged = |key: &Key| found.iter().any(|it| it.process_instance_key == *key);
-        let partitions = samples.iter().filter(|(_, keys)| keys.iter().all(is_unchanged));
-        Ok::<_, CallError>(Vec::from_iter(partitions))
+        Ok::<_, CallError>(keys.iter().all(is_unchanged))
     };
-    let is_lacking = |found: &Result<Vec<_>, _>| found.as_ref().is_ok_and(|it| !it.is_empty());
-    let unchanged = client.after_export_of(Instant::now(), &unchanged_partitions, is_lacking).await;
-    for (partition, keys) in unchanged? {
+    let first = samples()[0];
+    let is_lacking = |found: &Result<_, _>| matches!(found, Ok(true));
+    if client.after_export_of(Instant::now(), &are_unchanged, is_lacking).await?
+        && !is_being_canceled(first, client).await?
         // The last listener may have finished between the two searches.
-        if !is_being_canceled(keys[0], client).await?
-            && unchanged_partitions().await?.contains(&(partition, keys))
-        {
-            return Err(CallError::Failed(format!(
-                "the searches do not show the changes of partition {partition} yet"
-            )));
-        }
+        && are_unchanged().await?
+    {
+        return Err(CallError::Failed(format!(
+            "the searches of partition {} still show the instance {first} as it was before",
+            partition_of(first)
+        )));
     }
     Ok(())
 }

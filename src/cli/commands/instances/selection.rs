@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::changes::{Fate, change_all};
-use super::late_searches::{self, Samples};
+use super::late_searches::Samples;
 use crate::client::{Client, Export, NoSearches, not_ended};
 use crate::commands::instance_choice::SomeInstances;
 use crate::commands::interruption::Interruption;
@@ -144,17 +144,14 @@ impl<'a> Selection<'a> {
         };
         let changes = pin!(change_all(verb, &keys, send, &is_done, self.client));
         let check = pin!(async {
-            if !self.is_unsure {
-                return Ok(());
-            }
-            late_searches::check(samples.taken().await, &is_done, self.client).await
+            if self.is_unsure { samples.check(&is_done, self.client).await } else { Ok(()) }
         });
         let (fates, check) = match select(changes, check).await {
             Either::Left((fates, check)) => (fates?, Either::Left(check)),
             Either::Right((outcome, changes)) => (changes.await?, Either::Right(ready(outcome))),
         };
         let mut results = Results::default();
-        for (&key, fate) in keys.iter().zip(fates) {
+        for (&key, fate) in BTreeMap::from_iter(keys.iter().zip(fates)) {
             match fate {
                 Fate::Done => results.done.push(key),
                 Fate::Ended(_) => results.ended.push(key),
