@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::gateway::is_join;
 use super::lifecycle;
-use super::paths::{back_flows, upstream};
+use super::paths::{back_flows, leads_to, upstream};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Phase, Step};
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
@@ -69,7 +69,8 @@ pub(super) fn can_arrive(
     }
     // Joins in a loop that wait only for each other would deadlock, so the earlier one goes first.
     comes(&waiting) && {
-        let earlier = upstream(process, flows, join, &back_flows(process));
-        waiting.iter().any(|element| earlier.contains(element))
+        let back = back_flows(process);
+        let earlier = upstream(process, flows, join, &back);
+        waiting.iter().any(|it| earlier.contains(it) && !leads_to(process, join, *it, &back))
     }
 }

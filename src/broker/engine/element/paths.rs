@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Process};
+use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Process};
 
 /// The elements with a path to one of the flows that passes neither `avoided` nor a `skipped` flow.
 pub(super) fn upstream(
@@ -37,13 +37,43 @@ pub(super) fn leads_to(
     upstream(process, &process.element(to).incoming, to, skipped).contains(&from)
 }
 
-/// The flows that close a loop: they lead back to an element on the way from a start.
-pub(super) fn back_flows(process: &Process) -> BTreeSet<FlowIndex> {
-    Search::of(process, None).back
+/// The element, and those to which a path leads from it without a `skipped` flow.
+pub(super) fn downstream(
+    process: &Process,
+    element: ElementIndex,
+    skipped: &BTreeSet<FlowIndex>,
+) -> BTreeSet<ElementIndex> {
+    let mut found = BTreeSet::new();
+    let mut next = vec![element];
+    while let Some(element) = next.pop() {
+        if found.insert(element) {
+            let flows = exits(process, element).filter(|flow| !skipped.contains(flow));
+            next.extend(flows.map(|flow| process.flow(flow).target));
+        }
+    }
+    found
 }
 
-/// The flows that close a loop before a join, or that lead back there from behind it. In a loop
-/// with several entries, [`back_flows`] may choose one of the join's own branches instead.
+/// Whether every path from a start over this flow passes one of the elements before it.
+pub(super) fn is_behind(
+    process: &Process,
+    flow: FlowIndex,
+    elements: impl IntoIterator<Item = ElementIndex>,
+) -> bool {
+    let skipped = elements.into_iter().flat_map(|element| exits(process, element)).collect();
+    let sources = upstream(process, &[flow], process.flow(flow).target, &skipped);
+    !sources.into_iter().any(|element| is_start(process.element(element)))
+}
+
+/// The flows that lead back to the only entry of a loop. A loop with several entries has no first
+/// element, so none of its flows counts.
+pub(super) fn back_flows(process: &Process) -> BTreeSet<FlowIndex> {
+    let mut back = Search::of(process, None).back;
+    back.retain(|flow| is_behind(process, *flow, [process.flow(*flow).target]));
+    back
+}
+
+/// The flows that close a loop before a join, or that lead back there from behind it.
 pub(super) fn back_flows_to(process: &Process, join: ElementIndex) -> BTreeSet<FlowIndex> {
     let Search { mut back, entered } = Search::of(process, Some(join));
     let before = upstream(process, &process.element(join).incoming, join, &back);
@@ -55,8 +85,20 @@ pub(super) fn back_flows_to(process: &Process, join: ElementIndex) -> BTreeSet<F
     back
 }
 
+/// The outgoing flows of an element and of its boundary events.
+fn exits(process: &Process, element: ElementIndex) -> impl Iterator<Item = FlowIndex> {
+    let element = process.element(element);
+    let events = element.boundary_events.iter().map(|event| process.element(*event));
+    events.chain([element]).flat_map(|it| it.outgoing.iter().copied())
+}
+
+fn is_start(element: &Element) -> bool {
+    element.incoming.is_empty() && !matches!(element.kind, ElementKind::BoundaryEvent(_))
+}
+
 /// The result of a depth-first search from all starts.
 struct Search {
+    /// The flows that lead back to an element on the way from a start.
     back: BTreeSet<FlowIndex>,
     entered: BTreeSet<ElementIndex>,
 }
@@ -64,20 +106,13 @@ struct Search {
 impl Search {
     /// The search does not continue behind `last`.
     fn of(process: &Process, last: Option<ElementIndex>) -> Self {
-        let exits = |element: ElementIndex| {
-            let element = process.element(element);
-            let events = element.boundary_events.iter().map(|event| process.element(*event));
-            events.chain([element]).flat_map(|it| it.outgoing.iter().copied())
-        };
-        let starts = (0..).map(ElementIndex).zip(&process.elements).filter(|(_, element)| {
-            element.incoming.is_empty() && !matches!(element.kind, ElementKind::BoundaryEvent(_))
-        });
+        let starts = (0..).map(ElementIndex).zip(&process.elements).filter(|(_, it)| is_start(it));
         let mut back = BTreeSet::new();
         let mut entered = BTreeSet::new();
         let mut left = BTreeSet::new();
         for (start, _) in starts {
             entered.insert(start);
-            let mut way = vec![(start, exits(start))];
+            let mut way = vec![(start, exits(process, start))];
             while let Some((element, flows)) = way.last_mut() {
                 let Some(flow) = flows.next().filter(|_| Some(*element) != last) else {
                     entered.extend(&process.element(*element).boundary_events);
@@ -87,7 +122,7 @@ impl Search {
                 };
                 let target = process.flow(flow).target;
                 if entered.insert(target) {
-                    way.push((target, exits(target)));
+                    way.push((target, exits(process, target)));
                 } else if !left.contains(&target) {
                     back.insert(flow);
                 }

@@ -2,26 +2,30 @@
 
 use super::gateway::is_join;
 use super::inclusive_join::{can_arrive, is_inclusive_join};
-use super::paths::{back_flows, back_flows_to, leads_to, upstream};
+use super::paths::{back_flows, back_flows_to, downstream, is_behind, leads_to, upstream};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event, State};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
 /// An element that a modification has activated in a scope with waiting tokens.
-struct Activation {
+struct Activation<'a> {
     element: ElementIndex,
     scope: Key,
     /// All elements that the modification has activated in that scope.
     all: Vec<ElementIndex>,
+    /// The elements whose instances the modification has terminated.
+    terminated: &'a [ElementIndex],
     /// The flows from which it has taken a token.
     consumed: Vec<FlowIndex>,
 }
 
 /// Settles the waiting tokens beside the element instances that a modification has activated.
-pub fn settle_tokens(tx: &mut Transaction<'_>, activated: &[Key]) {
+pub fn settle_tokens(tx: &mut Transaction<'_>, activated: &[Key], terminated: &[ElementIndex]) {
     for key in activated {
-        let Some(mut activation) = Activation::of(tx, *key, activated) else { continue };
+        let Some(mut activation) = Activation::of(tx, *key, activated, terminated) else {
+            continue;
+        };
         activation.consume_stranded(tx);
         activation.excuse(tx);
         // An outer join may have waited for the tokens that are now settled.
@@ -53,8 +57,13 @@ pub fn left_sub_process(state: &State, scope: Key, activated: &[Key]) -> Option<
     None
 }
 
-impl Activation {
-    fn of(tx: &Transaction<'_>, key: Key, activated: &[Key]) -> Option<Self> {
+impl<'a> Activation<'a> {
+    fn of(
+        tx: &Transaction<'_>,
+        key: Key,
+        activated: &[Key],
+        terminated: &'a [ElementIndex],
+    ) -> Option<Self> {
         let elements = &tx.state.elements;
         let instance = elements.get(key)?;
         let container = elements.get(instance.scope?).filter(|it| !it.tokens.is_empty())?;
@@ -63,6 +72,7 @@ impl Activation {
             element: instance.element,
             scope: container.key,
             all: all.filter(|it| it.scope == instance.scope).map(|it| it.element).collect(),
+            terminated,
             consumed: Vec::new(),
         })
     }
@@ -119,12 +129,24 @@ impl Activation {
         }
         // In a loop, each element would otherwise come both before and after the join.
         let back = back_flows_to(process, join);
+        let after = downstream(process, join, &back);
+        // Neither a restart nor a move behind the join removes a branch that the token waits for.
+        let only_behind = self.terminated.iter().all(|element| after.contains(element));
+        if self.terminated.contains(&self.element) || (only_behind && !self.terminated.is_empty()) {
+            return false;
+        }
         let own_branch = upstream(process, &[flow], join, &back);
+        let other_branches = upstream(process, &missing, join, &back);
+        // An element of another branch can lead to the token's branch too, without replacing it.
+        let is_before_the_fork = |element| {
+            let ahead = downstream(process, element, &back);
+            is_behind(process, flow, ahead.intersection(&other_branches).copied())
+        };
         let takes_its_place = |element: &ElementIndex| {
-            *element == join
-                || own_branch.contains(element)
+            after.contains(element)
                 || interrupts(container, *element)
-                || leads_to(process, join, *element, &back)
+                || own_branch.contains(element)
+                    && (!other_branches.contains(element) || is_before_the_fork(*element))
         };
         // They may also lead to a missing branch, but only in a new round.
         let ignored = || Vec::from_iter(self.all.iter().copied().filter(takes_its_place));

@@ -279,6 +279,32 @@ fn nested_inclusive_joins_in_a_loop_continue_once() {
 }
 
 #[test]
+fn a_loop_with_two_entries_does_not_put_an_outer_join_before_an_inner_one() {
+    let mut cluster = Cluster::new(1);
+    let body = [
+        start("s"),
+        gateway("parallel", "fork"),
+        gateway("inclusive", "inner"),
+        gateway("inclusive", "outer"),
+        ["a", "after"].map(|id| task(id, id)).concat(),
+        ["skip", "again"].map(|id| gateway("exclusive", id)).concat(),
+        end("e"),
+        flows("s>fork>outer>after>again, fork>inner>outer, fork>a>skip"),
+        when("skip", "inner", "=false"),
+        when("skip", "e", "=true"),
+        when("again", "a", "=false"),
+        when("again", "e", "=true"),
+    ];
+    cluster.deploy(&process("p", &body.concat()));
+    cluster.create(1, "p", json!({}));
+    for job_type in ["a", "after"] {
+        let (job, _) = cluster.take(1, job_type);
+        cluster.complete(job, json!({}));
+    }
+    cluster.check_empty();
+}
+
+#[test]
 fn a_gateway_without_outgoing_flows_ends_its_path() {
     for kind in ["exclusive", "inclusive", "parallel"] {
         let mut cluster = Cluster::new(1);

@@ -307,6 +307,71 @@ fn a_loop_back_into_one_branch_keeps_the_waiting_token_of_the_other() {
     }
 }
 
+/// An instance whose token waits behind `pack`. The other branch can lead to `pack` too, and `first`
+/// is one of two ways to the fork.
+fn waiting_with_a_cross_path() -> (Cluster, Key) {
+    let body = [
+        start("s"),
+        gateway("exclusive", "way"),
+        ["first", "second", "pack", "bill", "check", "ship"].map(|id| task(id, id)).concat(),
+        gateway("exclusive", "merge"),
+        gateway("parallel", "fork"),
+        gateway("exclusive", "cross"),
+        gateway("inclusive", "join"),
+        flows("s>way, first>merge, second>merge>fork>pack>join>ship, fork>bill>check>cross"),
+        when("way", "first", "=true"),
+        when("way", "second", "=false"),
+        when("cross", "pack", "=false"),
+        when("cross", "join", "=true"),
+    ];
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    complete_jobs(&mut cluster, &["first", "pack"]);
+    (cluster, instance)
+}
+
+#[test]
+fn a_branch_that_can_lead_to_the_other_does_not_replace_its_token() {
+    let (mut cluster, instance) = waiting_with_a_cross_path();
+    for (source, target) in [("bill", "check"), ("check", "bill"), ("bill", "bill")] {
+        move_tokens(&mut cluster, instance, by_id(source, target));
+    }
+    terminate_task(&mut cluster, instance, "bill");
+    complete_jobs(&mut cluster, &["ship"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn a_move_back_to_one_of_several_ways_to_the_fork_replaces_the_waiting_token() {
+    let (mut cluster, instance) = waiting_with_a_cross_path();
+    move_tokens(&mut cluster, instance, by_id("bill", "second"));
+    complete_jobs(&mut cluster, &["second", "pack", "bill", "check", "ship"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn a_move_behind_a_join_keeps_the_token_of_the_next_round() {
+    let body = [
+        start("s"),
+        gateway("inclusive", "join"),
+        ["late", "pack", "ship"].map(|id| task(id, id)).concat(),
+        gateway("exclusive", "again"),
+        end("e"),
+        flows("s>late>join>pack>ship>again"),
+        when("again", "join", "=false"),
+        when("again", "e", "=true"),
+    ];
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    modify(&mut cluster, instance, vec![begin("pack")], &[]);
+    complete_jobs(&mut cluster, &["late"]);
+    move_tokens(&mut cluster, instance, by_id("pack", "ship"));
+    complete_jobs(&mut cluster, &["ship", "pack", "ship"]);
+    cluster.check_empty();
+}
+
 #[test]
 fn an_outer_join_waits_for_an_inner_one_despite_an_excused_token_between_them() {
     let mut cluster = Cluster::new(1);
