@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::gateway::is_join;
 use super::lifecycle;
-use super::paths::{back_flows, leads_to, upstream};
+use super::paths::{back_flows, downstream, upstream};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Phase, Step};
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
@@ -42,7 +42,8 @@ pub fn join(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) {
     }
 }
 
-/// Whether a token can still arrive on one of these flows, other than from `ignored`.
+/// Whether a token can still arrive on one of these flows, other than from one instance of each
+/// of `ignored`.
 pub(super) fn can_arrive(
     container: &ElementInstance,
     join: ElementIndex,
@@ -61,8 +62,10 @@ pub(super) fn can_arrive(
         .filter(|element| *element != join)
         .filter(|element| !(are_excused && is_join(process.element(*element))))
         .partition(|element| is_inclusive_join(process.element(*element)));
-    let running = container.running.iter().map(|(element, _)| element);
-    let moving: Vec<_> = running.filter(|it| !ignored.contains(it)).chain(moving).collect();
+    let running = container.running.iter().filter_map(|(element, count)| {
+        (count > ignored.iter().filter(|it| **it == element).count()).then_some(element)
+    });
+    let moving: Vec<_> = running.chain(moving).collect();
     let comes = |elements: &[ElementIndex]| elements.iter().any(|e| sources.contains(e));
     if !moving.is_empty() {
         return comes(&moving) || comes(&waiting);
@@ -71,6 +74,7 @@ pub(super) fn can_arrive(
     comes(&waiting) && {
         let back = back_flows(process);
         let earlier = upstream(process, flows, join, &back);
-        waiting.iter().any(|it| earlier.contains(it) && !leads_to(process, join, *it, &back))
+        let later = downstream(process, &[join], &back);
+        waiting.iter().any(|element| earlier.contains(element) && !later.contains(element))
     }
 }

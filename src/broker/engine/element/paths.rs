@@ -27,41 +27,47 @@ pub(super) fn upstream(
     found
 }
 
-/// Whether a path leads from one element to another without a `skipped` flow.
-pub(super) fn leads_to(
-    process: &Process,
-    from: ElementIndex,
-    to: ElementIndex,
-    skipped: &BTreeSet<FlowIndex>,
-) -> bool {
-    upstream(process, &process.element(to).incoming, to, skipped).contains(&from)
-}
-
-/// The element, and those to which a path leads from it without a `skipped` flow.
+/// These elements, and those to which a path leads from them without a `skipped` flow.
 pub(super) fn downstream(
     process: &Process,
-    element: ElementIndex,
+    elements: &[ElementIndex],
     skipped: &BTreeSet<FlowIndex>,
 ) -> BTreeSet<ElementIndex> {
     let mut found = BTreeSet::new();
-    let mut next = vec![element];
+    let mut next = elements.to_vec();
     while let Some(element) = next.pop() {
         if found.insert(element) {
-            let flows = exits(process, element).filter(|flow| !skipped.contains(flow));
-            next.extend(flows.map(|flow| process.flow(flow).target));
+            let element = process.element(element);
+            let flows = element.outgoing.iter().filter(|flow| !skipped.contains(flow));
+            next.extend(flows.map(|flow| process.flow(*flow).target));
+            next.extend(&element.boundary_events);
         }
     }
     found
 }
 
-/// Whether every path from a start over this flow passes one of the elements before it.
-pub(super) fn is_behind(
+/// Whether one element comes before the other in each round. That is unknown if one is in a loop
+/// with several entries, which also leads from a branch to the branches beside it.
+pub(super) fn are_in_sequence(process: &Process, one: ElementIndex, other: ElementIndex) -> bool {
+    let back = back_flows(process);
+    let ahead_unless_in_loop = |element: ElementIndex| {
+        let ahead = downstream(process, &[element], &back);
+        let mut incoming = process.element(element).incoming.iter().filter(|it| !back.contains(it));
+        (!incoming.any(|flow| ahead.contains(&process.flow(*flow).source))).then_some(ahead)
+    };
+    let both = ahead_unless_in_loop(one).zip(ahead_unless_in_loop(other));
+    both.is_some_and(|(of_one, of_other)| of_one.contains(&other) || of_other.contains(&one))
+}
+
+/// Whether every path from a start to these flows into `target` passes one of the elements.
+pub(super) fn are_behind(
     process: &Process,
-    flow: FlowIndex,
+    flows: &[FlowIndex],
+    target: ElementIndex,
     elements: impl IntoIterator<Item = ElementIndex>,
 ) -> bool {
     let skipped = elements.into_iter().flat_map(|element| exits(process, element)).collect();
-    let sources = upstream(process, &[flow], process.flow(flow).target, &skipped);
+    let sources = upstream(process, flows, target, &skipped);
     !sources.into_iter().any(|element| is_start(process.element(element)))
 }
 
@@ -69,7 +75,10 @@ pub(super) fn is_behind(
 /// element, so none of its flows counts.
 pub(super) fn back_flows(process: &Process) -> BTreeSet<FlowIndex> {
     let mut back = Search::of(process, None).back;
-    back.retain(|flow| is_behind(process, *flow, [process.flow(*flow).target]));
+    back.retain(|flow| {
+        let entry = process.flow(*flow).target;
+        are_behind(process, &[*flow], entry, [entry])
+    });
     back
 }
 

@@ -1,27 +1,35 @@
 //! What a modification does to the tokens that wait at joins.
 
+use std::collections::BTreeSet;
+
 use super::gateway::is_join;
 use super::inclusive_join::{can_arrive, is_inclusive_join};
-use super::paths::{back_flows, back_flows_to, downstream, is_behind, leads_to, upstream};
+use super::moves::Move;
+use super::paths::are_in_sequence;
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event, State};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex};
 use beegate_model::Key;
 
 /// An element that a modification has activated in a scope with waiting tokens.
-struct Activation<'a> {
+struct Activation {
     element: ElementIndex,
     scope: Key,
     /// All elements that the modification has activated in that scope.
     all: Vec<ElementIndex>,
-    /// The elements whose instances the modification has terminated.
-    terminated: &'a [ElementIndex],
+    /// The elements of that scope in which the modification has terminated something.
+    terminated: Vec<ElementIndex>,
     /// The flows from which it has taken a token.
     consumed: Vec<FlowIndex>,
 }
 
 /// Settles the waiting tokens beside the element instances that a modification has activated.
-pub fn settle_tokens(tx: &mut Transaction<'_>, activated: &[Key], terminated: &[ElementIndex]) {
+/// `terminated` has the scope and element of those that it has terminated, and of those around them.
+pub fn settle_tokens(
+    tx: &mut Transaction<'_>,
+    activated: &[Key],
+    terminated: &[(Key, ElementIndex)],
+) {
     for key in activated {
         let Some(mut activation) = Activation::of(tx, *key, activated, terminated) else {
             continue;
@@ -43,36 +51,33 @@ pub fn left_sub_process(state: &State, scope: Key, activated: &[Key]) -> Option<
             return None;
         }
         let process = &around.definition.process;
-        let is_on_its_path = |element: ElementIndex| {
-            let back = back_flows(process);
-            element == around.element
-                || leads_to(process, element, around.element, &back)
-                || leads_to(process, around.element, element, &back)
-        };
         let mut new = activated.iter().copied().filter_map(instance);
-        if new.any(|it| it.scope == around.scope && is_on_its_path(it.element)) {
+        if new.any(|it| {
+            it.scope == around.scope && are_in_sequence(process, it.element, around.element)
+        }) {
             return Some(around.key);
         }
     }
     None
 }
 
-impl<'a> Activation<'a> {
+impl Activation {
     fn of(
         tx: &Transaction<'_>,
         key: Key,
         activated: &[Key],
-        terminated: &'a [ElementIndex],
+        terminated: &[(Key, ElementIndex)],
     ) -> Option<Self> {
         let elements = &tx.state.elements;
         let instance = elements.get(key)?;
         let container = elements.get(instance.scope?).filter(|it| !it.tokens.is_empty())?;
         let all = activated.iter().filter_map(|key| elements.get(*key));
+        let terminated = terminated.iter().filter(|(scope, _)| *scope == container.key);
         Some(Self {
             element: instance.element,
             scope: container.key,
             all: all.filter(|it| it.scope == instance.scope).map(|it| it.element).collect(),
-            terminated,
+            terminated: terminated.map(|(_, element)| *element).collect(),
             consumed: Vec::new(),
         })
     }
@@ -80,8 +85,11 @@ impl<'a> Activation<'a> {
     /// Returns whether there were any.
     fn consume_stranded(&mut self, tx: &mut Transaction<'_>) -> bool {
         let Some(container) = tx.state.elements.get(self.scope) else { return false };
-        let waiting = container.tokens.keys().copied().filter(|flow| !self.consumed.contains(flow));
-        let flows: Vec<_> = waiting.filter(|flow| self.strands(container, *flow)).collect();
+        let process = &container.definition.process;
+        let joins = container.tokens.keys().map(|flow| process.flow(*flow).target);
+        let stranded =
+            BTreeSet::from_iter(joins).into_iter().flat_map(|it| self.stranded(container, it));
+        let flows = Vec::from_iter(stranded.filter(|flow| !self.consumed.contains(flow)));
         if flows.is_empty() {
             return false;
         }
@@ -115,42 +123,36 @@ impl<'a> Activation<'a> {
         }
     }
 
-    /// Whether the element takes the place of a waiting token whose other branches can no longer
-    /// come. An inclusive join would otherwise fire for that token too.
-    fn strands(&self, container: &ElementInstance, flow: FlowIndex) -> bool {
+    /// The waiting tokens whose place the element takes, if the join's other branches can no longer
+    /// come. An inclusive join would otherwise fire for those tokens too.
+    fn stranded(&self, container: &ElementInstance, join: ElementIndex) -> Vec<FlowIndex> {
         let process = &container.definition.process;
-        let join = process.flow(flow).target;
         let gateway = process.element(join);
-        let incoming = gateway.incoming.iter().copied();
-        let missing = Vec::from_iter(incoming.filter(|flow| !container.tokens.contains_key(flow)));
+        let (waiting, missing): (Vec<_>, Vec<_>) =
+            gateway.incoming.iter().partition(|flow| container.tokens.contains_key(flow));
         if !is_inclusive_join(gateway) {
             let is_its_join = join == self.element && is_join(gateway);
-            return is_its_join && !can_arrive(container, join, &missing, &[]);
+            let are_taken = is_its_join && !can_arrive(container, join, &missing, &[]);
+            return if are_taken { waiting } else { Vec::new() };
         }
-        // In a loop, each element would otherwise come both before and after the join.
-        let back = back_flows_to(process, join);
-        let after = downstream(process, join, &back);
-        // Neither a restart nor a move behind the join removes a branch that the token waits for.
-        let only_behind = self.terminated.iter().all(|element| after.contains(element));
-        if self.terminated.contains(&self.element) || (only_behind && !self.terminated.is_empty()) {
-            return false;
-        }
-        let own_branch = upstream(process, &[flow], join, &back);
-        let other_branches = upstream(process, &missing, join, &back);
-        // An element of another branch can lead to the token's branch too, without replacing it.
-        let is_before_the_fork = |element| {
-            let ahead = downstream(process, element, &back);
-            is_behind(process, flow, ahead.intersection(&other_branches).copied())
+        let Some(moved) = Move::of(process, join, &missing, &self.terminated) else {
+            return Vec::new();
         };
-        let takes_its_place = |element: &ElementIndex| {
-            after.contains(element)
-                || interrupts(container, *element)
-                || own_branch.contains(element)
-                    && (!other_branches.contains(element) || is_before_the_fork(*element))
+        let replaced = |element: ElementIndex| {
+            if interrupts(container, element) {
+                waiting.clone()
+            } else {
+                moved.replaced_by(element, &waiting)
+            }
         };
+        let tokens = replaced(self.element);
         // They may also lead to a missing branch, but only in a new round.
-        let ignored = || Vec::from_iter(self.all.iter().copied().filter(takes_its_place));
-        takes_its_place(&self.element) && !can_arrive(container, join, &missing, &ignored())
+        let ignored =
+            || Vec::from_iter(self.all.iter().copied().filter(|it| !replaced(*it).is_empty()));
+        if tokens.is_empty() || can_arrive(container, join, &missing, &ignored()) {
+            return Vec::new();
+        }
+        tokens
     }
 }
 

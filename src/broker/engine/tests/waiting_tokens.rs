@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::harness::Cluster;
 use super::models::{
-    end, event_sub_process, flows, gateway, on_timer, process, start, sub_process, task, when,
+    boundary, end, event_sub_process, flows, gateway, on_timer, process, start, sub_process, task,
+    when,
 };
 use super::modifications::{begin, by_id, modify, move_tokens};
 use beegate_model::Key;
@@ -323,6 +324,8 @@ fn waiting_with_a_cross_path() -> (Cluster, Key) {
         when("way", "second", "=false"),
         when("cross", "pack", "=false"),
         when("cross", "join", "=true"),
+        boundary("late", "pack", true, &on_timer("timeDuration", "P1D")),
+        flows("late>join"),
     ];
     let mut cluster = Cluster::new(1);
     cluster.deploy(&process("p", &body.concat()));
@@ -368,8 +371,58 @@ fn a_move_behind_a_join_keeps_the_token_of_the_next_round() {
     modify(&mut cluster, instance, vec![begin("pack")], &[]);
     complete_jobs(&mut cluster, &["late"]);
     move_tokens(&mut cluster, instance, by_id("pack", "ship"));
-    complete_jobs(&mut cluster, &["ship", "pack", "ship"]);
+    modify(&mut cluster, instance, vec![begin("ship")], &[]);
+    for (job, _) in cluster.activate(1, "ship", 2) {
+        cluster.complete(job, json!({}));
+    }
+    complete_jobs(&mut cluster, &["pack", "ship"]);
     cluster.check_empty();
+}
+
+#[test]
+fn a_move_to_a_handler_that_also_follows_the_join_lets_the_join_continue() {
+    let timer = on_timer("timeDuration", "P1D");
+    let more = [
+        boundary("bill-late", "bill", true, &timer),
+        boundary("ship-late", "ship", true, &timer),
+        task("remind", "remind"),
+        flows("bill-late>remind, ship-late>remind"),
+    ];
+    let (mut cluster, instance) = waiting_at_join_with("inclusive", &more.concat());
+    move_tokens(&mut cluster, instance, by_id("bill", "remind"));
+    complete_jobs(&mut cluster, &["remind", "ship"]);
+    cluster.check_empty();
+}
+
+#[test]
+fn a_loop_does_not_put_the_branch_beside_a_sub_process_before_or_after_it() {
+    for back_to in ["sub", "audit"] {
+        let inner = [
+            start("inner-start"),
+            gateway("parallel", "fork"),
+            ["bill", "pack"].map(|id| task(id, id)).concat(),
+            gateway("inclusive", "join"),
+            flows("inner-start>fork>join>pack, fork>bill>join"),
+        ];
+        let body = [
+            start("s"),
+            ["top", "last"].map(|id| gateway("parallel", id)).concat(),
+            sub_process("sub", &inner.concat()),
+            task("audit", "audit"),
+            gateway("exclusive", "again"),
+            end("e"),
+            flows("s>top>sub>last>again, top>audit>last"),
+            when("again", back_to, "=false"),
+            when("again", "e", "=true"),
+        ];
+        let mut cluster = Cluster::new(1);
+        cluster.deploy(&process("p", &body.concat()));
+        let instance = cluster.create(1, "p", json!({}));
+        let ended = ["bill", "audit"].map(|it| cluster.take(1, it).1.element_instance_key);
+        modify(&mut cluster, instance, vec![begin("audit")], &ended);
+        complete_jobs(&mut cluster, &["pack", "audit"]);
+        cluster.check_empty();
+    }
 }
 
 #[test]
