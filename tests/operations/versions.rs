@@ -502,9 +502,7 @@ fn canceling_cluster(exports: bool, jobs: Value) -> String {
             ["process-instances", "search"] if asks_for_called => json!([]),
             ["process-instances", "search"] => json!([item(FIRST), item(2 * FIRST)]),
             ["process-definitions", "search"] => json!([]),
-            ["jobs", "search"] if body["filter"]["endTime"] == json!({"$exists": false}) => {
-                jobs.clone()
-            }
+            ["jobs", "search"] => jobs.clone(),
             _ => return Response::new(404),
         };
         Response::new(200).set_body_json(json!({"items": items}))
@@ -518,7 +516,10 @@ fn a_selection_is_in_doubt_if_a_partition_does_not_show_its_changes() {
     assert_eq!(code, 2, "{out}{errors}");
     assert_has(&out, "\n2 canceled, 0 failed\n");
     assert_has(&errors, "recent instances may have been missed");
-    assert_has(&errors, &format!("partition 2 still show the instance {} as it was", 2 * FIRST));
+    assert_has(
+        &errors,
+        &format!("partition 2 did not show the new state of the instance {}", 2 * FIRST),
+    );
 
     let (code, out, errors) = against(&canceling_cluster(true, json!([])), cancel);
     assert_eq!(code, 0, "{out}{errors}");
@@ -526,34 +527,39 @@ fn a_selection_is_in_doubt_if_a_partition_does_not_show_its_changes() {
 
 #[test]
 fn an_instance_that_waits_for_its_canceling_listener_is_no_sign_of_lag() {
-    let listener = json!({
-        "jobKey": "3", "type": "notify", "state": "CREATED", "retries": 3, "tenantId": "<default>",
-        "processDefinitionKey": "1", "processDefinitionId": "p", "elementInstanceKey": "4",
-        "processInstanceKey": (2 * FIRST).to_string(),
-    });
-    let rest = canceling_cluster(false, json!([listener]));
-    let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
-    assert_eq!(code, 0, "{out}{errors}");
+    for (state, end, expected) in
+        [("CREATED", None, 0), ("COMPLETED", Some("2029-01-01T00:00:00Z"), 2)]
+    {
+        let listener = json!({
+            "jobKey": "3", "type": "notify", "state": state, "retries": 3, "tenantId": "<default>",
+            "processDefinitionKey": "1", "processDefinitionId": "p", "elementInstanceKey": "4",
+            "processInstanceKey": (2 * FIRST).to_string(), "endTime": end,
+        });
+        let rest = canceling_cluster(false, json!([listener]));
+        let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+        assert_eq!(code, expected, "{out}{errors}");
+    }
 }
 
-/// A cluster whose searches show 40 running instances in each of two partitions, and their ends
-/// only if it `exports`. Each cancellation gets the response of `cancel`. Also returns the numbers of
-/// cancellations at which the searches were asked for named instances.
+/// A cluster whose searches show 40 running instances in each of two partitions. A search for named
+/// instances shows their ends in a response that takes `delay`, or never. Each cancellation gets the
+/// response of `cancel`. Also returns the numbers of cancellations at which those searches came.
 fn lagging_cluster(
-    exports: bool,
+    delay: Option<Duration>,
     cancel: impl Fn(i64) -> Response + Send + Sync + 'static,
 ) -> (String, Arc<Mutex<Vec<usize>>>) {
     let checks = Arc::new(Mutex::new(Vec::new()));
     let (noted, cancellations) = (Arc::clone(&checks), AtomicUsize::new(0));
     let rest = mock::serve(move |request| {
         let filter = request.body_json::<Value>().unwrap_or_default()["filter"].take();
+        let is_check = filter["processInstanceKey"].is_object();
+        let delay = delay.filter(|_| is_check);
         let items = match Vec::from_iter(request.url.path().split('/').skip(2))[..] {
             ["process-instances", key, "cancellation"] => {
                 cancellations.fetch_add(1, Ordering::SeqCst);
                 return cancel(key.parse().expect("a key"));
             }
             ["process-instances", "search"] if filter["parentProcessInstanceKey"].is_null() => {
-                let is_check = filter["processInstanceKey"].is_object();
                 if is_check {
                     noted.lock().expect("no panic").push(cancellations.load(Ordering::SeqCst));
                 }
@@ -562,14 +568,15 @@ fn lagging_cluster(
                     json!({
                         "processInstanceKey": key.to_string(), "tenantId": "<default>",
                         "processDefinitionId": "p", "processDefinitionKey": "1", "state": "ACTIVE",
-                        "endDate": (is_check && exports).then_some("2030-01-01T00:00:00Z"),
+                        "endDate": delay.map(|_| "2030-01-01T00:00:00Z"),
                     })
                 }))
             }
             ["process-instances" | "process-definitions" | "jobs", "search"] => Vec::new(),
             _ => return Response::new(404),
         };
-        Response::new(200).set_body_json(json!({"items": items}))
+        let response = Response::new(200).set_body_json(json!({"items": items}));
+        response.set_delay(delay.unwrap_or_default())
     });
     (rest, checks)
 }
@@ -582,23 +589,32 @@ fn has_ended(key: i64) -> Response {
 #[test]
 fn the_lag_is_checked_from_the_first_responses_on() {
     for respond in [|_| Response::new(204), has_ended] {
-        let (rest, checks) =
-            lagging_cluster(true, move |key| respond(key).set_delay(Duration::from_millis(300)));
+        let (rest, checks) = lagging_cluster(Some(Duration::ZERO), move |key| {
+            respond(key).set_delay(Duration::from_millis(300))
+        });
         let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
         assert_eq!(code, 0, "{out}{errors}");
-        // One search for each partition, before the last instance is canceled.
+        // The first search comes before the last instance is canceled.
         let checks = checks.lock().expect("no panic");
-        assert!(matches!(checks[..], [0..80, 0..80]), "{checks:?}");
+        assert!(matches!(checks[..], [0..80] | [0..80, _]), "{checks:?}");
     }
 }
 
 #[test]
 fn a_selection_is_in_doubt_if_the_searches_do_not_show_that_its_instances_had_ended() {
-    let (rest, _) = lagging_cluster(false, has_ended);
+    let (rest, _) = lagging_cluster(None, has_ended);
     let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
     assert_eq!(code, 2, "{out}{errors}");
     assert_has(&out, "\n0 canceled, 0 failed, 80 had ended\n");
     assert_has(&errors, "recent instances may have been missed");
+}
+
+#[test]
+fn a_search_that_responds_late_does_not_rule_out_a_lag() {
+    let (rest, _) = lagging_cluster(Some(Duration::from_secs(7)), |_| Response::new(204));
+    let (code, out, errors) = against(&rest, "instances cancel --process p --yes");
+    assert_eq!(code, 2, "{out}{errors}");
+    assert_has(&out, "\n80 canceled, 0 failed\n");
 }
 
 #[test]

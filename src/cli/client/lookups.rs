@@ -24,9 +24,9 @@ use beegate_rest_model::{Key, WithRaw, object};
 /// Maximum number of job types in one request for their status.
 const TYPES_MAX: usize = 200;
 /// How long a cluster's searches get to show what happened before the command began.
-const EXPORT_DELAY: Duration = Duration::from_secs(5);
+pub(crate) const EXPORT_DELAY: Duration = Duration::from_secs(5);
 /// The pause between two lookups during that time.
-const RETRY_DELAY: Duration = Duration::from_millis(500);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The filter on `endTime` for jobs that are neither completed nor canceled. A list of states would
 /// not do: each release has more, and refuses those that it does not know.

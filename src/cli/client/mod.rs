@@ -26,6 +26,6 @@ pub(crate) use environment::connection_variables;
 pub(crate) use gateway::Client;
 pub(crate) use grpc::{Metadata, Transport};
 pub(crate) use http::HttpClient;
-pub(crate) use lookups::{Export, NoSearches, not_ended, open_tasks};
+pub(crate) use lookups::{EXPORT_DELAY, Export, NoSearches, RETRY_DELAY, not_ended, open_tasks};
 pub(crate) use options::{AdminOptions, GatewayOptions, TenantOption};
 pub(crate) use team::TeamOptions;

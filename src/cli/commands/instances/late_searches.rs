@@ -3,137 +3,168 @@
 //! A cluster does not state its lag. But each partition exports in order, so one that shows a
 //! command's changes also shows the instances that were started before them.
 
-use std::collections::BTreeMap;
-use std::time::Instant;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
-use futures::future::try_join_all;
 use serde_json::json;
-use tokio::sync::watch;
 
-use crate::client::{Client, not_ended};
+use crate::client::{Client, EXPORT_DELAY, RETRY_DELAY};
 use crate::error::CallError;
 use beegate_operations::Rest as _;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Instance, Job};
 
 /// How many changes are looked for in each partition. Canceling one large instance can take long.
-const SAMPLES: usize = 10;
+const SAMPLE_SIZE: usize = 10;
+/// A search that responds later than this after its time is up says nothing about the lag.
+const TOLERANCE: Duration = Duration::from_secs(2);
 
-/// The first responses of each partition. The searches are checked for those while the other
-/// instances are changed, so that a long run neither hides a lag nor causes one.
-pub(super) struct Samples(BTreeMap<i64, watch::Sender<Responses>>);
-
-#[derive(Default)]
-struct Responses {
-    outstanding: usize,
-    changed: Vec<Key>,
-    rejected: Vec<Key>,
+/// Looks for each partition's first changes while the other instances are changed, so that a long
+/// run neither hides a lag nor causes one.
+pub(super) struct LagCheck {
+    /// By partition.
+    samples: RefCell<BTreeMap<i64, Sample>>,
+    outstanding: Cell<usize>,
 }
 
-impl Samples {
-    /// Also returns the keys with the partitions in turn, so that each gives its samples early.
-    pub(super) fn of(keys: &[Key]) -> (Self, Vec<Key>) {
-        let mut partitions = BTreeMap::<i64, Responses>::new();
-        let mut turns = Vec::new();
-        for key in keys {
-            let responses = partitions.entry(partition_of(*key)).or_default();
-            turns.push((responses.outstanding, *key));
-            responses.outstanding += 1;
-        }
-        turns.sort_unstable();
-        let watched = partitions.into_iter().map(|(number, it)| (number, watch::Sender::new(it)));
-        (Self(watched.collect()), turns.into_iter().map(|(_, key)| key).collect())
+/// The first instances that a partition has changed, or else those that it has rejected. The
+/// searches must show the ends of those too, but they may have been long ago.
+#[derive(Clone)]
+struct Sample {
+    keys: Vec<Key>,
+    are_changed: bool,
+    since: Instant,
+    is_in_time: Option<bool>,
+}
+
+impl LagCheck {
+    pub(super) fn new(commands: usize) -> Self {
+        Self { samples: RefCell::default(), outstanding: Cell::new(commands) }
     }
 
     pub(super) fn note_response(&self, key: Key, is_changed: bool) {
-        self.0[&partition_of(key)].send_modify(|responses| {
-            responses.outstanding -= 1;
-            let keys = if is_changed { &mut responses.changed } else { &mut responses.rejected };
-            if keys.len() < SAMPLES {
-                keys.push(key);
-            }
-        });
+        self.outstanding.update(|count| count - 1);
+        let new = || Sample {
+            keys: Vec::new(),
+            are_changed: is_changed,
+            since: Instant::now(),
+            is_in_time: None,
+        };
+        let mut samples = self.samples.borrow_mut();
+        let sample = samples.entry(partition_of(key)).or_insert_with(new);
+        if is_changed && !sample.are_changed {
+            *sample = new();
+        }
+        if is_changed == sample.are_changed && sample.keys.len() < SAMPLE_SIZE {
+            sample.keys.push(key);
+        }
     }
 
-    /// Fails unless each partition soon shows a change. `is_done` says whether an instance shows it.
-    pub(super) async fn check(
+    /// Ends after the last response, and fails unless each partition has shown a change in time.
+    /// `is_done` says whether an instance shows it.
+    pub(super) async fn run(
         &self,
         is_done: impl Fn(&Instance) -> bool,
         client: &Client,
     ) -> Result<(), CallError> {
-        let checks = self.0.values().map(|partition| check_partition(partition, &is_done, client));
-        try_join_all(checks).await?;
+        loop {
+            self.judge_open_samples(&is_done, client).await?;
+            let is_open = self.samples.borrow().values().any(|it| it.is_in_time.is_none());
+            if !is_open && self.outstanding.get() == 0 {
+                break;
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+        match self.samples.borrow().iter().find(|(_, it)| it.is_in_time == Some(false)) {
+            Some((partition, Sample { keys, .. })) => Err(CallError::Failed(format!(
+                "the searches of partition {partition} did not show the new state of the instance \
+                 {} within {EXPORT_DELAY:?}",
+                keys[0]
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// One search serves all partitions, because it spends the same quota as the commands.
+    async fn judge_open_samples(
+        &self,
+        is_done: &impl Fn(&Instance) -> bool,
+        client: &Client,
+    ) -> Result<(), CallError> {
+        let mut open = self.samples.borrow().clone();
+        open.retain(|_, sample| sample.is_in_time.is_none());
+        let keys = Vec::from_iter(open.values().flat_map(|sample| &sample.keys).copied());
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let unchanged = unchanged(&keys, is_done, client).await?;
+        let responded = Instant::now();
+        for (partition, Sample { keys, are_changed, since, .. }) in open {
+            let waited = responded - since;
+            let is_in_time = if !keys.iter().all(|key| unchanged.contains(key)) {
+                waited < EXPORT_DELAY + TOLERANCE
+            } else if waited >= EXPORT_DELAY {
+                is_held_by_listeners(keys[0], is_done, client).await?
+            } else {
+                continue;
+            };
+            // A first change may have replaced the sample meanwhile.
+            let mut samples = self.samples.borrow_mut();
+            if let Some(same) =
+                samples.get_mut(&partition).filter(|it| it.are_changed == are_changed)
+            {
+                same.is_in_time = Some(is_in_time);
+            }
+        }
         Ok(())
     }
+}
+
+/// The keys with their partitions in turn, so that each gives its sample early.
+pub(super) fn in_turns(keys: &[Key]) -> Vec<Key> {
+    let mut counts = BTreeMap::<i64, usize>::new();
+    let mut turns = Vec::new();
+    for key in keys {
+        let count = counts.entry(partition_of(*key)).or_default();
+        turns.push((*count, *key));
+        *count += 1;
+    }
+    turns.sort_unstable();
+    turns.into_iter().map(|(_, key)| key).collect()
 }
 
 fn partition_of(key: Key) -> i64 {
     beegate_model::Key(key.0).partition_number()
 }
 
-/// Rejected instances serve only if none was changed: the searches must show their ends too, but
-/// those may have been long ago.
-async fn check_partition(
-    partition: &watch::Sender<Responses>,
+/// Those of these instances that the searches show as running, and without their change.
+async fn unchanged(
+    keys: &[Key],
     is_done: &impl Fn(&Instance) -> bool,
     client: &Client,
-) -> Result<(), CallError> {
-    let until = async |holds: fn(&Responses) -> bool| {
-        partition.subscribe().wait_for(holds).await.expect("the sender is borrowed");
-    };
-    let check_rejected = async {
-        until(|it| !it.rejected.is_empty()).await;
-        let outcome = await_change(|| partition.borrow().rejected.clone(), is_done, client).await;
-        until(|it| it.outstanding == 0).await;
-        outcome
-    };
-    tokio::select! {
-        biased;
-        () = until(|it| !it.changed.is_empty()) => {}
-        outcome = check_rejected => return outcome,
-    }
-    await_change(|| partition.borrow().changed.clone(), is_done, client).await
-}
-
-/// Gives the searches their time to show a change of one of the samples so far.
-async fn await_change(
-    samples: impl Fn() -> Vec<Key>,
-    is_done: &impl Fn(&Instance) -> bool,
-    client: &Client,
-) -> Result<(), CallError> {
-    let are_unchanged = async || {
-        let keys = samples();
-        let mut found =
-            client.all::<Instance>(json!({"processInstanceKey": {"$in": keys}})).await?;
-        found.retain(|it| it.end_date.is_none() && !is_done(it));
-        let is_unchanged = |key: &Key| found.iter().any(|it| it.process_instance_key == *key);
-        Ok::<_, CallError>(keys.iter().all(is_unchanged))
-    };
-    let first = samples()[0];
-    let is_lacking = |found: &Result<_, _>| matches!(found, Ok(true));
-    if client.after_export_of(Instant::now(), &are_unchanged, is_lacking).await?
-        && !is_being_canceled(first, client).await?
-        // The last listener may have finished between the two searches.
-        && are_unchanged().await?
-    {
-        return Err(CallError::Failed(format!(
-            "the searches of partition {} still show the instance {first} as it was before",
-            partition_of(first)
-        )));
-    }
-    Ok(())
+) -> Result<BTreeSet<Key>, CallError> {
+    let found = client.all::<Instance>(json!({"processInstanceKey": {"$in": keys}})).await?;
+    let unchanged = found.iter().filter(|it| it.end_date.is_none() && !is_done(it));
+    Ok(unchanged.map(|it| it.process_instance_key).collect())
 }
 
 /// A canceled instance stays active until its listeners have finished.
-async fn is_being_canceled(key: Key, client: &Client) -> Result<bool, CallError> {
+async fn is_held_by_listeners(
+    key: Key,
+    is_done: &impl Fn(&Instance) -> bool,
+    client: &Client,
+) -> Result<bool, CallError> {
     let instances = client.with_called(Some(key)).await?;
     // CANCELING for a user task, and CANCEL for a process, which only later releases know.
-    let filter = json!({
-        "processInstanceKey": instances,
-        "listenerEventType": {"$like": "CANCEL*"},
-        "endTime": not_ended(),
-    });
-    Ok(client.first::<Job>(filter).await?.is_some())
+    let filter =
+        json!({"processInstanceKey": instances, "listenerEventType": {"$like": "CANCEL*"}});
+    let listeners = client.all::<Job>(filter).await?;
+    if listeners.iter().any(|job| job.end_time.is_none()) {
+        return Ok(true);
+    }
+    // The last one may have finished just after the search for the instance.
+    Ok(!listeners.is_empty() && unchanged(&[key], is_done, client).await?.is_empty())
 }
 
 #[cfg(test)]
@@ -143,7 +174,7 @@ mod tests {
     #[test]
     fn the_partitions_take_turns() {
         let key = |(partition, number): (i64, i64)| Key((partition << 51) + number);
-        let (_, order) = Samples::of(&[(1, 1), (1, 2), (1, 3), (2, 1), (2, 2)].map(key));
+        let order = in_turns(&[(1, 1), (1, 2), (1, 3), (2, 1), (2, 2)].map(key));
         assert_eq!(order, [(1, 1), (2, 1), (1, 2), (2, 2), (1, 3)].map(key));
     }
 }

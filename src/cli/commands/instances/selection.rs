@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::changes::{Fate, change_all};
-use super::late_searches::Samples;
+use super::late_searches::{LagCheck, in_turns};
 use crate::client::{Client, Export, NoSearches, not_ended};
 use crate::commands::instance_choice::SomeInstances;
 use crate::commands::interruption::Interruption;
@@ -136,15 +136,16 @@ impl<'a> Selection<'a> {
                 )));
             }
         }
-        let (samples, keys) = Samples::of(keys);
+        let keys = in_turns(keys);
+        let lag = LagCheck::new(keys.len());
         let send = async |key| {
             let result = send(key).await;
-            samples.note_response(key, result.is_ok());
+            lag.note_response(key, result.is_ok());
             result
         };
         let changes = pin!(change_all(verb, &keys, send, &is_done, self.client));
         let check = pin!(async {
-            if self.is_unsure { samples.check(&is_done, self.client).await } else { Ok(()) }
+            if self.is_unsure { lag.run(&is_done, self.client).await } else { Ok(()) }
         });
         let (fates, check) = match select(changes, check).await {
             Either::Left((fates, check)) => (fates?, Either::Left(check)),
