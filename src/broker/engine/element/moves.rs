@@ -19,7 +19,7 @@ pub(super) struct Move<'a> {
     missing_branches: BTreeSet<ElementIndex>,
     /// What leads to a terminated element.
     passed: BTreeSet<ElementIndex>,
-    /// What the terminated elements could have reached without the join.
+    /// What the terminated branches could have reached without the join, now or earlier.
     ahead: BTreeSet<ElementIndex>,
 }
 
@@ -28,6 +28,7 @@ impl<'a> Move<'a> {
     pub(super) fn of(
         process: &'a Process,
         join: ElementIndex,
+        waiting: &[FlowIndex],
         missing: &[FlowIndex],
         terminated: &[ElementIndex],
     ) -> Option<Self> {
@@ -41,7 +42,9 @@ impl<'a> Move<'a> {
         }
         let entries = terminated.iter().flat_map(|it| &process.element(*it).incoming);
         let passed = upstream(process, &Vec::from_iter(entries.copied()), join, &skipped);
-        let ahead = downstream(process, terminated, &skipped);
+        let arrived = upstream(process, waiting, join, &skipped);
+        let branches = Vec::from_iter(passed.difference(&arrived).chain(terminated).copied());
+        let ahead = downstream(process, &branches, &skipped);
         Some(Self { process, join, skipped, after, missing_branches, passed, ahead })
     }
 

@@ -135,7 +135,7 @@ impl Activation {
             let are_taken = is_its_join && !can_arrive(container, join, &missing, &[]);
             return if are_taken { waiting } else { Vec::new() };
         }
-        let Some(moved) = Move::of(process, join, &missing, &self.terminated) else {
+        let Some(moved) = Move::of(process, join, &waiting, &missing, &self.terminated) else {
             return Vec::new();
         };
         let replaced = |element: ElementIndex| {

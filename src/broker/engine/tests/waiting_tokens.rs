@@ -382,16 +382,24 @@ fn a_move_behind_a_join_keeps_the_token_of_the_next_round() {
 #[test]
 fn a_move_to_a_handler_that_also_follows_the_join_lets_the_join_continue() {
     let timer = on_timer("timeDuration", "P1D");
-    let more = [
+    let body = [
+        start("s"),
+        gateway("parallel", "fork"),
+        ["bill", "check", "ship", "remind"].map(|id| task(id, id)).concat(),
+        gateway("inclusive", "join"),
         boundary("bill-late", "bill", true, &timer),
         boundary("ship-late", "ship", true, &timer),
-        task("remind", "remind"),
-        flows("bill-late>remind, ship-late>remind"),
+        flows("s>fork>join>ship, fork>bill>check>join, bill-late>remind, ship-late>remind"),
     ];
-    let (mut cluster, instance) = waiting_at_join_with("inclusive", &more.concat());
-    move_tokens(&mut cluster, instance, by_id("bill", "remind"));
-    complete_jobs(&mut cluster, &["remind", "ship"]);
-    cluster.check_empty();
+    for (completed, source) in [(&[][..], "bill"), (&["bill"], "check")] {
+        let mut cluster = Cluster::new(1);
+        cluster.deploy(&process("p", &body.concat()));
+        let instance = cluster.create(1, "p", json!({}));
+        complete_jobs(&mut cluster, completed);
+        move_tokens(&mut cluster, instance, by_id(source, "remind"));
+        complete_jobs(&mut cluster, &["remind", "ship"]);
+        cluster.check_empty();
+    }
 }
 
 #[test]
