@@ -493,6 +493,7 @@ fn canceling_cluster(exports: bool, jobs: Value) -> String {
             })
         };
         let body = request.body_json::<Value>().unwrap_or_default();
+        let wants_open = body["filter"]["endTime"] == json!({"$exists": false});
         let asks_for_called = body["filter"]["parentProcessInstanceKey"].is_object();
         let items = match Vec::from_iter(request.url.path().split('/').skip(2))[..] {
             ["process-instances", key, "cancellation"] => {
@@ -502,6 +503,7 @@ fn canceling_cluster(exports: bool, jobs: Value) -> String {
             ["process-instances", "search"] if asks_for_called => json!([]),
             ["process-instances", "search"] => json!([item(FIRST), item(2 * FIRST)]),
             ["process-definitions", "search"] => json!([]),
+            ["jobs", "search"] if wants_open && jobs[0]["endTime"].is_string() => json!([]),
             ["jobs", "search"] => jobs.clone(),
             _ => return Response::new(404),
         };

@@ -178,10 +178,13 @@ impl Client {
         }
     }
 
-    /// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.
-    pub(crate) async fn with_called(&self, key: Option<Key>) -> Result<Value, CallError> {
-        let Some(key) = key else { return Ok(Value::Null) };
-        let mut keys = vec![key];
+    /// The filter on `processInstanceKey` for instances and those that they have called, at any depth.
+    pub(crate) async fn with_called(
+        &self,
+        roots: impl IntoIterator<Item = Key>,
+    ) -> Result<Value, CallError> {
+        let mut keys = Vec::from_iter(roots);
+        let Some(&key) = keys.first() else { return Ok(Value::Null) };
         let mut searched = 0;
         while searched < keys.len() {
             let end = keys.len().min(searched + INSTANCES_MAX);

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use crate::client::{Client, EXPORT_DELAY, RETRY_DELAY};
+use crate::client::{Client, EXPORT_DELAY, RETRY_DELAY, not_ended};
 use crate::error::CallError;
 use beegate_operations::Rest as _;
 use beegate_rest_model::Key;
@@ -17,6 +17,8 @@ use beegate_rest_model::items::{Instance, Job};
 
 /// How many changes are looked for in each partition. Canceling one large instance can take long.
 const SAMPLE_SIZE: usize = 10;
+/// If a change does not show by then, it is worth more searches to look for a listener.
+const USUAL_LAG: Duration = Duration::from_secs(2);
 /// A search that responds later than this after its time is up says nothing about the lag.
 const TOLERANCE: Duration = Duration::from_secs(2);
 
@@ -100,12 +102,17 @@ impl LagCheck {
         }
         let unchanged = unchanged(&keys, is_done, client).await?;
         let responded = Instant::now();
-        for (partition, Sample { keys, are_changed, since, .. }) in open {
-            let waited = responded - since;
-            let is_in_time = if !keys.iter().all(|key| unchanged.contains(key)) {
-                waited < EXPORT_DELAY + TOLERANCE
-            } else if waited >= EXPORT_DELAY {
-                is_held_by_listeners(keys[0], is_done, client).await?
+        let is_shown = |sample: &Sample| !sample.keys.iter().all(|key| unchanged.contains(key));
+        let slow = open.values().filter(|it| !is_shown(it) && responded - it.since >= USUAL_LAG);
+        let held = with_listeners(&Vec::from_iter(slow.map(|it| it.keys[0])), client).await?;
+        for (partition, sample) in open {
+            let Sample { are_changed, since, .. } = sample;
+            let is_in_time = if is_shown(&sample) {
+                responded - since < EXPORT_DELAY + TOLERANCE
+            } else if held.contains(&partition) {
+                since.elapsed() < EXPORT_DELAY + TOLERANCE
+            } else if responded - since >= EXPORT_DELAY {
+                false
             } else {
                 continue;
             };
@@ -149,22 +156,20 @@ async fn unchanged(
     Ok(unchanged.map(|it| it.process_instance_key).collect())
 }
 
-/// A canceled instance stays active until its listeners have finished.
-async fn is_held_by_listeners(
-    key: Key,
-    is_done: &impl Fn(&Instance) -> bool,
-    client: &Client,
-) -> Result<bool, CallError> {
-    let instances = client.with_called(Some(key)).await?;
-    // CANCELING for a user task, and CANCEL for a process, which only later releases know.
-    let filter =
-        json!({"processInstanceKey": instances, "listenerEventType": {"$like": "CANCEL*"}});
-    let listeners = client.all::<Job>(filter).await?;
-    if listeners.iter().any(|job| job.end_time.is_none()) {
-        return Ok(true);
+/// The partitions in which one of these instances waits for a listener of its cancellation. It
+/// stays active until that has finished.
+async fn with_listeners(keys: &[Key], client: &Client) -> Result<BTreeSet<i64>, CallError> {
+    if keys.is_empty() {
+        return Ok(BTreeSet::new());
     }
-    // The last one may have finished just after the search for the instance.
-    Ok(!listeners.is_empty() && unchanged(&[key], is_done, client).await?.is_empty())
+    let filter = json!({
+        "processInstanceKey": client.with_called(keys.iter().copied()).await?,
+        // CANCELING for a user task, and CANCEL for a process, which only later releases know.
+        "listenerEventType": {"$like": "CANCEL*"},
+        "endTime": not_ended(),
+    });
+    let jobs = client.all::<Job>(filter).await?;
+    Ok(jobs.iter().map(|job| partition_of(job.process_instance_key)).collect())
 }
 
 #[cfg(test)]
