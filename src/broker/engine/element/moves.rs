@@ -1,6 +1,6 @@
 //! Where a modification has moved a branch, as seen from an inclusive join.
 //!
-//! A token that is taken by mistake loses the work behind the join, so in doubt it stays.
+//! Consuming the wrong token loses the work behind the join, so in doubt the token stays.
 
 use std::collections::BTreeSet;
 

@@ -37,6 +37,7 @@ struct Sample {
     keys: Vec<Key>,
     are_changed: bool,
     since: Instant,
+    /// Whether the searches showed a change in time; `None` while that is undecided.
     is_in_time: Option<bool>,
 }
 
